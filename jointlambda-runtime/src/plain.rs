@@ -13,7 +13,7 @@ use std::{
 
 use futures_util::{
     FutureExt,
-    stream::{self, FuturesUnordered, StreamExt},
+    stream::{FuturesUnordered, StreamExt},
 };
 
 use crate::{error::Failed, wait::Span};
@@ -117,11 +117,7 @@ where
     I: IntoIterator,
     F: AsyncFn(I::Item) -> U,
 {
-    let branches = items.into_iter().map(|item| branch(item));
-    match at_once.load(Relaxed) {
-        usize::MAX => together(branches).await,
-        at_once => stream::iter(branches).buffered(at_once).collect().await,
-    }
+    together(items.into_iter().collect(), at_once.load(Relaxed), branch).await
 }
 
 pin_project_lite::pin_project! {

@@ -4,10 +4,9 @@
 //! `join_all` that would be some 150 functions. So code that does not depend on the type is separate here.
 
 use std::{
-    future::Future,
-    pin::Pin,
+    future::poll_fn,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    task::{Context, Poll, Wake, Waker},
+    task::{Context, Poll, Wake, Waker, ready},
 };
 
 use futures_util::task::AtomicWaker;
@@ -39,63 +38,70 @@ impl Wake for One {
     }
 }
 
-enum Branch<F: Future> {
-    Runs(Pin<Box<F>>, Waker),
-    Ended(F::Output),
-}
-
-/// A future of the results of all futures of a list, in their order.
-pub(super) struct Together<F: Future> {
-    branches: Vec<Branch<F>>,
-    /// How many futures still run.
-    open: usize,
+/// Decides which futures are polled, by their numbers.
+struct Turns {
+    /// The waker of each future that has started, until it ends.
+    wakers: Vec<Option<Waker>>,
+    /// How many futures there are.
+    count: usize,
+    /// How many futures have ended.
+    ended: usize,
+    /// How many futures may run at once.
+    at_once: usize,
     woken: Arc<Woken>,
 }
 
-/// Futures that still run are boxed.
-impl<F: Future> Unpin for Together<F> {}
+/// Polls the future with a number.
+type PollOne<'a> = &'a mut dyn FnMut(usize, &mut Context<'_>) -> Poll<()>;
 
-/// Runs futures side by side.
-pub(super) fn together<F: Future>(futures: impl Iterator<Item = F>) -> Together<F> {
-    let woken = Arc::<Woken>::default();
-    let mut branches = Vec::new();
-    for future in futures {
-        let number = branches.len();
-        let waker = Waker::from(Arc::new(One { number, woken: woken.clone() }));
-        branches.push(Branch::Runs(Box::pin(future), waker));
+impl Turns {
+    fn new(count: usize, at_once: usize) -> Self {
+        Turns { wakers: Vec::new(), count, ended: 0, at_once, woken: Arc::default() }
     }
-    woken.numbers().extend(0..branches.len());
-    Together { open: branches.len(), branches, woken }
+
+    /// Polls the futures that were woken, and starts others while there is room. Ready when all have ended.
+    fn poll(&mut self, context: &mut Context<'_>, poll: PollOne<'_>) -> Poll<()> {
+        // Register before the list is taken: a future that is woken after this wakes the task again.
+        self.woken.around.register(context.waker());
+        let numbers = std::mem::take(&mut *self.woken.numbers());
+        for number in numbers {
+            self.poll_one(number, poll);
+        }
+        while self.wakers.len() < self.count && self.wakers.len() - self.ended < self.at_once {
+            let number = self.wakers.len();
+            self.wakers.push(Some(Waker::from(Arc::new(One { number, woken: self.woken.clone() }))));
+            self.poll_one(number, poll);
+        }
+        if self.ended < self.count { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    fn poll_one(&mut self, number: usize, poll: PollOne<'_>) {
+        if let Some(waker) = &self.wakers[number]
+            && poll(number, &mut Context::from_waker(waker)).is_ready()
+        {
+            self.wakers[number] = None;
+            self.ended += 1;
+        }
+    }
 }
 
-impl<F: Future> Future for Together<F> {
-    type Output = Vec<F::Output>;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let this = self.get_mut();
-        // Register before the list is taken: a future that is woken after this wakes the task again.
-        this.woken.around.register(context.waker());
-        let numbers = std::mem::take(&mut *this.woken.numbers());
-        for number in numbers {
-            let branch = &mut this.branches[number];
-            if let Branch::Runs(future, waker) = branch
-                && let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(waker))
-            {
-                *branch = Branch::Ended(output);
-                this.open -= 1;
-            }
+/// Runs `branch` for each item, `at_once` of them side by side, and returns the results in the order of the
+/// items. When any branch ends, the next one starts, as in a distributed run.
+pub(super) async fn together<T, U>(items: Vec<T>, at_once: usize, branch: impl AsyncFn(T) -> U) -> Vec<U> {
+    let mut turns = Turns::new(items.len(), at_once);
+    let (mut items, mut futures, mut results) = (items.into_iter(), Vec::new(), Vec::new());
+    let mut poll = |number: usize, context: &mut Context<'_>| {
+        if number == futures.len() {
+            futures.push(Some(Box::pin(branch(items.next().expect("there is one for each number")))));
+            results.push(None);
         }
-        if this.open > 0 {
-            return Poll::Pending;
-        }
-        let mut outputs = Vec::with_capacity(this.branches.len());
-        for branch in std::mem::take(&mut this.branches) {
-            if let Branch::Ended(output) = branch {
-                outputs.push(output);
-            }
-        }
-        Poll::Ready(outputs)
-    }
+        let future = futures[number].as_mut().expect("a future that has ended is not polled");
+        results[number] = Some(ready!(future.as_mut().poll(context)));
+        futures[number] = None;
+        Poll::Ready(())
+    };
+    poll_fn(|context| turns.poll(context, &mut poll)).await;
+    results.into_iter().flatten().collect()
 }
 
 #[cfg(test)]
@@ -114,8 +120,20 @@ mod tests {
             tokio::task::yield_now().await;
             n
         };
-        assert_eq!(together((0..100).map(each)).await, (0..100).collect::<Vec<_>>());
+        assert_eq!(together((0..100).collect(), usize::MAX, each).await, (0..100).collect::<Vec<_>>());
         assert_eq!(begun.elapsed(), Duration::from_millis(100));
-        assert!(together((0..0).map(each)).await.is_empty());
+        assert!(together(Vec::new(), 1, each).await.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_branch_does_not_hold_back_the_start_of_others() {
+        let begun = Instant::now();
+        let each = async |ms: u64| {
+            let started = begun.elapsed().as_millis();
+            _ = timeout(Duration::from_millis(ms), pending::<()>()).await;
+            started
+        };
+        assert_eq!(together(vec![100, 10, 10, 10], 2, each).await, [0, 0, 10, 20]);
+        assert_eq!(begun.elapsed(), Duration::from_millis(100));
     }
 }
