@@ -275,8 +275,8 @@ impl Machine {
     }
 
     /// Continues in another state.
-    pub fn goto(&self, state: u16) -> Step {
-        Step::Goto(StateIndex(state))
+    pub fn goto(&self, state: u16) -> Result<Step, Fault> {
+        Ok(Step::Goto(StateIndex(state)))
     }
 
     /// Enters a loop. `depth` is the number of loops around it.
@@ -319,7 +319,8 @@ impl Machine {
     }
 
     /// Ends the glue with a call. Only the variables in `live` travel.
-    pub fn call(&mut self, node: u16, live: &[u16], args: Bytes) -> Result<Step, Fault> {
+    pub fn call(&mut self, node: u16, live: &[u16], args: Result<Bytes, Fault>) -> Result<Step, Fault> {
+        let args = args?;
         if cfg!(debug_assertions) {
             self.check_args(NodeIndex(node), &args)?;
         }

@@ -23,7 +23,7 @@ pub use crate::{
         NodeKind, Outline, RetryDef, StateIndex, WaitKind,
     },
     error::{Failed, Fault},
-    hash::hashed,
+    hash::Hashed,
     machine::{Code, Machine, Outcome, SHAPES, Start, Step, Travel, Types, Var, Workflow},
     plain::AllOk,
     shape::Shapes,

@@ -296,10 +296,11 @@ impl<'a> Context<'a> {
         self.arm.mentions.iter().any(|&var| self.glue.lowered.vars[var].ident == name)
     }
 
-    /// Leaves the glue, or the first stretch of the branch, with a step.
+    /// Leaves the glue, or the first stretch of the branch, with the `Result` of a step. It has no `?`: each
+    /// of those would cost rustc more time than the call around it.
     fn leave(self, step: TokenStream) -> TokenStream {
         match self.branch {
-            None => quote!(return ::core::result::Result::Ok(#step);),
+            None => quote!(return #step;),
             Some(region) => {
                 let label = branch_label(region);
                 quote!(break #label #step;)
@@ -346,7 +347,7 @@ impl<'a> Context<'a> {
         });
         let live = of_region(self.glue.lowered, &self.glue.lowered.states[resume].live_in, self.region);
         let (encode, live) = (self.encode(&live), self.indices(&live));
-        let leave = self.leave(quote!(#m.call(#node, #live, __private::Args((#(#names,)*)).encoded()?)?));
+        let leave = self.leave(quote!(#m.call(#node, #live, __private::Args((#(#names,)*)).encoded())));
         quote!({ #(#lets)* #encode #leave })
     }
 
@@ -466,11 +467,11 @@ impl Exits for Context<'_> {
         let (m, returned, name) = (machine(), returns(self.region), ident("__returned"));
         let region = &self.glue.lowered.regions[self.region];
         let return_code = match (region.awaits_ok, region.parent) {
-            (true, _) => quote!(#m.end(&#returned, #name, __counts)?),
-            (false, Some(_)) => quote!(#m.give_back(&#returned, #name)?),
+            (true, _) => quote!(#m.end(&#returned, #name, __counts)),
+            (false, Some(_)) => quote!(#m.give_back(&#returned, #name)),
             (false, None) => {
                 let is_err = is_err();
-                quote!(#m.end(&#returned, #name, #is_err)?)
+                quote!(#m.end(&#returned, #name, #is_err))
             }
         };
         let leave = self.leave(return_code);

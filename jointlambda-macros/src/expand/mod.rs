@@ -12,8 +12,8 @@ mod tables;
 
 use std::collections::HashSet;
 
-use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use proc_macro2::{Ident, Span, TokenStream};
+use quote::{format_ident, quote, quote_spanned};
 use syn::{Type, spanned::Spanned};
 
 use crate::{
@@ -32,10 +32,10 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let glue = glue::Glue::new(model, lowered);
     let workflow_type = expand_type(model);
     let checks = expand_checks(model);
-    let functions = model.functions.iter().map(expand_function);
+    let (starts, functions): (Vec<_>, Vec<_>) = model.functions.iter().enumerate().map(expand_start).unzip();
     let tables = glue.tables();
     let definition = tables::expand_definition(model, lowered, &tables);
-    let (glue_fn, reads, vars) = (glue.expand(), &tables.reads, &tables.vars);
+    let (glue_fn, reads, vars) = (glue.expand(), tables::expand_reads(&tables), &tables.vars);
     let (implementation, editor) = (expand_impl(model), editor::expand(model));
     quote! {
         #workflow_type
@@ -47,13 +47,14 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
             use __private::AnyArgs as _;
             #editor
             #checks
+            #(#starts)*
             #[cfg(not(rust_analyzer))]
             static __DEFINITION: __private::Definition = #definition;
             #[cfg(not(rust_analyzer))]
             static __CODE: __private::Code = __private::Code {
                 glue: __glue,
                 functions: &[#(#functions),*],
-                reads: &[#(&[#(#reads),*]),*],
+                reads: #reads,
                 vars: &[#(#vars),*],
             };
             #glue_fn
@@ -91,6 +92,15 @@ fn expand_checks(model: &Model) -> TokenStream {
     }
 }
 
+/// A constant that says how a function starts, and its name. Each function has its own, so that rustc checks
+/// only that one again after an edit of the function.
+fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) {
+    let (name, start) = (format_ident!("__START{number}"), expand_function(function));
+    let span = Span::call_site().located_at(function.ident.span());
+    let placed = Ident::new(&name.to_string(), span);
+    (quote_spanned!(span=> #[cfg(not(rust_analyzer))] const #placed: __private::Start = #start;), name)
+}
+
 /// Decodes the arguments of a function and calls it.
 fn expand_function(function: &Function) -> TokenStream {
     let (ident, output) = (&function.ident, &function.output);
@@ -107,7 +117,7 @@ fn expand_function(function: &Function) -> TokenStream {
             })
         };
     }
-    let args: Vec<_> = (0..types.len()).map(|i| quote::format_ident!("a{i}")).collect();
+    let args: Vec<_> = (0..types.len()).map(|i| format_ident!("a{i}")).collect();
     let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(args).decoded()?);
     let start = match &function.placement.retry.unless {
         Some(unless) => quote_spanned! {ident.span()=>
@@ -145,13 +155,13 @@ fn travelling(ty: &Type) -> TokenStream {
 fn expand_impl(model: &Model) -> TokenStream {
     let workflow = &model.workflow;
     let (ident, function, output) = (&workflow.type_ident, &workflow.ident, travelling(&workflow.output));
-    let args: Vec<_> = (0..workflow.params.len()).map(|i| quote::format_ident!("a{i}")).collect();
+    let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("a{i}")).collect();
     let (input, pattern) = match &args[..] {
         [arg] => (input(workflow), quote!(#arg)),
         _ => (input(workflow), quote!((#(#args,)*))),
     };
     // With these spans, rustc reports an error in a type where that type is written.
-    let first = workflow.params.first().map_or_else(proc_macro2::Span::call_site, |param| param.ty.span());
+    let first = workflow.params.first().map_or_else(Span::call_site, |param| param.ty.span());
     let plain = (quote_spanned!(first=> Self::Input), quote_spanned!(workflow.output.span()=> Self::Output));
     let (taken, given) = plain;
     let input = quote_spanned!(first=> type Input = #input;);
@@ -162,8 +172,8 @@ fn expand_impl(model: &Model) -> TokenStream {
             #input
             #output
             fn definition() -> &'static __private::Definition {
-                static __WHOLE: ::std::sync::OnceLock<__private::Definition> = ::std::sync::OnceLock::new();
-                __WHOLE.get_or_init(|| __private::hashed::<Self>(&__DEFINITION))
+                static __WHOLE: __private::Hashed = __private::Hashed::new(&__DEFINITION);
+                __WHOLE.get::<Self>()
             }
             fn shapes(shapes: &mut __private::Shapes) {
                 for add in __travel() {

@@ -1,13 +1,25 @@
 //! The static definition: data only.
+//!
+//! The long tables are written as text, and the compiler reads that at once. They contain no code of the
+//! user, so they need no spans. To build them token by token takes several times as long, because cargo does not
+//! optimise macros.
 
-use proc_macro2::{Span, TokenStream};
+use proc_macro2::{Literal, Span, TokenStream};
 use quote::quote;
 
 use crate::{
     hash::{self, Tables},
     lower::{Lowered, Needs, Node, NodeId, NodeKind, Outline, Wait, needs},
-    model::{Batch, Function, Model, Retry},
+    model::{Batch, Function, Model, Placement, Retry},
 };
+
+/// The names that the text of the tables uses.
+const IMPORTS: &str = "
+    #[allow(unused_imports)]
+    use __private::{
+        BatchDef, CloudIndex, FunctionDef, FunctionIndex, LineDef, NodeDef, NodeIndex, NodeKind, Outline, RetryDef,
+        StateIndex, WaitKind,
+    };";
 
 /// The `Definition` of a workflow.
 pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Tables) -> TokenStream {
@@ -18,16 +30,16 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
         syn::Pat::Ident(pat) => pat.ident.to_string(),
         _ => String::new(),
     });
-    let home = cloud(workflow.home());
+    let home = index(workflow.home());
     let clouds = model.clouds.iter().map(|cloud| {
         let (ident, name) = (&cloud.ident, cloud.ident.to_string());
         quote!(__private::CloudDef { name: #name, cloud: #ident })
     });
     let needs = needs(model, lowered);
-    let functions = model.functions.iter().zip(needs).map(|(function, line)| expand_function(function, line));
-    let nodes = lowered.nodes.iter().map(expand_node);
-    let first = lowered.first.iter().map(|&first| node(first));
-    let outline = expand_outline(&lowered.outline);
+    let functions = tokens(&list(model.functions.iter().zip(needs), |(of, line)| function(of, line)));
+    let nodes = tokens(&list(lowered.nodes.iter(), node));
+    let first = lowered.first.iter().map(|&first| index(first));
+    let outline = tokens(&outline(&lowered.outline));
     let (max_turns, max_branches, max_calls) =
         (workflow.max_turns, workflow.max_branches, workflow.max_calls);
     let public_callbacks = workflow.public_callbacks;
@@ -38,11 +50,11 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
             source_file: ::core::file!(),
             hash: #hash,
             params: &[#(#params),*],
-            home: #home,
+            home: __private::CloudIndex(#home),
             clouds: &[#(#clouds),*],
-            functions: &[#(#functions),*],
-            nodes: &[#(#nodes),*],
-            first: &[#(#first),*],
+            functions: #functions,
+            nodes: #nodes,
+            first: &[#(__private::NodeIndex(#first)),*],
             outline: #outline,
             max_turns: #max_turns,
             max_branches: #max_branches,
@@ -52,68 +64,83 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
     }
 }
 
-fn expand_function(function: &Function, line: Option<Needs>) -> TokenStream {
-    let placement = &function.placement;
-    let (name, doc) = (function.ident.to_string(), &function.doc);
-    let on = cloud(placement.on);
-    let failover = placement.failover.iter().map(|&other| cloud(other));
-    let choices = placement.choices.iter().map(|&choice| cloud(choice));
-    let (memory_mb, timeout_ms) = (placement.memory_mb, placement.timeout_ms);
-    let (cpu_milli, gpu_gb, dedupe_before) = (placement.cpu_milli, placement.gpu_gb, placement.dedupe_before);
-    let (at_most_once, pure, isolate) = (placement.at_most_once, placement.pure, placement.isolate);
-    let line = match line {
-        Some(Needs { timeout_ms, memory_mb }) => quote! {
-            ::core::option::Option::Some(__private::LineDef { timeout_ms: #timeout_ms, memory_mb: #memory_mb })
-        },
-        None => quote!(::core::option::Option::None),
-    };
-    let retry = expand_retry(&placement.retry);
-    let batch = match &placement.batch {
-        Some(Batch { size, wait_ms }) => quote! {
-            ::core::option::Option::Some(__private::BatchDef { size: #size, wait_ms: #wait_ms })
-        },
-        None => quote!(::core::option::Option::None),
-    };
-    quote! {
-        __private::FunctionDef {
-            name: #name,
-            doc: #doc,
-            on: #on,
-            failover: &[#(#failover),*],
-            choices: &[#(#choices),*],
-            memory_mb: #memory_mb,
-            timeout_ms: #timeout_ms,
-            cpu_milli: #cpu_milli,
-            gpu_gb: #gpu_gb,
-            retry: #retry,
-            dedupe_before: #dedupe_before,
-            at_most_once: #at_most_once,
-            pure: #pure,
-            isolate: #isolate,
-            line: #line,
-            batch: #batch,
-        }
+/// For each state, the variables that the glue may read.
+pub(super) fn expand_reads(tables: &Tables) -> TokenStream {
+    parse(&list(&tables.reads, |read| list(read, u16::to_string)))
+}
+
+/// The text of a table as an expression.
+fn tokens(table: &str) -> TokenStream {
+    parse(&format!("{{ {IMPORTS} {table} }}"))
+}
+
+/// Asks the compiler itself if there is one. `proc_macro2` would first read the text with its own parser.
+fn parse(text: &str) -> TokenStream {
+    match proc_macro::is_available() {
+        true => text.parse::<proc_macro::TokenStream>().expect("the tables are Rust").into(),
+        false => text.parse().expect("the tables are Rust"),
     }
 }
 
-fn expand_retry(retry: &Retry) -> TokenStream {
+fn list<T>(items: impl IntoIterator<Item = T>, each: impl Fn(T) -> String) -> String {
+    format!("&[{}]", items.into_iter().map(each).collect::<Vec<_>>().join(", "))
+}
+
+fn option<T>(value: Option<T>, some: impl Fn(T) -> String) -> String {
+    match value {
+        Some(value) => format!("::core::option::Option::Some({})", some(value)),
+        None => "::core::option::Option::None".to_owned(),
+    }
+}
+
+fn text(text: &str) -> String {
+    Literal::string(text).to_string()
+}
+
+fn function(function: &Function, line: Option<Needs>) -> String {
+    let Placement {
+        memory_mb,
+        timeout_ms,
+        cpu_milli,
+        gpu_gb,
+        dedupe_before,
+        at_most_once,
+        pure,
+        isolate,
+        ..
+    } = function.placement;
+    let placement = &function.placement;
+    let (name, doc) = (text(&function.ident.to_string()), text(&function.doc));
+    let (on, retry) = (cloud(&placement.on), retry(&placement.retry));
+    let (failover, choices) = (list(&placement.failover, cloud), list(&placement.choices, cloud));
+    let line = option(line, |Needs { timeout_ms, memory_mb }| {
+        format!("LineDef {{ timeout_ms: {timeout_ms}, memory_mb: {memory_mb} }}")
+    });
+    let batch = option(placement.batch.as_ref(), |Batch { size, wait_ms }| {
+        format!("BatchDef {{ size: {size}, wait_ms: {wait_ms} }}")
+    });
+    format!(
+        "FunctionDef {{
+            name: {name}, doc: {doc}, on: {on}, failover: {failover}, choices: {choices},
+            memory_mb: {memory_mb}, timeout_ms: {timeout_ms}, cpu_milli: {cpu_milli}, gpu_gb: {gpu_gb},
+            retry: {retry}, dedupe_before: {dedupe_before}, at_most_once: {at_most_once}, pure: {pure},
+            isolate: {isolate}, line: {line}, batch: {batch},
+        }}"
+    )
+}
+
+fn retry(retry: &Retry) -> String {
     if retry.attempts == 1 {
-        return quote!(__private::RetryDef::NONE);
+        return "RetryDef::NONE".to_owned();
     }
     let Retry { attempts, backoff_ms, jitter_percent, longest_ms, .. } = retry;
-    let per_attempt_ms = match retry.per_attempt_ms {
-        Some(ms) => quote!(::core::option::Option::Some(#ms)),
-        None => quote!(::core::option::Option::None),
-    };
-    quote! {
-        __private::RetryDef {
-            attempts: #attempts,
-            backoff_ms: #backoff_ms,
-            jitter_percent: #jitter_percent,
-            longest_ms: #longest_ms,
-            per_attempt_ms: #per_attempt_ms,
-        }
-    }
+    let per_attempt_ms = option(retry.per_attempt_ms, |ms| ms.to_string());
+    format!(
+        "RetryDef {{
+            attempts: {attempts}, backoff_ms: {backoff_ms}, jitter_percent: {jitter_percent},
+            longest_ms: {longest_ms}, per_attempt_ms: {per_attempt_ms},
+        }}"
+    )
 }
 
 /// The line where a span begins; 0 without a compiler, as in tests. `line!` with that span would also give
@@ -122,108 +149,71 @@ fn line_of(span: Span) -> u32 {
     if proc_macro::is_available() { span.unwrap().line() as u32 } else { 0 }
 }
 
-fn expand_node(of: &Node) -> TokenStream {
-    let (name, resume, tail, pure) = (&of.name, index(of.resume), of.tail, of.pure);
-    let (next, line) = (of.next.iter().map(|&next| node(next)), of.line.iter().map(|&next| node(next)));
-    let source_line = line_of(of.span);
+fn node(of: &Node) -> String {
+    let Node { tail, pure, .. } = of;
+    let (name, resume, source_line) = (text(&of.name), index(of.resume), line_of(of.span));
+    let (next, line) = (list(&of.next, node_index), list(&of.line, node_index));
     let kind = match &of.kind {
         NodeKind::Call { function, is_caught } => {
-            let function = index(*function);
-            quote!(Call { function: __private::FunctionIndex(#function), caught: #is_caught })
+            format!("Call {{ function: FunctionIndex({}), caught: {is_caught} }}", index(*function))
         }
         NodeKind::Join { home, branches, first, wait } => {
-            let home = cloud(*home);
-            let branches = match branches {
-                Some(count) => {
-                    let count = *count as u32;
-                    quote!(::core::option::Option::Some(#count))
-                }
-                None => quote!(::core::option::Option::None),
-            };
-            let first = match first {
-                Some(first) => quote!(::core::option::Option::Some(#first)),
-                None => quote!(::core::option::Option::None),
-            };
-            let wait = match wait {
-                Some(wait) => {
-                    let wait = match wait {
-                        Wait::Time => quote!(Time),
-                        Wait::PreciseTime => quote!(PreciseTime),
-                        Wait::Answers => quote!(Answers),
-                        Wait::Call => quote!(Call),
-                    };
-                    quote!(::core::option::Option::Some(__private::WaitKind::#wait))
-                }
-                None => quote!(::core::option::Option::None),
-            };
-            quote!(Join { home: #home, branches: #branches, first: #first, wait: #wait })
+            let (home, branches) = (cloud(home), option(*branches, |count| count.to_string()));
+            let (first, wait) = (option(first.as_deref(), text), option(wait.as_ref(), wait_kind));
+            format!("Join {{ home: {home}, branches: {branches}, first: {first}, wait: {wait} }}")
         }
     };
-    quote! {
-        __private::NodeDef {
-            name: #name,
-            kind: __private::NodeKind::#kind,
-            resume: __private::StateIndex(#resume),
-            tail: #tail,
-            pure: #pure,
-            next: &[#(#next),*],
-            line: &[#(#line),*],
-            source_line: #source_line,
+    format!(
+        "NodeDef {{
+            name: {name}, kind: NodeKind::{kind}, resume: StateIndex({resume}), tail: {tail}, pure: {pure},
+            next: {next}, line: {line}, source_line: {source_line},
+        }}"
+    )
+}
+
+fn wait_kind(wait: &Wait) -> String {
+    let kind = match wait {
+        Wait::Time => "Time",
+        Wait::PreciseTime => "PreciseTime",
+        Wait::Answers => "Answers",
+        Wait::Call => "Call",
+    };
+    format!("WaitKind::{kind}")
+}
+
+fn outline(parts: &[Outline]) -> String {
+    list(parts, |part| format!("Outline::{}", outline_part(part)))
+}
+
+fn outline_part(part: &Outline) -> String {
+    match part {
+        Outline::Call(node) => format!("Call {{ node: {} }}", node_index(node)),
+        Outline::Map { node, over, body } => {
+            format!("Map {{ node: {}, over: {}, body: {} }}", node_index(node), text(over), outline(body))
         }
+        Outline::Join { node, branches } => {
+            let branches = list(branches, |branch| outline(branch));
+            format!("Join {{ node: {}, branches: {branches} }}", node_index(node))
+        }
+        Outline::Wait { node, on } => format!("Wait {{ node: {}, on: {} }}", node_index(node), text(on)),
+        Outline::Choice { on, arms } => {
+            let arms = list(arms, |(label, body)| format!("({}, {})", text(label), outline(body)));
+            format!("Choice {{ on: {}, arms: {arms} }}", text(on))
+        }
+        Outline::Loop { head, body } => format!("Loop {{ head: {}, body: {} }}", text(head), outline(body)),
+        Outline::Return => "Return".to_owned(),
+        Outline::Break { loops } => format!("Break {{ loops: {} }}", index(*loops)),
+        Outline::Continue { loops } => format!("Continue {{ loops: {} }}", index(*loops)),
+        Outline::Try => "Try".to_owned(),
     }
 }
 
-fn expand_outline(outline: &[Outline]) -> TokenStream {
-    let parts = outline.iter().map(|part| match part {
-        Outline::Call(call) => {
-            let node = node(*call);
-            quote!(__private::Outline::Call { node: #node })
-        }
-        Outline::Map { node: fan_in, over, body } => {
-            let (node, body) = (node(*fan_in), expand_outline(body));
-            quote!(__private::Outline::Map { node: #node, over: #over, body: #body })
-        }
-        Outline::Join { node: fan_in, branches } => {
-            let (node, branches) = (node(*fan_in), branches.iter().map(|branch| expand_outline(branch)));
-            quote!(__private::Outline::Join { node: #node, branches: &[#(#branches),*] })
-        }
-        Outline::Wait { node: fan_in, on } => {
-            let node = node(*fan_in);
-            quote!(__private::Outline::Wait { node: #node, on: #on })
-        }
-        Outline::Choice { on, arms } => {
-            let arms = arms.iter().map(|(label, body)| {
-                let body = expand_outline(body);
-                quote!((#label, #body))
-            });
-            quote!(__private::Outline::Choice { on: #on, arms: &[#(#arms),*] })
-        }
-        Outline::Loop { head, body } => {
-            let body = expand_outline(body);
-            quote!(__private::Outline::Loop { head: #head, body: #body })
-        }
-        Outline::Return => quote!(__private::Outline::Return),
-        Outline::Break { loops } => {
-            let loops = index(*loops);
-            quote!(__private::Outline::Break { loops: #loops })
-        }
-        Outline::Continue { loops } => {
-            let loops = index(*loops);
-            quote!(__private::Outline::Continue { loops: #loops })
-        }
-        Outline::Try => quote!(__private::Outline::Try),
-    });
-    quote!(&[#(#parts),*])
+fn cloud(cloud: &usize) -> String {
+    format!("CloudIndex({})", index(*cloud))
 }
 
-fn cloud(cloud: usize) -> TokenStream {
-    let index = index(cloud);
-    quote!(__private::CloudIndex(#index))
-}
-
-fn node(node: NodeId) -> TokenStream {
-    let index = index(node);
-    quote!(__private::NodeIndex(#index))
+fn node_index(node: &NodeId) -> String {
+    format!("NodeIndex({})", index(*node))
 }
 
 /// An index as the tables hold it. A workflow with more than 65,535 call sites does not compile

@@ -241,9 +241,8 @@ impl Builder<'_> {
         }
     }
 
-    fn local(&mut self, local: &Local) {
-        let mut local = local.clone();
-        let drawn = drawn_let(&local);
+    fn local(&mut self, written: &Local) {
+        let mut local = written.clone();
         let Some(init) = &mut local.init else {
             self.declare(&local.pat);
             return self.push(Op::Glue(Stmt::Local(local)));
@@ -266,14 +265,14 @@ impl Builder<'_> {
                 let outline = std::mem::take(&mut self.outline);
                 self.expr(&otherwise, Dest::Discard);
                 let exits = std::mem::replace(&mut self.outline, outline);
-                self.draw_choice(drawn, vec![("else".to_owned(), exits)]);
+                self.draw_choice(drawn_let(written), vec![("else".to_owned(), exits)]);
                 self.cursor = host;
                 self.declare(&local.pat);
                 return self.push(Op::LetElse { local, otherwise: other });
             }
             Some((_, diverge)) => {
                 let exits = self.exits(diverge);
-                self.draw_choice(drawn, vec![("else".to_owned(), exits)]);
+                self.draw_choice(drawn_let(written), vec![("else".to_owned(), exits)]);
                 **diverge = self.glue(diverge);
             }
             None => {}

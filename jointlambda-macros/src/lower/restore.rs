@@ -31,7 +31,7 @@ pub(crate) fn restored_names(lowered: &Lowered, state: StateId, arm: &Arm) -> Ha
 /// Refuses a macro that may look at the name of a variable, if the variable cannot get that name back.
 pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
     let lost = lowered.order.iter().find_map(|&state| {
-        let arm = arm_of(lowered, state);
+        let arm = Some(arm_of(lowered, state)).filter(|arm| !arm.named.is_empty())?;
         lost(lowered, &arm, &restored_names(lowered, state, &arm))
     });
     if let Some(Var { ident, user: Some(user), .. }) = lost {

@@ -97,7 +97,7 @@ impl Machine {
             opening.first = Some(asked.wanted as usize);
             opening.branches = vec![Continuation::Answer; asked.of as usize];
         }
-        Ok(self.close())
+        self.close()
     }
 
     /// When a wait ends that begins now.
@@ -123,8 +123,8 @@ impl Machine {
 
     /// Ends the first part of a branch's glue. That part began after [`open`](Machine::open), or after the
     /// previous branch.
-    pub fn branch_begins_with(&mut self, step: Step) -> Result<(), Fault> {
-        let continuation = self.follow(step)?;
+    pub fn branch_begins_with(&mut self, step: Result<Step, Fault>) -> Result<(), Fault> {
+        let continuation = self.follow(step?)?;
         self.turns.clear();
         self.vars.clear();
         let max = self.definition.max_branches;
@@ -145,7 +145,7 @@ impl Machine {
     }
 
     /// Ends the glue with the last fan-out that was opened.
-    pub fn close(&mut self) -> Step {
+    pub fn close(&mut self) -> Result<Step, Fault> {
         let Opening { join, turns, vars, branches, first, wait, at_once, chunk } =
             self.opening.pop().expect("a fan-out is closed after it is opened");
         self.turns.clone_from(&turns);
@@ -156,6 +156,6 @@ impl Machine {
         // If the limit is not below the number of branches, all start at once.
         let at_once = at_once.filter(|&at_once| (at_once as usize) < branches.len());
         let limit = at_once.map(|at_once| Limit { at_once, rest: Vec::new() });
-        Step::Next(Fork { join, turns, vars, branches, first, wait, limit, width: None, chunk }.into())
+        Ok(Step::Next(Fork { join, turns, vars, branches, first, wait, limit, width: None, chunk }.into()))
     }
 }

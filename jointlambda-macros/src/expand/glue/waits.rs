@@ -53,7 +53,7 @@ impl Context<'_> {
         };
         let (wait, number) = (ident("__wait"), index(node));
         let (m, witness) = (ident_at(&machine(), span), ident_at(&waited(node), span));
-        let leave = self.leave(quote_spanned!(span=> #m.wait(#number, #live, &#witness, #wait)?));
+        let leave = self.leave(quote_spanned!(span=> #m.wait(#number, #live, &#witness, #wait)));
         quote!({ #gone let #wait = #value; #encode #leave })
     }
 
