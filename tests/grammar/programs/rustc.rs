@@ -88,7 +88,9 @@ pub(crate) fn compile(name: &str, source: &str, emit: Emit) -> Result<PathBuf, V
     let mut command = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     command
         .args(["--edition", "2024", "--error-format", "json", "--cap-lints", "allow", "--crate-type", "bin"])
-        .args(["-C", "debuginfo=0", "-C", "opt-level=0", "-L"])
+        .args(["-C", "debuginfo=0", "-C", "opt-level=0", "-C", "codegen-units=1"])
+        // Leaves out the checks in the standard library's unsafe code, which take long to compile.
+        .args(["-C", "debug-assertions=off", "-C", "overflow-checks=on", "-L"])
         .arg(format!("dependency={}", crates.display()))
         .arg("--extern")
         .arg(format!("jointlambda_grammar={}", ours.display()))

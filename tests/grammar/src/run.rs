@@ -13,12 +13,12 @@ use std::{
 use futures_util::future::LocalBoxFuture;
 use jointlambda::{
     RunError, Workflow,
-    private::{Code, Definition, Fault, Machine, Shapes, Travel, Var, var},
+    private::{Args, Code, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
 };
 use jointlambda_testing::{Attempt, Conditions};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
-use crate::given::take_calls;
+use crate::given::{Range, Ticket, take_calls};
 
 /// The inputs that each workflow runs on.
 const INPUTS: [u64; 4] = [0, 1, 4, 7];
@@ -209,7 +209,18 @@ pub fn instances() {
         black_box((Machine::keep::<T> as Kept<T>, Machine::take::<T> as Taken<T>));
         black_box((Machine::pass::<T> as Passed<T>, Machine::outcome::<T> as Had<T>));
     }
+    fn arguments<T: Travel>() {
+        black_box(Args::<T>::encoded as fn(&Args<T>) -> _);
+        black_box(Encoded::<'static, T>::decoded as fn(&Encoded<'static, T>) -> _);
+    }
+    arguments::<(u64,)>();
+    arguments::<(u64, u64)>();
+    arguments::<(String,)>();
+    arguments::<(Vec<Ticket>,)>();
+    arguments::<(Option<Option<u64>>,)>();
     of::<u64>();
+    of::<Result<String, String>>();
+    of::<Range<u64>>();
     of::<usize>();
     of::<bool>();
     of::<String>();
