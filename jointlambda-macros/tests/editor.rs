@@ -151,6 +151,31 @@ impl Editor {
         assert_eq!(places.len(), places.iter().map(line).collect::<BTreeSet<_>>().len(), "{mark}: {found}");
         places.iter().map(line).collect()
     }
+
+    /// The source after "rename" on the word after a mark.
+    fn renamed(&mut self, mark: &str, name: &str) -> String {
+        let at = json!({ "textDocument": { "uri": self.file }, "position": position(mark), "newName": name });
+        let answer = self.ask("textDocument/rename", at);
+        let edits =
+            answer["documentChanges"][0]["edits"].as_array().unwrap_or_else(|| panic!("{mark}: {answer}"));
+        let mut lines: Vec<String> = text(SOURCE).split('\n').map(str::to_owned).collect();
+        let place = |edit: &Value| {
+            let number =
+                |end: &str, part: &str| edit["range"][end][part].as_u64().expect("a number") as usize;
+            (number("start", "line"), number("start", "character"), number("end", "character"))
+        };
+        // From the end, so that the places of the other edits stay valid.
+        for (line, from, to) in edits.iter().map(place).collect::<BTreeSet<_>>().into_iter().rev() {
+            lines[line].replace_range(from..to, name);
+        }
+        lines.join("\n")
+    }
+
+    /// What the editor shows when the mouse is over the word after a mark.
+    fn hover(&mut self, mark: &str) -> String {
+        let at = json!({ "textDocument": { "uri": self.file }, "position": position(mark) });
+        self.ask("textDocument/hover", at)["contents"]["value"].as_str().unwrap_or_default().to_owned()
+    }
 }
 
 impl Drop for Editor {
@@ -212,7 +237,7 @@ fn project() -> PathBuf {
 }
 
 #[test]
-fn going_to_a_definition_has_one_target() {
+fn an_editor_finds_renames_and_explains_each_name_as_in_plain_rust() {
     if !Command::new("rust-analyzer").arg("--version").output().is_ok_and(|output| output.status.success()) {
         eprintln!("rust-analyzer is not installed, so nothing was asked");
         return;
@@ -229,4 +254,16 @@ fn going_to_a_definition_has_one_target() {
     ];
     let found = expected.map(|(mark, _)| (mark, editor.definitions(mark)));
     assert_eq!(found, expected.map(|(mark, declaration)| (mark, BTreeSet::from([line_of(declaration)]))));
+
+    for mark in ["home", "on", "failover"] {
+        assert_eq!(editor.renamed(mark, "EAST"), text(SOURCE).replace("AWS", "EAST"), "{mark}");
+    }
+    assert_eq!(editor.renamed("call", "cost_of"), text(SOURCE).replace("price_of", "cost_of"));
+
+    for (mark, declaration) in
+        [("call", "async fn price_of(item: String) -> u64"), ("variable", "price: u64")]
+    {
+        let shown = editor.hover(mark);
+        assert!(shown.contains(declaration) && !shown.contains("__"), "{mark}: {shown}");
+    }
 }
