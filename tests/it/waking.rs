@@ -146,6 +146,7 @@ fn a_wait_of_a_year_ends() {
         let (client, began) = (clouds.client(), Instant::now());
         let run = client.start("key", LENGTH).await.unwrap();
         let length = tokio::select! {
+            biased;
             length = client.result(&run) => length.unwrap(),
             never = clouds.sweep_every(HOUR) => match never {},
         };

@@ -171,6 +171,7 @@ impl<W: Workflow> Embedded<W> {
     pub async fn sweep_every(&self, pause: Duration) -> Infallible {
         loop {
             tokio::select! {
+                biased;
                 () = tokio::time::sleep(pause) => {}
                 () = self.clouds.answered() => {}
                 () = self.clouds.skip_wait() => {}

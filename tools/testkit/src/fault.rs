@@ -64,10 +64,10 @@ struct Copy {
 #[derive(Default)]
 pub struct Faults {
     state: Mutex<State>,
-    /// How many operations have begun.
-    begun: tokio::sync::watch::Sender<u64>,
-    /// Whether held executions may continue. `None` if they continue after [`HOLD`].
-    released: Option<tokio::sync::watch::Sender<bool>>,
+    /// Announces each operation.
+    begun: Notify,
+    /// Announces that held executions may continue. `None` if they continue after [`HOLD`].
+    released: Option<Notify>,
     watch: Watch,
     /// The schedule as text, for the record.
     scheduled: String,
@@ -85,6 +85,7 @@ struct State {
     log: Vec<Operation>,
     /// How many scheduled faults have happened.
     happened: usize,
+    is_released: bool,
 }
 
 impl Faults {
@@ -98,20 +99,20 @@ impl Faults {
     /// for days, as when a platform freezes a process.
     pub fn frozen(schedule: &Schedule) -> Arc<Self> {
         let state = State { schedule: schedule.0.iter().copied().collect(), ..State::default() };
-        let released = Some(tokio::sync::watch::Sender::default());
-        Arc::new(Faults::of(state, released, schedule))
+        Arc::new(Faults::of(state, Some(Notify::new()), schedule))
     }
 
-    fn of(state: State, released: Option<tokio::sync::watch::Sender<bool>>, schedule: &Schedule) -> Self {
+    fn of(state: State, released: Option<Notify>, schedule: &Schedule) -> Self {
         testing::install(&Points);
-        let (begun, watch) = (tokio::sync::watch::Sender::default(), Watch::default());
+        let (begun, watch) = (Notify::new(), Watch::default());
         Faults { state: Mutex::new(state), begun, released, watch, scheduled: schedule.to_string() }
     }
 
     /// Lets held executions continue, and holds no others.
     pub fn release(&self) {
         if let Some(released) = &self.released {
-            released.send_replace(true);
+            self.lock().is_released = true;
+            released.notify_waiters();
         }
     }
 
@@ -119,10 +120,19 @@ impl Faults {
     async fn hold(&self) {
         match &self.released {
             None => tokio::time::sleep(HOLD).await,
-            Some(released) => {
-                // The sender lives as long as `self`.
-                let _ = released.subscribe().wait_for(|&released| released).await;
+            Some(released) => self.until(released, |state| state.is_released).await,
+        }
+    }
+
+    /// Waits until something holds. tokio's `watch` would wake several waiters in a random order, and the
+    /// same schedule would give different runs.
+    async fn until(&self, changes: &Notify, holds: impl Fn(&State) -> bool) {
+        loop {
+            let changed = changes.notified();
+            if holds(&self.lock()) {
+                return;
             }
+            changed.await;
         }
     }
 
@@ -138,8 +148,7 @@ impl Faults {
 
     /// Waits until operation `number` has begun.
     pub async fn reached(&self, number: u64) {
-        // The sender lives as long as `self`.
-        let _ = self.begun.subscribe().wait_for(|&begun| begun > number).await;
+        self.until(&self.begun, |state| state.log.len() as u64 > number).await;
     }
 
     /// How many of the scheduled faults have happened.
@@ -198,7 +207,7 @@ impl Faults {
         let mut state = self.lock();
         let number = state.log.len() as u64;
         state.log.push(operation);
-        self.begun.send_replace(number + 1);
+        self.begun.notify_waiters();
         let action = state.schedule.remove(&number).filter(|action| action.applies_to(operation));
         state.happened += usize::from(action.is_some());
         action
@@ -332,5 +341,46 @@ impl Handler for FaultyHandler {
 
     async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
         self.execute(None, self.inner.abandon(function, envelope, given_up)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
+
+    use super::*;
+
+    #[test]
+    fn held_executions_continue_in_the_same_order_each_time() {
+        let order = || {
+            virtual_time(0, async {
+                let (faults, order) =
+                    (Faults::frozen(&Schedule::default()), Arc::new(Mutex::new(Vec::new())));
+                let held = (0..20).map(|number| {
+                    let (faults, order) = (faults.clone(), order.clone());
+                    tokio::spawn(async move {
+                        faults.hold().await;
+                        order.lock().unwrap().push(number);
+                    })
+                });
+                let held: Vec<_> = held.collect();
+                tokio::time::sleep(HOLD * 2).await;
+                assert_eq!(order.lock().unwrap().len(), 0);
+                faults.release();
+                futures_util::future::join_all(held).await;
+                order.lock().unwrap().clone()
+            })
+        };
+        assert_eq!(order(), order());
+    }
+
+    #[test]
+    #[should_panic(expected = "is used within `Faults::client`")]
+    fn a_crash_outside_of_an_execution_panics_instead_of_hanging() {
+        virtual_time(0, async {
+            let clouds = LocalClouds::new(Config::of([CloudConfig::aws("AWS")])).unwrap();
+            let faults = Faults::new(&Schedule(vec![(0, Action::CrashBefore)]));
+            _ = faults.wrap(clouds.backends_for_client())[0].table.runs(None, 1).await;
+        });
     }
 }
