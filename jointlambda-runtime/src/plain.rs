@@ -266,7 +266,7 @@ pub(crate) fn check_first(k: usize, branches: usize) {
     );
 }
 
-/// Runs two to twelve different branches at the same time, each a call or an `async` block, and waits for
+/// Runs up to twelve different branches at the same time, each a call or an `async` block, and waits for
 /// all. Returns their values as a tuple.
 #[macro_export]
 macro_rules! join {

@@ -63,7 +63,10 @@ impl Turns {
     fn poll(&mut self, context: &mut Context<'_>, poll: PollOne<'_>) -> Poll<()> {
         // Register before the list is taken: a future that is woken after this wakes the task again.
         self.woken.around.register(context.waker());
-        let numbers = std::mem::take(&mut *self.woken.numbers());
+        let mut numbers = std::mem::take(&mut *self.woken.numbers());
+        // Poll each future once. Otherwise one that wakes itself twice would double the list in each round.
+        numbers.sort_unstable();
+        numbers.dedup();
         for number in numbers {
             self.poll_one(number, poll);
         }
@@ -92,7 +95,7 @@ pub(super) async fn together<T, U>(items: Vec<T>, at_once: usize, branch: impl A
     let (mut items, mut futures, mut results) = (items.into_iter(), Vec::new(), Vec::new());
     let mut poll = |number: usize, context: &mut Context<'_>| {
         if number == futures.len() {
-            futures.push(Some(Box::pin(branch(items.next().expect("there is one for each number")))));
+            futures.push(Some(Box::pin(branch(items.next().expect("each number has an item")))));
             results.push(None);
         }
         let future = futures[number].as_mut().expect("a future that has ended is not polled");
@@ -106,11 +109,16 @@ pub(super) async fn together<T, U>(items: Vec<T>, at_once: usize, branch: impl A
 
 #[cfg(test)]
 mod tests {
-    use std::{future::pending, time::Duration};
+    use std::{
+        future::pending,
+        pin::pin,
+        sync::atomic::{AtomicUsize, Ordering::Relaxed},
+        time::Duration,
+    };
 
     use tokio::time::{Instant, timeout};
 
-    use super::together;
+    use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn all_run_side_by_side_and_come_in_order() {
@@ -123,6 +131,31 @@ mod tests {
         assert_eq!(together((0..100).collect(), usize::MAX, each).await, (0..100).collect::<Vec<_>>());
         assert_eq!(begun.elapsed(), Duration::from_millis(100));
         assert!(together(Vec::new(), 1, each).await.is_empty());
+    }
+
+    #[tokio::test]
+    async fn branches_can_run_on_other_threads() {
+        let sums = tokio::spawn(async {
+            let added = String::from("four");
+            together(vec![1, 2], 1, async move |n: usize| n + added.len()).await
+        });
+        assert_eq!(sums.await.unwrap(), [5, 6]);
+    }
+
+    #[test]
+    fn a_branch_that_is_woken_twice_is_polled_once() {
+        let polls = AtomicUsize::new(0);
+        let restless = async |()| {
+            poll_fn(|context| {
+                polls.fetch_add(1, Relaxed);
+                (0..2).for_each(|_| context.waker().wake_by_ref());
+                Poll::<()>::Pending
+            })
+            .await;
+        };
+        let mut all = pin!(together(vec![()], 1, restless));
+        (0..10).for_each(|_| _ = all.as_mut().poll(&mut Context::from_waker(Waker::noop())));
+        assert_eq!(polls.load(Relaxed), 10);
     }
 
     #[tokio::test(start_paused = true)]
