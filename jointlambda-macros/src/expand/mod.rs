@@ -112,21 +112,21 @@ fn expand_function(function: &Function) -> TokenStream {
     }};
     if function.placement.batch.is_some() {
         return quote_spanned! {ident.span()=>
-            __private::Start::Batch(|args| {
-                __private::start_batch(args, |items: ::std::vec::Vec<#(#types)*>| #ident(items), #is_err)
+            __private::Start::Batch(|__args| {
+                __private::start_batch(__args, |__items: ::std::vec::Vec<#(#types)*>| #ident(__items), #is_err)
             })
         };
     }
-    let args: Vec<_> = (0..types.len()).map(|i| format_ident!("a{i}")).collect();
-    let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(args).decoded()?);
+    let args: Vec<_> = (0..types.len()).map(|i| format_ident!("__a{i}")).collect();
+    let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(__args).decoded()?);
     let start = match &function.placement.retry.unless {
         Some(unless) => quote_spanned! {ident.span()=>
-            |args| {
+            |__args| {
                 __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #ident(#(#args),*), #unless)
             }
         },
         None => quote_spanned! {ident.span()=>
-            |args| {
+            |__args| {
                 __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #ident(#(#args),*), #is_err)
             }
         },
@@ -155,7 +155,7 @@ fn travelling(ty: &Type) -> TokenStream {
 fn expand_impl(model: &Model) -> TokenStream {
     let workflow = &model.workflow;
     let (ident, function, output) = (&workflow.type_ident, &workflow.ident, travelling(&workflow.output));
-    let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("a{i}")).collect();
+    let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("__a{i}")).collect();
     let (input, pattern) = match &args[..] {
         [arg] => (input(workflow), quote!(#arg)),
         _ => (input(workflow), quote!((#(#args,)*))),

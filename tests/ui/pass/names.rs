@@ -50,6 +50,7 @@ jointlambda::workflow! {
         for __each in __items {
             __residual += double(__each).await;
         }
+        __residual += a0(args(items(1).await).await).await;
         let machine = Machine { state: travel(__residual) };
         if let Option::Some(y) = find(machine.state).await { Ok(double(y).await) } else { Ok(__v0) }
     }
@@ -62,6 +63,21 @@ jointlambda::workflow! {
     #[function]
     async fn find(x: u32) -> Option {
         if x > 1 { Option::Some(x) } else { Option::Nothing }
+    }
+
+    #[function(batch(size = 2, wait = "1s"))]
+    async fn items(all: ::std::vec::Vec<u32>) -> ::std::vec::Vec<u32> {
+        all
+    }
+
+    #[function]
+    async fn args(x: u32) -> u32 {
+        x
+    }
+
+    #[function]
+    async fn a0(x: u32) -> u32 {
+        x
     }
 
     struct Machine {
