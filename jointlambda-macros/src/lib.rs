@@ -65,10 +65,18 @@ pub(crate) enum Form {
 
 /// The whole expansion. Tests call it without a compiler.
 pub(crate) fn expand_block(input: TokenStream, form: Form) -> TokenStream {
-    match form {
+    guarded(input, |input| match form {
         Form::Items => expand_items(input, Diagnostics::new()),
         Form::Module { args } => expand_module(input, &args),
-    }
+    })
+}
+
+/// Turns a panic of `expand` into an error beside the input as written.
+fn guarded(input: TokenStream, expand: impl FnOnce(TokenStream) -> TokenStream) -> TokenStream {
+    catch_unwind(AssertUnwindSafe(|| expand(input.clone()))).unwrap_or_else(|panic| {
+        let errors = internal_error(&*panic).into_errors();
+        quote!(#input #(#errors)*)
+    })
 }
 
 fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
@@ -111,7 +119,7 @@ fn expand_items(input: TokenStream, mut diagnostics: Diagnostics) -> TokenStream
     if !diagnostics.is_empty() {
         return fallback::fallback(&source, diagnostics);
     }
-    // If a pass panics, that is reported like any other error, beside the items as written.
+    // From here on the items are known. So after a panic they are emitted without our attributes.
     let expanded = catch_unwind(AssertUnwindSafe(|| expand_valid(&source)));
     match expanded.unwrap_or_else(|panic| Err(internal_error(&*panic))) {
         Ok(generated) => {

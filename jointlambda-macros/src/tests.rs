@@ -10,7 +10,7 @@ use std::collections::HashSet;
 use proc_macro2::TokenStream;
 use quote::quote;
 
-use crate::{Form, diagnostics::Diagnostics, expand_block, parse, resolve, validate};
+use crate::{Form, diagnostics::Diagnostics, expand_block, guarded, parse, resolve, validate};
 
 fn expand(input: TokenStream) -> String {
     expand_block(input, Form::Items).to_string()
@@ -37,6 +37,14 @@ fn errors(output: &str) -> usize {
 #[track_caller]
 fn assert_holds(output: &str, item: TokenStream) {
     assert!(output.contains(&item.to_string()), "`{item}` is not in:\n{output}");
+}
+
+#[test]
+fn a_panic_becomes_one_error_beside_the_items() {
+    let output = guarded(good(), |_| panic!("a pass is wrong")).to_string();
+    assert_eq!(errors(&output), 1, "{output}");
+    assert!(output.contains("internal error of jointlambda-macros: a pass is wrong"), "{output}");
+    assert_holds(&output, good());
 }
 
 #[test]
