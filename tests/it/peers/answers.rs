@@ -107,6 +107,13 @@ fn a_workflow_goes_on_with_the_answer() {
 }
 
 #[test]
+fn a_test_answers_a_ticket_that_is_older_than_its_run() {
+    // The client makes the ticket, and then needs five minutes to store the run.
+    let slow_start = answered(said("yes")).fault("0:HoldBefore");
+    assert_eq!(both::<asking::Ask>(&slow_start, "1h".to_owned()), said("yes"));
+}
+
+#[test]
 fn without_an_answer_the_time_is_up() {
     assert_eq!(both::<asking::Ask>(&Conditions::default(), "5s".to_owned()), too_late());
 }

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::time::Instant;
+use tokio::{sync::RwLock, time::Instant};
 
 use crate::harness::CLIENT_TRIES;
 use jointlambda_runtime::{
@@ -62,16 +62,27 @@ impl Answers {
     }
 
     /// Answers the tickets that are created on this thread with a client, as somebody outside would do. This
-    /// lasts until the returned value is dropped. If the client crashes, it is started again.
-    pub fn by<W: Workflow>(&self, client: &Arc<Client<W>>, faults: &Arc<Faults>) -> Subscription {
-        let (client, faults) = (client.clone(), faults.clone());
+    /// lasts until the returned value is dropped. If the client crashes, it is started again. The test holds
+    /// `starting` for writing while it starts the run.
+    pub fn by<W: Workflow>(
+        &self,
+        client: &Arc<Client<W>>,
+        faults: &Arc<Faults>,
+        starting: &Arc<RwLock<()>>,
+    ) -> Subscription {
+        let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());
         self.tell(move |made, answer| {
-            let (client, faults) = (client.clone(), faults.clone());
+            let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());
             async move {
                 for _ in 0..CLIENT_TRIES {
                     let signalled = client.signal_encoded(&made.ticket, &answer);
                     match faults.client(signalled).await {
                         None | Some(Err(SignalError::Fault(_))) => {}
+                        // The code before the first call runs before the run is stored. Only a test can
+                        // know such a ticket that early.
+                        Some(Err(SignalError::NoSuchRun)) if starting.try_read().is_err() => {
+                            drop(starting.read().await);
+                        }
                         // The ticket belongs to a copy that did not count, or no run waits for it any more.
                         // Such an answer changes nothing.
                         Some(_) => return,

@@ -313,8 +313,11 @@ impl Conditions {
         W::Input: Clone,
     {
         let harness = Harness::<W>::of(self, Faults::new(schedule), Options::default(), |_| ())?;
-        let _answering = self.answers.by(&harness.client, &harness.faults);
+        let starting = Arc::default();
+        let _answering = self.answers.by(&harness.client, &harness.faults, &starting);
+        let guard = starting.write().await;
         let run = harness.start("test", &input).await?;
+        drop(guard);
         let ended = harness.end_of(&run).await?;
         harness.drain_events().await;
         harness.check().map_err(|why| format!("the run broke a promise of jointlambda's: {why}"))?;
