@@ -421,7 +421,8 @@ fn example(definition: &Definition, name: &str) -> String {
     let fields = definition.params.iter().map(|param| format!("\"{param}\": …"));
     match definition.params {
         [] => format!("{name} run"),
-        [_] => format!("{name} run --input '…'"),
+        [""] => format!("{name} run --input '<JSON>'"),
+        [param] => format!("{name} run --input '<{param} as JSON>'"),
         _ => format!("{name} run --input '{{{}}}'", fields.collect::<Vec<_>>().join(", ")),
     }
 }

@@ -139,6 +139,14 @@ fn advice(error: &clap::Error) -> Option<&'static str> {
     }
 }
 
+/// The command whose `--help` explains a command line: the program, with `word` if that is a subcommand.
+pub(super) fn usage(command: &clap::Command, program: String, word: Option<std::ffi::OsString>) -> String {
+    match word.and_then(|word| command.find_subcommand(word)) {
+        Some(subcommand) => format!("{program} {}", subcommand.get_name()),
+        None => program,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -147,6 +155,13 @@ mod tests {
     fn trouble_is_one_line_and_a_hint() {
         let trouble = Trouble::new("first\nsecond").hint("do\tthis");
         assert_eq!(trouble.lines(), "error: first second\nhint: do this\n");
+    }
+
+    #[test]
+    fn a_hint_names_the_help_of_the_subcommand() {
+        let command = clap::Command::new("program").subcommand(clap::Command::new("list"));
+        let of = |word: Option<&str>| usage(&command, "program".to_owned(), word.map(Into::into));
+        assert_eq!([of(Some("list")), of(Some("xyz")), of(None)], ["program list", "program", "program"]);
     }
 
     #[test]

@@ -152,6 +152,7 @@ impl<W: Workflow> Program<W> {
             Some(version) => command.version(version),
             None => command,
         };
+        let usage = exit::usage(&command, args::program_name(definition), std::env::args_os().nth(1));
         let matches = match command.try_get_matches() {
             Ok(matches) => matches,
             Err(help) if !help.use_stderr() => {
@@ -162,10 +163,7 @@ impl<W: Workflow> Program<W> {
                 let _ = help.print();
                 return Ok(ExitCode::from(exit::FAILED));
             }
-            Err(error) => {
-                let usage = args::program_name(definition);
-                return Err(Trouble::of_the_command_line(&error, &usage));
-            }
+            Err(error) => return Err(Trouble::of_the_command_line(&error, &usage)),
         };
         let platforms = self.clouds.platforms;
         match matches.subcommand() {
