@@ -64,7 +64,9 @@ pub(super) fn list<W: Workflow>(
     let text = if args.json {
         json::document(W::definition().name, Object::of(&list, &errors)?)?
     } else {
-        table(&list, &errors, which, now())
+        // Only a terminal has a width. A file or a pipe gets whole lines.
+        let width = console::Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| columns.into());
+        table(&list, &errors, which, now(), width)
     };
     print(&text)?;
     Ok(ExitCode::SUCCESS)
@@ -138,7 +140,7 @@ pub(super) fn now() -> Timestamp {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 
-fn table(list: &RunList, errors: &Errors, which: Which, now: Timestamp) -> String {
+fn table(list: &RunList, errors: &Errors, which: Which, now: Timestamp, width: usize) -> String {
     if list.runs.is_empty() && list.unreadable == 0 {
         let none = match which {
             Which::Open => "no run is open; `--all` lists those that have ended too\n",
@@ -146,8 +148,10 @@ fn table(list: &RunList, errors: &Errors, which: Which, now: Timestamp) -> Strin
         };
         return none.to_owned();
     }
+    let mut rows: Vec<_> = list.runs.iter().map(|run| cells(run, errors, now)).collect();
+    jointlambda_text::fit(&mut rows, width.saturating_sub("  ".len()));
     let mut text = String::new();
-    aligned(&mut text, &list.runs.iter().map(|run| cells(run, errors, now)).collect::<Vec<_>>());
+    aligned(&mut text, &rows);
     if list.truncated {
         let shown = figures::count(list.runs.len() as u64);
         let next = next_page(list).map(|page| format!(": `--page {}` goes on", shell_word(&page)));
@@ -207,7 +211,9 @@ mod tests {
         let errors = Errors::from([(runs[2].run.clone(), error)]);
         let mut list = RunList::default();
         (list.runs, list.unreadable, list.truncated) = (runs, 1, true);
-        insta::assert_snapshot!(table(&list, &errors, Which::Open, 10_000));
-        assert!(table(&RunList::default(), &Errors::new(), Which::Open, 0).contains("--all"));
+        insta::assert_snapshot!(table(&list, &errors, Which::Open, 10_000, usize::MAX));
+        let narrow = table(&list, &errors, Which::Open, 10_000, 60);
+        assert_eq!(jointlambda_text::widest(narrow.lines().take(3)), 60, "{narrow}");
+        assert!(table(&RunList::default(), &Errors::new(), Which::Open, 0, 80).contains("--all"));
     }
 }

@@ -48,6 +48,22 @@ pub fn table(rows: &[Vec<String>]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
+/// Truncates cells so that their [`table`] fits into `room` columns. The widest columns lose most, and none
+/// is made narrower than 8.
+pub fn fit(rows: &mut [Vec<String>], room: usize) {
+    const NARROWEST: usize = 8;
+    let mut widths = widths(rows);
+    let gaps = 2 * widths.iter().rposition(|&width| width > 0).unwrap_or(0);
+    for _ in room..widths.iter().sum::<usize>() + gaps {
+        if let Some(widest) = widths.iter_mut().filter(|width| **width > NARROWEST).max() {
+            *widest -= 1;
+        }
+    }
+    for (cell, &width) in rows.iter_mut().flat_map(|row| row.iter_mut().zip(&widths)) {
+        *cell = cut(cell, width).into_owned();
+    }
+}
+
 /// Whether a terminal would obey a character instead of showing it. These are the control codes C0 and C1,
 /// except line ends and tabs, and characters that reverse or end a line of text.
 pub fn is_unseen(c: char) -> bool {
@@ -113,6 +129,18 @@ mod tests {
         let ends: Vec<_> = lines.iter().map(|line| width(line)).collect();
         assert_eq!(ends, [12; 5], "{lines:#?}");
         assert_eq!((cut("注文-東京", 5).as_ref(), cut("monday", 6).as_ref()), ("注文…", "monday"));
+    }
+
+    #[test]
+    fn the_widest_columns_are_cut_until_a_table_fits() {
+        let fitted = |room| {
+            let mut rows = [["monday-01", "failed", "no page with this name"].map(str::to_owned).to_vec()];
+            fit(&mut rows, room);
+            table(&rows).remove(0)
+        };
+        assert_eq!(fitted(41), "monday-01  failed  no page with this name");
+        assert_eq!(fitted(30), "monday-01  failed  no page wi…");
+        assert_eq!(fitted(0), "monday-…  failed  no page…");
     }
 
     #[test]
