@@ -110,6 +110,7 @@ impl Sender<'_> {
                 return Ok(());
             }
             if !answer.closed {
+                let is_full = arrival.rule().is_due(answer.counters());
                 let row = match answer.row {
                     Some(row) => row,
                     None => self.rows.get(def.on, &key).await?.unwrap_or_default(),
@@ -119,7 +120,7 @@ impl Sender<'_> {
                     if row.body.is_some() {
                         return if again { self.invoke(one).await } else { Ok(()) };
                     }
-                    if answer.filled < gathers.size {
+                    if !is_full {
                         batch.due = table.now().saturating_add(gathers.wait_ms);
                     }
                     return self.call_for(one, batch).await;

@@ -313,16 +313,17 @@ impl Decider<'_> {
     /// was first.
     pub(crate) async fn fan_in(self, full: Full) -> Result<Option<(Instance, Settled)>, Fault> {
         let node = self.runtime.node(full.join.node)?;
-        let mut continuation = match self.glue_after(&full, node).await? {
-            Ok(continuation) => continuation,
+        match without_value(&full) {
+            None => {}
             // Another copy may have seen one more branch, which has a value.
-            Err(ended) if full.frame.first.is_some() => {
+            Some(ended) if full.frame.first.is_some() => {
                 let settled = self.commit_end(&full.join, ended.ended).await?;
                 let goes_on = self.should_continue(&full.join, &settled).await?;
                 return Ok(goes_on.then_some((full.join, settled)));
             }
-            Err(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
-        };
+            Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
+        }
+        let mut continuation = self.glue_after(&full, node).await?;
         let Full { mut join, last, .. } = full;
         check_calls(self.runtime.definition, &join.frames, &continuation)?;
         let is_bare = self.is_bare(node, &continuation);
@@ -351,13 +352,13 @@ impl Decider<'_> {
         if !node.pure || node.tail {
             return Ok(None);
         }
-        Ok(match self.glue_after(full, node).await? {
-            Ok(continuation) if self.is_bare(node, &continuation) => {
-                Some(Settled::Next(Next { continuation, objects: full.join.objects, stamp: full.last }))
-            }
-            Ok(_) => None,
-            Err(ended) => Some(Settled::Ended(ended)),
-        })
+        let continuation = self.glue_after(full, node).await?;
+        let is_bare = self.is_bare(node, &continuation);
+        Ok(is_bare.then_some(Settled::Next(Next {
+            continuation,
+            objects: full.join.objects,
+            stamp: full.last,
+        })))
     }
 
     /// Like [`undecided_fan_in`](Self::undecided_fan_in), but without the values, which may no longer exist.
@@ -401,12 +402,8 @@ impl Decider<'_> {
         self.runtime.definition.function_of(def).filter(|function| function.batch.is_none()).map(|_| next)
     }
 
-    /// Runs the glue after a full fan-in. Returns the end of a branch without a value instead, if there is
-    /// one, because then nothing can continue.
-    async fn glue_after(self, full: &Full, node: &NodeDef) -> Result<Result<Continuation, Arrived>, Fault> {
-        if let Some(ended) = without_value(full) {
-            return Ok(Err(ended));
-        }
+    /// Runs the glue after a full fan-in whose branches all have values.
+    async fn glue_after(self, full: &Full, node: &NodeDef) -> Result<Continuation, Fault> {
         let Full { join, frame, arrived, .. } = full;
         let values: Vec<_> = arrived
             .iter()
@@ -422,7 +419,7 @@ impl Decider<'_> {
         let (frames, vars) = self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
         let machine = Machine::new(runtime.definition, runtime.code, node.resume, Input::Branches(branches))
             .with_context(&frames, join.turns.clone(), vars);
-        glue(runtime, &join.actor, node.name, machine).map(Ok)
+        glue(runtime, &join.actor, node.name, machine)
     }
 }
 
