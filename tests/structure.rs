@@ -31,7 +31,7 @@ fn tree(arguments: &[&str]) -> String {
 
 #[test]
 fn a_function_program_has_neither_the_command_nor_embedded_clouds_nor_a_test_hook() {
-    for provider in ["aws", "aliyun"] {
+    for provider in ["aws", "aliyun", "server"] {
         let of_program = ["--package", "monte-carlo", "--no-default-features", "--features", provider];
         let tree = tree(&[&of_program[..], &["--format", "{p} [{f}]"]].concat());
         let line = |name: &str| tree.lines().find(|line| line.split(' ').next() == Some(name));
@@ -52,11 +52,33 @@ fn a_function_program_has_neither_the_command_nor_embedded_clouds_nor_a_test_hoo
             "jointlambda-web",
             "maud",
         ] {
-            assert_eq!(line(left_out), None, "{provider}");
+            // The program of a server has a command line of its own.
+            if (provider, left_out) != ("server", "clap") {
+                assert_eq!(line(left_out), None, "{provider}");
+            }
         }
         let runtime = line("jointlambda-runtime").expect("it is what runs");
         assert!(!runtime.contains("testing"), "{provider}: {runtime}");
     }
+}
+
+#[test]
+fn the_facade_lists_its_few_names() {
+    fn names(tree: &UseTree) -> usize {
+        match tree {
+            UseTree::Path(path) => names(&path.tree),
+            UseTree::Group(group) => group.items.iter().map(names).sum(),
+            UseTree::Name(_) | UseTree::Rename(_) => 1,
+            UseTree::Glob(_) => panic!("with `*`, each new item of another crate would become public"),
+        }
+    }
+    let file = syn::parse_file(&fs::read_to_string(workspace().join("src/lib.rs")).unwrap()).unwrap();
+    let exported = file.items.iter().map(|item| match item {
+        Item::Use(used) if matches!(used.vis, syn::Visibility::Public(_)) => names(&used.tree),
+        _ => 0,
+    });
+    let exported: usize = exported.sum();
+    assert!((20..=28).contains(&exported), "{exported} names");
 }
 
 #[test]

@@ -29,6 +29,9 @@ pub const DEFAULT_OBJECT_LIFETIME: Duration = Duration::from_secs(16 * 24 * 3600
 /// };
 /// assert_eq!(config.clouds.len(), 2);
 /// ```
+///
+/// Fields may be added to this struct and to those in it. They are not `#[non_exhaustive]`, because that would
+/// forbid the `..` above. So end each literal with `..`.
 #[derive(Clone, Debug, Default)]
 pub struct Config {
     /// The clouds; their order gives their indices.
