@@ -12,20 +12,27 @@ use std::{
 
 use fastrand::Rng;
 use proc_macro2::{Delimiter, Group, Ident, Span, TokenStream, TokenTree};
+use quote::{ToTokens as _, quote};
 
-use crate::{Form, expand_block};
+use crate::{Form, expand_block, init, scan};
 
 /// How many mutants are tried, unless `MUTANTS` says otherwise.
 const MUTANTS: usize = 20_000;
 /// The size of the stack of rustc's threads, in bytes.
 const STACK: usize = 8 << 20;
-/// Clouds and functions for workflows in the tests that declare none.
-const GIVEN: &str = r#"
-    const AWS: Cloud = Cloud::aws("us-east-1");
-    const ALI: Cloud = Cloud::aliyun("us-east-1");
-    #[function(on = AWS)] async fn double(x: u64) -> u64 { 2 * x }
-    #[function(on = ALI)] async fn maybe(x: u64) -> Option<u64> { Some(x) }
-"#;
+/// Clouds and functions that the tests' own macros add to their workflows, each with the text that shows
+/// that a workflow already has it.
+const GIVEN: [(&str, &str); 6] = [
+    (
+        "Cloud ::",
+        r#"const AWS: Cloud = Cloud::aws("us-east-1"); const ALI: Cloud = Cloud::aliyun("us-east-1");"#,
+    ),
+    ("fn double", "#[function(on = AWS)] async fn double(x: u64) -> u64 { 2 * x }"),
+    ("fn add", "#[function(on = ALI, failover = [AWS])] async fn add(x: u64, y: u64) -> u64 { x + y }"),
+    ("fn halve", "#[function(on = ALI)] async fn halve(x: u64) -> Result<u64> { Ok(x / 2) }"),
+    ("fn maybe", "#[function(on = ALI)] async fn maybe(x: u64) -> Option<u64> { Some(x) }"),
+    ("fn list", "#[function(on = AWS, pure)] async fn list(n: u64) -> Vec<u64> { (0..n).collect() }"),
+];
 /// Words that matter to the macro.
 const WORDS: &[&str] = &[
     "await",
@@ -74,21 +81,31 @@ const WORDS: &[&str] = &[
     "x",
 ];
 
-/// The content of all `workflow!` blocks and shapes in the tests.
+/// Literals at the edges of what attributes and format strings accept.
+const LITERALS: &str = r##"
+    0 1 2 129 4294967296 340282366920938463463374607431768211455 1u8 0.0 0.3 1e999 'x' b"x" c"x" r#"{x}"#
+    "" "0s" "1ms" "1.5h" "2 days" "99999999999999999999d" "-1s" "é" "{" "{x" "{0:1$}" "{x:.*}" "{{x}}"
+"##;
+
+/// The content of all workflows and shapes in the tests and examples.
 fn seeds() -> Vec<TokenStream> {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests");
     let mut seeds = Vec::new();
-    for folder in ["it", "ui/graph", "ui/parse", "ui/pass", "ui/types"] {
-        let mut files: Vec<_> =
-            fs::read_dir(tests.join(folder)).unwrap().map(|file| file.unwrap().path()).collect();
-        files.sort();
-        for file in files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")) {
-            if let Ok(tokens) = fs::read_to_string(file).unwrap().parse() {
-                find_workflows(tokens, &mut seeds);
-            }
-        }
+    for folder in ["../tests/it", "../tests/ui", "../examples"] {
+        find_in_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut seeds);
     }
     seeds
+}
+
+fn find_in_files(path: &Path, found: &mut Vec<TokenStream>) {
+    if path.is_dir() {
+        let mut files: Vec<_> = fs::read_dir(path).unwrap().map(|file| file.unwrap().path()).collect();
+        files.sort();
+        files.iter().for_each(|file| find_in_files(file, found));
+    } else if path.extension().is_some_and(|extension| extension == "rs")
+        && let Ok(tokens) = fs::read_to_string(path).unwrap().parse()
+    {
+        find_workflows(tokens, found);
+    }
 }
 
 fn find_workflows(tokens: TokenStream, found: &mut Vec<TokenStream>) {
@@ -97,8 +114,9 @@ fn find_workflows(tokens: TokenStream, found: &mut Vec<TokenStream>) {
             && matches!(group.stream().into_iter().next(), Some(TokenTree::Ident(name)) if name == "workflow"))
     };
     if tokens.clone().into_iter().any(|tree| is_marked(&tree)) {
-        let has_clouds = tokens.to_string().contains("Cloud ::");
-        let given = if has_clouds { TokenStream::new() } else { GIVEN.parse().unwrap() };
+        let text = tokens.to_string();
+        let given = GIVEN.iter().filter(|(name, _)| !text.contains("Cloud ::") && !text.contains(name));
+        let given: TokenStream = given.map(|(_, item)| *item).collect::<String>().parse().unwrap();
         found.push(given.into_iter().chain(tokens).collect());
         return;
     }
@@ -122,7 +140,7 @@ fn mutate(tokens: TokenStream, donor: &TokenStream, random: &mut Rng) -> TokenSt
     }
     let from = random.usize(..=trees.len());
     let to = (from + random.usize(..4)).min(trees.len());
-    match random.u8(..8) {
+    match random.u8(..9) {
         0 => drop(trees.drain(from..to)),
         1 => {
             let again = trees[from..to].to_vec();
@@ -143,6 +161,10 @@ fn mutate(tokens: TokenStream, donor: &TokenStream, random: &mut Rng) -> TokenSt
             let word = random.choice(WORDS).expect("there are some");
             trees.splice(from..to, [Ident::new(word, Span::call_site()).into()]);
         }
+        6 if let Some(at) = (from..trees.len()).find(|&at| matches!(trees[at], TokenTree::Literal(_))) => {
+            let literals: Vec<_> = LITERALS.parse::<TokenStream>().unwrap().into_iter().collect();
+            trees[at] = random.choice(literals).expect("there are some");
+        }
         _ => drop(trees.splice(from..to, part(donor.clone(), random))),
     }
     trees.into_iter().collect()
@@ -158,6 +180,21 @@ fn part(tokens: TokenStream, random: &mut Rng) -> Vec<TokenTree> {
     }
     let from = random.usize(..=trees.len());
     trees[from..].iter().take(random.usize(1..12)).cloned().collect()
+}
+
+/// Gives a mutant to one of the three macros. `#[workflow_mod]` usually gets it wrapped in a module.
+fn expand(mutant: TokenStream, random: &mut Rng) -> TokenStream {
+    let none = TokenStream::new();
+    match random.u8(..20) {
+        0 => init::expand(&none, part(mutant, random).into_iter().collect()),
+        1 => {
+            let items = scan::split(mutant);
+            init::expand(&none, random.choice(&items).to_token_stream())
+        }
+        2 => expand_block(mutant.clone(), Form::Module { args: part(mutant, random).into_iter().collect() }),
+        3..10 => expand_block(quote!(pub mod m { #mutant }), Form::Module { args: none }),
+        _ => expand_block(mutant, Form::Items),
+    }
 }
 
 /// The messages of all `compile_error!`s, without the names in them.
@@ -189,7 +226,7 @@ fn try_mutants(count: usize, seed: u64) -> (usize, BTreeMap<String, usize>) {
         for _ in 0..random.usize(1..5) {
             mutant = mutate(mutant, random.choice(&seeds).expect("there are some"), &mut random);
         }
-        let output = catch_unwind(AssertUnwindSafe(|| expand_block(mutant.clone(), Form::Items)));
+        let output = catch_unwind(AssertUnwindSafe(|| expand(mutant.clone(), &mut random)));
         let mut errors = Vec::new();
         messages(output.unwrap_or_else(|_| panic!("the macro panics at:\n{mutant}")), &mut errors);
         expanded += usize::from(errors.is_empty());
