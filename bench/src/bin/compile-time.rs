@@ -1,24 +1,25 @@
-//! Measures how much longer `cargo check` takes because a workflow is in `workflow!`.
+//! Measures how much longer `cargo check` takes because a workflow is in `#[workflow_mod]`.
 //!
 //! Writes two packages with the same functions and the same workflow function: one with the macro, one as
-//! plain Rust. Then it changes the source of each and times `cargo check`.
+//! plain Rust. Then it changes the source of each in several ways, and times `cargo check`.
 
 use std::{
     fmt::Write as _,
     fs,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 const HELP: &str = "\
-How much longer a crate takes to check because its workflow is in `workflow!`.
+How much longer a crate takes to check because its workflow is in `#[workflow_mod]`.
 
-Usage: compile-time [--functions N] [--calls N] [--runs N] [--keep DIR]
+Usage: compile-time [--functions N] [--calls N] [--runs N] [--block] [--keep DIR]
 
   --functions N  functions to declare (100)
   --calls N      calls in the workflow function (300)
-  --runs N       times to check each package (7)
+  --runs N       times to check each package after each kind of change (7)
+  --block        use `workflow! { … }` instead of `#[workflow_mod]`
   --keep DIR     write the packages there and keep them; without it, under the system's
                  temporary directory, and they are removed afterwards";
 
@@ -26,15 +27,20 @@ struct Options {
     functions: usize,
     calls: usize,
     runs: usize,
+    is_block: bool,
     keep: Option<PathBuf>,
 }
 
 fn options() -> Result<Option<Options>, String> {
-    let mut options = Options { functions: 100, calls: 300, runs: 7, keep: None };
+    let mut options = Options { functions: 100, calls: 300, runs: 7, is_block: false, keep: None };
     let mut args = std::env::args().skip(1);
     while let Some(arg) = args.next() {
         if arg == "--help" || arg == "-h" {
             return Ok(None);
+        }
+        if arg == "--block" {
+            options.is_block = true;
+            continue;
         }
         let value = args.next().ok_or(format!("`{arg}` needs a value"))?;
         let number = || value.parse::<usize>().map_err(|_| format!("`{value}` is not a number"));
@@ -68,45 +74,84 @@ fn measure(options: &Options) -> Result<(), String> {
         std::env::temp_dir().join(format!("jointlambda-compile-time-{}", std::process::id()))
     });
     let source = source(options);
-    let packages = [("plain", plain(&source)), ("with_macro", with_macro(&source))];
+    let packages = [("plain", plain(&source)), ("with_macro", with_macro(&source, options.is_block))];
     let mut dirs = Vec::new();
     for (name, text) in &packages {
         dirs.push(write(&root, name, text).map_err(|error| format!("failed to write {name}: {error}"))?);
     }
-    let mut times = [Vec::new(), Vec::new()];
     for dir in &dirs {
         check(&root, dir)?; // builds the dependencies
     }
-    // In turns, so that a busy moment of the machine affects both.
-    for _ in 0..options.runs {
-        for (dir, times) in dirs.iter().zip(&mut times) {
-            times.push(check(&root, dir)?);
+    println!("{} functions, {} calls, medians of {} runs\n", options.functions, source.calls, options.runs);
+    println!("| `cargo check` | plain | with the macro | ratio |\n|---|---|---|---|");
+    for change in [Change::Touch, Change::Function, Change::Workflow, Change::NoCache] {
+        let mut times = [Vec::new(), Vec::new()];
+        // In turns, so that a busy moment of the machine affects both.
+        for run in 0..options.runs {
+            for (dir, times) in dirs.iter().zip(&mut times) {
+                change
+                    .make(&root, dir, run)
+                    .map_err(|error| format!("failed to change the source: {error}"))?;
+                times.push(check(&root, dir)?);
+            }
         }
+        let [plain, with_macro] = times.map(|mut times| {
+            times.sort();
+            times[times.len() / 2]
+        });
+        let ratio = with_macro.as_secs_f64() / plain.as_secs_f64();
+        println!(
+            "| {} | {} ms | {} ms | {ratio:.2} |",
+            change.name(),
+            plain.as_millis(),
+            with_macro.as_millis()
+        );
     }
     if options.keep.is_none() {
         _ = fs::remove_dir_all(&root);
     }
-    println!(
-        "{} functions, {} calls, {} runs of `cargo check` each",
-        options.functions, source.calls, options.runs
-    );
-    let medians = times.map(|mut times| {
-        times.sort();
-        (times[times.len() / 2], times[0], times[times.len() - 1])
-    });
-    for ((name, text), (median, fastest, slowest)) in packages.iter().zip(&medians) {
-        let lines = text.lines().count();
-        println!("{name:<11} median {median:>7.0?}  ({fastest:.0?} to {slowest:.0?}), {lines} lines");
-    }
-    println!("ratio       {:.2}", medians[1].0.as_secs_f64() / medians[0].0.as_secs_f64());
     Ok(())
 }
 
-/// Changes the package's source, and times `cargo check`.
+/// What happens to a package before it is checked.
+#[derive(Clone, Copy)]
+enum Change {
+    Touch,
+    Function,
+    Workflow,
+    NoCache,
+}
+
+impl Change {
+    fn name(self) -> &'static str {
+        match self {
+            Change::Touch => "after a save without a change",
+            Change::Function => "after an edit of a function",
+            Change::Workflow => "after an edit of the workflow function",
+            Change::NoCache => "without rustc's cache",
+        }
+    }
+
+    fn make(self, root: &Path, dir: &Path, run: usize) -> std::io::Result<()> {
+        let file = dir.join("src/lib.rs");
+        let mut text = fs::read_to_string(&file)?;
+        let mut add_term = |to: &str| {
+            let at = text.find(to).expect("the source has this code") + to.len();
+            text.insert_str(at, &format!(" + {run}"));
+        };
+        match self {
+            Change::Touch => {}
+            Change::Function => add_term("Ok(Item { number: number"),
+            Change::Workflow => add_term("    Ok(Item { number: x.number"),
+            // There is no such folder if incremental compilation is off.
+            Change::NoCache => _ = fs::remove_dir_all(root.join("target/debug/incremental")),
+        }
+        fs::write(file, text)
+    }
+}
+
+/// Times `cargo check`.
 fn check(root: &Path, dir: &Path) -> Result<Duration, String> {
-    let file = fs::File::options().append(true).open(dir.join("src/lib.rs"));
-    let touched = file.and_then(|file| file.set_modified(SystemTime::now()));
-    touched.map_err(|error| format!("failed to touch the source: {error}"))?;
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let begin = Instant::now();
     let output = Command::new(cargo)
@@ -187,7 +232,7 @@ fn source(options: &Options) -> Source {
         };
         block += 1;
     }
-    body.push_str("    Ok(x)\n");
+    body.push_str("    Ok(Item { number: x.number, ..x })\n");
     Source { functions, body, calls }
 }
 
@@ -202,20 +247,22 @@ fn function(i: usize) -> String {
 }
 
 const ITEM: &str = "#[derive(Clone, Debug, Serialize, Deserialize)]\npub struct Item {\n    number: u64,\n    text: String,\n}\n\n";
+const CLOUD: &str = "const AWS: Cloud = Cloud::aws(\"ap-northeast-1\");\n\n";
+const RUN: &str = "pub async fn run(x: Item) -> Result<Item>";
 const USE: &str = "use jointlambda::prelude::*;\n\n";
 
 fn plain(source: &Source) -> String {
-    let functions = source.functions.join("\n");
-    format!("{USE}{ITEM}pub async fn run(x: Item) -> Result<Item> {{\n{}}}\n\n{functions}", source.body)
+    let (body, functions) = (&source.body, source.functions.join("\n"));
+    format!("pub mod steps {{\n{USE}{ITEM}{RUN} {{\n{body}}}\n\n{functions}}}\n")
 }
 
-fn with_macro(source: &Source) -> String {
+fn with_macro(source: &Source, is_block: bool) -> String {
     let functions: Vec<_> =
         source.functions.iter().map(|function| format!("#[function]\n{function}")).collect();
-    format!(
-        "{USE}{ITEM}jointlambda::workflow! {{\nconst AWS: Cloud = Cloud::aws(\"ap-northeast-1\");\n\n#[workflow]\n\
-         pub async fn run(x: Item) -> Result<Item> {{\n{}}}\n\n{}}}\n",
-        source.body,
-        functions.join("\n")
-    )
+    let (body, functions) = (&source.body, functions.join("\n"));
+    let items = format!("{CLOUD}#[workflow]\n{RUN} {{\n{body}}}\n\n{functions}");
+    match is_block {
+        true => format!("pub mod steps {{\n{USE}{ITEM}jointlambda::workflow! {{\n{items}}}\n}}\n"),
+        false => format!("#[jointlambda::workflow_mod]\npub mod steps {{\n{USE}{ITEM}{items}}}\n"),
+    }
 }
