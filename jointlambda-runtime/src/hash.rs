@@ -32,7 +32,7 @@ impl Hashed {
         self.get_with(W::code(), &[Shapes::of::<W::Input>, Shapes::of::<W::Output>, W::shapes])
     }
 
-    /// Is not generic, so that it is compiled once and not for each workflow.
+    /// Not generic, so that it is compiled once and not for each workflow.
     fn get_with(&self, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> &Definition {
         self.whole.get_or_init(|| hashed(self.tables, code, signatures))
     }

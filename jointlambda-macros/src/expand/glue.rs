@@ -108,7 +108,7 @@ impl<'a> Glue<'a> {
             let whole = quote_spanned!(span=> __private::is_whole(#witness.memory()););
             let ordered = read_again.contains(&var);
             let ordered = ordered.then(|| quote_spanned!(span=> __private::is_ordered(#witness.order());));
-            // Only who may call `next` can end a range.
+            // Only a `mut` range can be exhausted.
             match (&def.user, def.mutable) {
                 (None, _) => owned,
                 (_, false) if def.is_element => alone,
@@ -296,8 +296,8 @@ impl<'a> Context<'a> {
         self.arm.mentions.iter().any(|&var| self.glue.lowered.vars[var].ident == name)
     }
 
-    /// Leaves the glue, or the first stretch of the branch, with the `Result` of a step. It has no `?`: each
-    /// of those would cost rustc more time than the call around it.
+    /// Leaves the glue, or the first stretch of the branch, with the `Result` of a step. The step has no `?`,
+    /// which is slow to compile.
     fn leave(self, step: TokenStream) -> TokenStream {
         match self.branch {
             None => quote!(return #step;),

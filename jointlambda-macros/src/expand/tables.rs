@@ -1,6 +1,6 @@
 //! The static definition: data only.
 //!
-//! The long tables are written as text, and the compiler reads that at once. They contain no code of the
+//! The long tables are written as text, which the compiler parses in one call. They contain no code of the
 //! user, so they need no spans. To build them token by token takes several times as long, because cargo does not
 //! optimise macros.
 
@@ -74,7 +74,7 @@ fn tokens(table: &str) -> TokenStream {
     parse(&format!("{{ {IMPORTS} {table} }}"))
 }
 
-/// Asks the compiler itself if there is one. `proc_macro2` would first read the text with its own parser.
+/// Uses rustc's lexer when run as a macro. `proc_macro2` would lex the text twice.
 fn parse(text: &str) -> TokenStream {
     match proc_macro::is_available() {
         true => text.parse::<proc_macro::TokenStream>().expect("the tables are Rust").into(),

@@ -124,7 +124,7 @@ impl Faults {
         }
     }
 
-    /// Waits until something holds. tokio's `watch` would wake several waiters in a random order, and the
+    /// Waits until `holds` is true. tokio's `watch` would wake several waiters in a random order, and the
     /// same schedule would give different runs.
     async fn until(&self, changes: &Notify, holds: impl Fn(&State) -> bool) {
         loop {
