@@ -31,8 +31,11 @@ use batch::{Fate, judge};
 use grammar::Written;
 use report::Report;
 
-/// How many programs are in one executable.
-const BATCH: u64 = 100;
+/// How many programs are in one executable. Short programs come in larger batches, because each executable
+/// compiles the code for the types again.
+fn batch(forms: usize) -> u64 {
+    (2400 / forms.max(1) as u64).clamp(100, 400)
+}
 
 fn number(variable: &str, usual: u64) -> u64 {
     env::var(variable).ok().and_then(|text| u64::from_str(&text).ok()).unwrap_or(usual)
@@ -49,11 +52,11 @@ fn workflows_written_at_random_give_what_the_plain_function_gives() {
     let (next, report, begun) = (AtomicU64::new(0), Mutex::new(Report::default()), Instant::now());
     let work = |worker: usize| {
         loop {
-            let first = next.fetch_add(BATCH, Relaxed);
+            let first = next.fetch_add(batch(forms), Relaxed);
             if first >= programs {
                 return;
             }
-            let last = programs.min(first + BATCH);
+            let last = programs.min(first + batch(forms));
             let written: Vec<Written> =
                 (first..last).map(|one| Written::new(seed * 1_000_000 + one, forms)).collect();
             let fates = judge(&format!("batch{worker}"), &written);
