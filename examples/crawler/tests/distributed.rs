@@ -22,7 +22,8 @@ async fn a_distributed_run_gives_the_table_of_the_plain_run_and_of_the_readme() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_refuses_more_requests_than_it_has_places() {
-    let table = crawler(Crawl { at_once: 8, ..crawl(1) }).await.unwrap();
+    // With one place, it would depend on the order of arrival whether two requests meet.
+    let table = crawler(crawl(0)).await.unwrap();
     assert!(table.iter().any(|line| line.contains("the site is busy")), "{table:#?}");
 }
 
