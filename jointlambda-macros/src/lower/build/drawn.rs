@@ -71,13 +71,18 @@ impl Written {
             Delimiter::Brace => ("{", "}"),
             Delimiter::None => return self.add(content),
         };
-        self.word(open, around.span_open());
+        // syn gives each bracket the span of the whole group.
+        let (start, end) = (around.span().start(), around.span().end());
+        self.word_at(open, start, LineColumn { column: start.column + 1, ..start });
         self.add(content);
-        self.word(close, around.span_close());
+        self.word_at(close, LineColumn { column: end.column.saturating_sub(1), ..end }, end);
     }
 
     fn word(&mut self, word: &str, span: Span) {
-        let start = span.start();
+        self.word_at(word, span.start(), span.end());
+    }
+
+    fn word_at(&mut self, word: &str, start: LineColumn, end: LineColumn) {
         let is_apart = self.end.is_some_and(|end| {
             // A chain of methods may go over several lines.
             let goes_on =
@@ -88,7 +93,7 @@ impl Written {
             self.text.push(' ');
         }
         self.text.push_str(word);
-        self.end = Some(span.end());
+        self.end = Some(end);
     }
 }
 
