@@ -124,7 +124,6 @@ shape! {
 
 /// The texts for drawings come from rustc's tokens, so only a compiled workflow can show them.
 #[jointlambda::workflow_mod]
-#[allow(clippy::all, reason = "the texts are odd on purpose")]
 mod drawn {
     use jointlambda::prelude::*;
 
