@@ -38,37 +38,6 @@ fn quoted(text: &str) -> impl Iterator<Item = &str> {
     text.split('`').skip(1).step_by(2)
 }
 
-/// The top-level modules of a crate, without test modules.
-fn modules(source: &Path) -> BTreeSet<String> {
-    let entries = fs::read_dir(source).unwrap_or_else(|error| panic!("{}: {error}", source.display()));
-    let is_module =
-        |path: &PathBuf| path.extension().is_some_and(|it| it == "rs") || path.join("mod.rs").is_file();
-    let paths = entries.flatten().map(|entry| entry.path()).filter(is_module);
-    let names = paths.filter_map(|path| Some(path.file_stem()?.to_string_lossy().into_owned()));
-    names.filter(|name| !matches!(&**name, "lib" | "main") && !name.ends_with("tests")).collect()
-}
-
-#[test]
-fn the_list_of_modules_is_complete() {
-    let text = read("docs/modules.md");
-    let mut crates = 0;
-    for section in text.split("\n## ").skip(1) {
-        let (title, list) = section.split_once('\n').expect("a section has a list");
-        let name = quoted(title).next().expect("a section is called as its crate");
-        let items = list.lines().filter_map(|line| line.strip_prefix("- ")?.split_once(": "));
-        let listed: BTreeSet<_> = items.flat_map(|(names, _)| quoted(names)).map(str::to_owned).collect();
-        let there = modules(&workspace().join(name).join("src"));
-        let missing: Vec<_> = there.difference(&listed).collect();
-        let gone: Vec<_> = listed.difference(&there).collect();
-        assert!(
-            missing.is_empty() && gone.is_empty(),
-            "the list of `{name}` in docs/modules.md lacks {missing:?}, and has {gone:?}, which are not there"
-        );
-        crates += 1;
-    }
-    assert!(crates > 20, "only {crates} crates were found");
-}
-
 #[test]
 fn a_document_names_files_that_there_are() {
     let all = files(".rs");

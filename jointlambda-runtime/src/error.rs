@@ -93,7 +93,7 @@ pub enum Cause {
     Surroundings,
 }
 
-/// Why a function has no outcome. [`catch`](crate::plain::catch) returns it.
+/// Why a function has no outcome. [`catch`](crate::lang::plain::catch) returns it.
 ///
 /// Its text is the message of the panic, or otherwise what the platform said when it gave up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ThisError)]
@@ -200,7 +200,7 @@ pub enum Fault {
         /// The number of attempts.
         attempts: u32,
     },
-    /// The process could not create what the function needs, see [`state`](crate::state::state).
+    /// The process could not create what the function needs, see [`state`](crate::lang::state::state).
     #[error("{function} could not start: {why}")]
     Startup {
         /// Which function.

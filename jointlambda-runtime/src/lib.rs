@@ -3,108 +3,71 @@
 //! This crate touches no network and no disk: clouds are behind the traits of [`backend`]. Users depend on
 //! the crate `jointlambda`, which re-exports what they need.
 
-mod abandonable;
-mod actor;
-mod answers;
-mod at_most;
-mod attempts;
-pub mod backend;
-mod batch;
-mod batch_loads;
-mod batch_rows;
-mod bounds;
-mod circuit_breaker;
-mod cleanup;
-pub mod client;
-mod clocks;
-mod codec;
-mod commit;
-mod continuation;
-pub mod current;
-mod cursor;
+// The layers, from the bottom. A module imports only from its own group and the groups before it.
+pub mod backoff;
 pub mod definition;
-mod dispatch;
-mod entrypoint;
-pub mod envelope;
 pub mod error;
-mod execute;
-mod first_ok;
-mod flush;
-mod function;
-mod fused;
-pub mod fusion;
-pub mod gate;
-mod gate_row;
-mod hash;
-mod home;
-#[cfg(feature = "testing")]
-mod hooks;
 pub mod id;
-mod index;
-mod instance;
-mod join;
-pub mod keys;
-mod later;
-#[doc(hidden)]
-pub mod layout;
-mod line;
-pub mod machine;
-mod mailbox;
-mod once;
-mod outbox;
-mod outcome;
-pub mod pace;
-mod payload;
-pub mod placement;
-pub mod plain;
-mod precise;
-mod process;
-mod record;
-mod repair;
-mod repeats;
-mod report;
-pub mod retry;
-mod row;
-mod rows;
-pub mod runtime;
-mod scene;
-mod sender;
-mod shape;
-mod sketch;
-mod stamp;
-pub mod state;
-mod sweep;
-mod take_over;
-#[cfg(feature = "testing")]
-pub mod testing;
-mod ticket;
 mod time;
 pub mod timing;
-pub mod trace_id;
-mod traced;
-mod travel;
-mod traversal;
-mod value;
-pub mod wait;
-mod wake;
-mod walk;
-mod within;
 
-#[doc(hidden)]
-pub mod private;
+mod codec;
+
+mod wire;
+
+pub mod backend;
+
+mod lang;
+
+pub mod runtime;
+
+mod flow;
+
+mod store;
+
+mod send;
+
+mod commit;
+
+mod dispatch;
+
+mod timer;
+
+mod handler;
+
+mod recovery;
+
+pub mod client;
+mod sweep;
+
+#[cfg(feature = "testing")]
+pub mod testing;
 
 pub use client::{
     Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, OtherDeployment, PurgeError, RedriveError, RunError,
     RunList, RunReport, RunSummary, SignalError, StartError, Status, Which,
 };
-pub use clocks::ClocksApart;
+pub use definition::{fusion_plan::Fusion, placement};
 pub use error::{Cause, Error, Failed, Fault, GivenUp, Result};
-pub use fusion::Fusion;
 pub use jointlambda_providers::Cloud;
-pub use machine::{Travel, Workflow};
-pub use report::{InstanceReport, InstanceState, UnseenCloud};
-pub use runtime::{Options, Runtime};
+#[doc(hidden)]
+pub use lang::private;
+pub use lang::{
+    current, machine,
+    machine::{Travel, Workflow},
+    plain, state, wait,
+    wait::{Answer, Answers, TimedOut},
+};
+pub use recovery::{
+    report::{InstanceReport, InstanceState, UnseenCloud},
+    traced::{End, Exporter, Traced},
+};
+pub use runtime::{Options, Runtime, clocks::ClocksApart, pace};
+#[doc(hidden)]
+pub use store::layout;
 pub use sweep::Swept;
-pub use ticket::{NoTicket, Ticket};
-pub use traced::{End, Exporter, Traced};
-pub use wait::{Answer, Answers, TimedOut};
+pub use wire::{
+    envelope, keys,
+    ticket::{NoTicket, Ticket},
+    trace_id,
+};

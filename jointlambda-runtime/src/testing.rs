@@ -9,22 +9,26 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use crate::{
-    answers, codec,
-    current::{About, CurrentCall},
+    codec::{self, travel::Travel},
+    commit::wait::Waiting,
     definition::{CloudIndex, Definition, FunctionIndex},
-    envelope::{Arrived, CloudSet, Ended, EventId, Stamp, Value},
     error::Fault,
-    gate_row::Waiting,
-    machine::{Start, Workflow},
-    record::{END, RunRecord},
-    row::{Committed, Output},
-    sketch, ticket,
-    travel::Travel,
+    lang::{
+        answers,
+        current::{About, CurrentCall},
+        machine::{Start, Workflow},
+    },
+    wire::{
+        envelope::{Arrived, CloudSet, Ended, EventId, Stamp, Value},
+        record::{END, RunRecord},
+        row::{Committed, Output},
+        summary, ticket,
+    },
 };
 pub use crate::{
-    batch::peek as member_of_batch,
-    envelope::path,
-    hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
+    lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
+    send::batch::peek as member_of_batch,
+    wire::envelope::path,
 };
 
 /// Encodes an answer to a ticket.
@@ -79,14 +83,14 @@ pub fn read_row(bytes: &Bytes, definition: &Definition) -> bool {
         || codec::unpack_row::<Output>(bytes, "an output").is_ok()
         || codec::unpack_row::<Waiting>(bytes, "a wait").is_ok()
         || is_arrival(bytes)
-        || crate::later::is_row(bytes)
+        || crate::timer::retry::is_row(bytes)
         || member_of_batch(bytes).is_some();
     let of_row = committed.and_then(|row| match row {
-        Committed::Stored { sketch, .. } => Some(sketch),
+        Committed::Stored { summary, .. } => Some(summary),
         _ => None,
     });
-    for sketch in of_row.into_iter().chain(run.and_then(|run| run.sketch)) {
-        _ = sketch.unfold(definition);
+    for summary in of_row.into_iter().chain(run.and_then(|run| run.summary)) {
+        _ = summary.unfold(definition);
     }
     is_one
 }
@@ -102,10 +106,10 @@ pub fn heaviest_row() -> Bytes {
         ran: 1,
         is_err: false,
     };
-    let (value, sketch) = (Value::Inline(Bytes::new()), sketch::heaviest());
+    let (value, summary) = (Value::Inline(Bytes::new()), summary::heaviest());
     codec::pack_row(&Committed::Stored {
         value,
-        sketch,
+        summary,
         objects: CloudSet::default(),
         stamp,
         line: Vec::new(),

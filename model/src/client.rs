@@ -1,4 +1,4 @@
-//! Starting a run: `jointlambda-runtime/src/client.rs`.
+//! Starting a run: `jointlambda-runtime/src/client/mod.rs`.
 
 use crate::{
     data::{Body, Data, Key, Name, Settled},

@@ -1,4 +1,4 @@
-//! What a function does when an envelope arrives: `jointlambda-runtime/src/entrypoint.rs`.
+//! What a function does when an envelope arrives: `jointlambda-runtime/src/handler/mod.rs`.
 
 use crate::{
     data::{Body, Continuation, Data, Ended, Name, Settled, Stamp},

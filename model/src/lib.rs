@@ -21,25 +21,25 @@
 //! | in the model | in the code |
 //! |---|---|
 //! | `Deliver`, `Reply`, `Crash`, given-up events | `backend::Handler`, the platform's queue |
-//! | `ReadFound`, `Compute` | `entrypoint.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
-//! | `Commit` | `commit.rs`: `commit`; for a fan-in, its use in `join.rs`: `fan_in` |
-//! | `Node::line` | `line.rs`: `go_on`. A crash between two calls of a line has the same effect as one before the first |
-//! | `Stamp`, an event's number, `goes_on` | `stamp.rs`: `Stamp`, `EventId`; `commit.rs`: `should_continue`; `cleanup.rs`: `is_over` |
-//! | `Fail`, `ReadBack` | `entrypoint.rs`: `fail`; `join.rs`: `commit_end`, its write and its read |
-//! | `commit::home`, `settled`, `create` | `instance.rs`: `home`; `commit.rs`: `settled`; `Table::create` |
-//! | `Todo::Arrive`, `join::fill`, `end` | `join.rs`: `arrive`; `cleanup.rs`: `end`; `Table::arrive` |
-//! | `join::fan_in` | `join.rs`: `arrived`, `fan_in` |
-//! | `join::is_due`, `that_count`, `Todo::Settle` | `first_ok.rs`: `is_due`, `that_count`; `join.rs`: `fan_in`, for a fan-in without a value |
-//! | `Todo::Send` | `sender.rs`: `invoke`, one placement per step |
-//! | `go_on_here`, `Todo::Follow` | `fused.rs`: `onward`; `follow`, one read per step |
-//! | `dispatch::go_on`, `spread` | `dispatch.rs`: `go_on`, `split` |
-//! | `Sweep`, `Todo::Walk`, `Todo::WalkBranches` | `sweep.rs`: `look_after`; `walk.rs`: `call`, `fan_out`, one read per step |
-//! | `CreateRun`, `Role::Resume` | `client.rs`: `start`; `client/resume.rs`: `send_again` |
-//! | `Cancel`, `Mark`, `Role::Stop`, `Todo::Cancel` | `client.rs`: `cancel`; `repair.rs`: `stop`; `walk.rs`: `cancel`; `walk/fork.rs`: `fire` |
-//! | `Redrive`, `Role::Redrive`, `TakeOver`, `Link`, `GoOn` | `client/redrive.rs`: `redrive`, `take_over`; `take_over.rs`: `left_of` |
-//! | `TableDown`, `Cause`, events that decide nothing | `backend::StoreError`; `entrypoint.rs`: `abandon`, and the cause that the platform tells |
-//! | `Discard`, `Clock` | `entrypoint.rs`: `handle`; `clocks.rs`: `is_past` |
-//! | `ExpireAll`, `Expire` | the table's TTL; `runtime.rs`: `expires_at` |
+//! | `ReadFound`, `Compute` | `handler/mod.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
+//! | `Commit` | `commit/mod.rs`: `commit`; for a fan-in, its use in `commit/join.rs`: `fan_in` |
+//! | `Node::line` | `handler/pure.rs`: `go_on`. A crash between two calls of a line has the same effect as one before the first |
+//! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `commit/mod.rs`: `should_continue`; `commit/finish.rs`: `is_over` |
+//! | `Fail`, `ReadBack` | `handler/mod.rs`: `fail`; `commit/join.rs`: `commit_end`, its write and its read |
+//! | `commit::home`, `settled`, `create` | `store/instance.rs`: `home`; `commit/mod.rs`: `settled`; `Table::create` |
+//! | `Todo::Arrive`, `join::fill`, `end` | `commit/join.rs`: `arrive`; `commit/finish.rs`: `end`; `Table::arrive` |
+//! | `join::fan_in` | `commit/join.rs`: `arrived`, `fan_in` |
+//! | `join::is_due`, `that_count`, `Todo::Settle` | `commit/first_ok.rs`: `is_due`, `that_count`; `commit/join.rs`: `fan_in`, for a fan-in without a value |
+//! | `Todo::Send` | `send/sender.rs`: `invoke`, one placement per step |
+//! | `go_on_here`, `Todo::Follow` | `dispatch/fused.rs`: `onward`; `follow`, one read per step |
+//! | `dispatch::go_on`, `spread` | `dispatch/mod.rs`: `go_on`, `split` |
+//! | `Sweep`, `Todo::Walk`, `Todo::WalkBranches` | `sweep/mod.rs`: `look_after`; `recovery/walk.rs`: `call`, `fan_out`, one read per step |
+//! | `CreateRun`, `Role::Resume` | `client/mod.rs`: `start`; `client/resume.rs`: `send_again` |
+//! | `Cancel`, `Mark`, `Role::Stop`, `Todo::Cancel` | `client/mod.rs`: `cancel`; `recovery/repair.rs`: `stop`; `recovery/walk.rs`: `cancel`; `recovery/walk/fork.rs`: `fire` |
+//! | `Redrive`, `Role::Redrive`, `TakeOver`, `Link`, `GoOn` | `client/redrive.rs`: `redrive`, `take_over`; `recovery/redrive.rs`: `left_of` |
+//! | `TableDown`, `Cause`, events that decide nothing | `backend::StoreError`; `handler/mod.rs`: `abandon`, and the cause that the platform tells |
+//! | `Discard`, `Clock` | `handler/mod.rs`: `handle`; `runtime/clocks.rs`: `is_past` |
+//! | `ExpireAll`, `Expire` | the table's TTL; `runtime/mod.rs`: `expires_at` |
 //!
 //! # Separate models
 //! These are about more than the course of one run. Each has its own mutations and tests.

@@ -1,5 +1,5 @@
 //! Redrives: `Client::redrive` of `jointlambda-runtime/src/client/redrive.rs`, and `left_of` of
-//! `take_over.rs`. One step reads what is left, because nothing changes any more in a closed run.
+//! `recovery/redrive.rs`. One step reads what is left, because nothing changes any more in a closed run.
 
 use crate::{
     data::{Body, Continuation, Data, Ended, Key, Left, Name, Settled},

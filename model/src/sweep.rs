@@ -1,4 +1,4 @@
-//! Sweeps repair or stop a run that has not ended: `jointlambda-runtime/src/sweep.rs`, `walk.rs`.
+//! Sweeps repair or stop a run that has not ended: `jointlambda-runtime/src/sweep/mod.rs`, `recovery/walk.rs`.
 
 use crate::{
     data::{Body, Continuation, Ended, Key, Left, Name, Settled},

@@ -6,8 +6,8 @@ use jointlambda_local::{Config, Profile, Sample, Takes, virtual_time};
 use jointlambda_plan::{Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Took, allowed};
 use jointlambda_providers::deployed::Placement;
 use jointlambda_runtime::{
+    Fusion,
     definition::{CloudIndex, Definition, FunctionDef},
-    fusion::Fusion,
     pace::Pace,
 };
 

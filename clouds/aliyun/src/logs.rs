@@ -23,7 +23,7 @@ use jointlambda_providers::{Provider, deployed::LOG_STORE};
 use jointlambda_remote::table_clock::local_ms;
 use jointlambda_runtime::{
     backend::StoreError,
-    retry::{self, Backoff},
+    backoff::{self, Backoff},
 };
 
 /// How many lines one request returns.
@@ -76,7 +76,7 @@ impl Project<'_> {
     async fn page(&self, query: &Value) -> Result<Answer, StoreError> {
         let mut tried = 1;
         loop {
-            let answer = retry::store(|| self.ask(query)).await?;
+            let answer = backoff::store(|| self.ask(query)).await?;
             if answer.is_complete() || tried == TRIES {
                 return Ok(answer);
             }

@@ -44,9 +44,9 @@ use jointlambda_providers::{Provider, deployed::INDEX_SUFFIX};
 use jointlambda_remote::{batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_runtime::{
     backend::{
-        self, Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, RUN_SLOTS, Row, StoreError, Timestamp,
+        self, Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, RUN_SLOTS, Row, StoreError,
+        Timestamp, rule::Counters,
     },
-    gate::Counters,
     id::{RowKey, RunId},
 };
 

@@ -39,9 +39,8 @@ use jointlambda_remote::{batch_get, detached, poll_backoff::PollBackoff};
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Created, IndexPart, Look, NewRow, NewRun, Page, RUN_SLOTS, Row, StoreError,
-        Timestamp,
+        Timestamp, rule::Counters,
     },
-    gate::Counters,
     id::{RowKey, RunId},
 };
 

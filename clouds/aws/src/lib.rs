@@ -1,7 +1,7 @@
 //! AWS: functions on Lambda, rows in DynamoDB, objects on S3.
 //!
 //! - An envelope travels as a JSON string in base64, because Lambda accepts only JSON.
-//! - The SDK's own retries are off. The runtime decides which requests may be retried (`retry.rs`).
+//! - The SDK's own retries are off. The runtime decides which requests may be retried (`backoff.rs`).
 //! - Each client is created at its first use. All share one HTTP client, except S3, which few runs need.
 
 mod client;

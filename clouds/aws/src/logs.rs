@@ -10,7 +10,7 @@ use jointlambda_deploy::{
     logs::{Lines, Wanted},
 };
 use jointlambda_providers::deployed::LOG_GROUPS;
-use jointlambda_runtime::{backend::StoreError, retry};
+use jointlambda_runtime::{backend::StoreError, backoff};
 
 use super::{
     client::{check_endpoints, endpoint_of_environment, is_on, service_endpoint},
@@ -91,7 +91,7 @@ impl Reader {
             if let Some(next) = next {
                 body["nextToken"] = next.into();
             }
-            let asked = retry::store(|| self.ask(group, body.clone())).await;
+            let asked = backoff::store(|| self.ask(group, body.clone())).await;
             // The function has not run yet.
             let Some(answer) = asked.map_err(why)? else { return Ok(()) };
             let line = |event: &Value| {

@@ -24,8 +24,10 @@ use jointlambda_providers::{
 };
 use jointlambda_runtime::{
     backend::{Backend, Table},
-    definition::{CloudDef, CloudIndex, Definition, FunctionDef},
-    fusion::{Needs, Processes},
+    definition::{
+        CloudDef, CloudIndex, Definition, FunctionDef,
+        fusion_plan::{Needs, Processes},
+    },
     id::DeploymentId,
     machine::Workflow,
     placement::Misplaced,

@@ -7,7 +7,7 @@ use jointlambda_providers::{
     span,
 };
 use jointlambda_runtime::{
-    fusion::Fusion,
+    Fusion,
     keys::{Keys, NoSecret},
     runtime::Options,
 };

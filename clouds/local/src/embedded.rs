@@ -7,11 +7,11 @@ use thiserror::Error;
 use crate::{CloudConfig, Config, FunctionConfig, LocalClouds, OpenError, Storage};
 use jointlambda_providers::deployed::objects_kept;
 use jointlambda_runtime::{
+    Fusion,
     backend::{Backend, StoreError, Table},
     client::{Client, RedriveError, RunError, StartError},
-    definition::Definition,
+    definition::{Definition, fusion_plan::Processes},
     error::chain,
-    fusion::{Fusion, Processes},
     id::RunId,
     machine::Workflow,
     runtime::{Options, Runtime},

@@ -22,8 +22,10 @@ use super::{
 };
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
-    backend::{Arrival, Arrived, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Timestamp},
-    gate::Counters,
+    backend::{
+        Arrival, Arrived, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Timestamp,
+        rule::Counters,
+    },
     id::{Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
 };
 

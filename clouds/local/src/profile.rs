@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr, time::Duration};
 
 use jointlambda_providers::Provider;
-use jointlambda_runtime::retry::Backoff;
+use jointlambda_runtime::backoff::Backoff;
 use thiserror::Error;
 
 /// The latencies of a cloud, in milliseconds. With 0, an operation does not wait at all.

@@ -16,8 +16,8 @@ use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
         Arrival, Arrived, Band, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Timestamp,
+        rule::Counters,
     },
-    gate::Counters,
     id::{Incarnation, RowKey, RunId},
 };
 

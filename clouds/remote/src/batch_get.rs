@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::try_join_all;
 
 use jointlambda_providers::Provider;
-use jointlambda_runtime::{backend::StoreError, id::RowKey, retry::Backoff};
+use jointlambda_runtime::{backend::StoreError, backoff::Backoff, id::RowKey};
 
 /// How many requests are under way at once.
 const READS_AT_ONCE: usize = 16;

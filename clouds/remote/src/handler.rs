@@ -229,7 +229,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn what_takes_longer_than_the_platform_gives_is_answered_in_time() {
         let began = tokio::time::Instant::now();
-        let retries = jointlambda_runtime::retry::store(|| async {
+        let retries = jointlambda_runtime::backoff::store(|| async {
             Err(jointlambda_runtime::backend::StoreError::Throttled)
         });
         let fault = within("f", Duration::from_secs(2), async { Ok(retries.await?) }).await.unwrap_err();

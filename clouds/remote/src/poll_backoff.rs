@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use jointlambda_runtime::{id::RowKey, retry::Backoff};
+use jointlambda_runtime::{backoff::Backoff, id::RowKey};
 
 /// How long each wait for a change of a row takes.
 const WAITS: Backoff =

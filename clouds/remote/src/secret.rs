@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, env, os::unix::process::CommandExt as _, process::Command, time::Duration};
 
 use jointlambda_deploy::{Mistake, SECRET, SettingsError};
-use jointlambda_runtime::retry::Backoff;
+use jointlambda_runtime::backoff::Backoff;
 
 /// How often to ask the service. A process that starts without its secret is useless for its whole life. On
 /// Lambda, a function has 10 s to start.

@@ -32,9 +32,9 @@ use jointlambda_providers::{
 };
 use jointlambda_remote::{callbacks::Callbacks, exporter};
 use jointlambda_runtime::{
+    Fusion,
     backend::{Backend, Handler, StoreError},
-    definition::Definition,
-    fusion::{Fusion, Processes},
+    definition::{Definition, fusion_plan::Processes},
     machine::Workflow,
     runtime::Runtime,
 };

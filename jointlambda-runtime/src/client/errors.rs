@@ -4,10 +4,9 @@ use thiserror::Error;
 
 use super::{MAX_KEY_BYTES, MAX_REDRIVES, Status};
 use crate::{
-    envelope::Failure,
     error::Fault,
     id::{DeploymentId, RunId},
-    ticket::NoTicket,
+    wire::{envelope::Failure, ticket::NoTicket},
 };
 
 /// The reason why a run was not started.

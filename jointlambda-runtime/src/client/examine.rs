@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use super::{Client, RunError};
 use crate::{
     backend::{Band, IndexPart},
+    backoff,
     error::{Fault, StoreError},
     id::{Digest, Incarnation, ObjectKey, RowKey, RunId},
-    machine::Workflow,
-    retry,
+    lang::machine::Workflow,
 };
 
 /// Whether a cloud's stores answer a client.
@@ -58,8 +58,8 @@ impl<W: Workflow> Client<W> {
         let mut longest = None;
         for band in [Band::Waits, Band::Young, Band::Old] {
             let part = IndexPart { deployment: self.runtime.deployment, band };
-            for key in retry::store(|| table.due(part, now, 1)).await.map_err(Fault::from)? {
-                let row = retry::store(|| table.get(&key)).await.map_err(Fault::from)?;
+            for key in backoff::store(|| table.due(part, now, 1)).await.map_err(Fault::from)? {
+                let row = backoff::store(|| table.get(&key)).await.map_err(Fault::from)?;
                 let due = row.and_then(|row| row.check_at).map(|due| now.saturating_sub(due));
                 longest = longest.max(due);
             }

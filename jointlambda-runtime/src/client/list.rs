@@ -4,13 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     backend::{Band, IndexPart, Page, Row},
+    backoff,
     client::{Client, RunError, Status, ended, record_of, status_of},
     error::Fault,
     id::{RowKey, RunId},
-    machine::Workflow,
-    record::{END, REDRIVEN, RunRecord},
-    retry,
+    lang::machine::Workflow,
     time::Timestamp,
+    wire::record::{END, REDRIVEN, RunRecord},
 };
 
 /// The maximum number of runs in a list.
@@ -109,7 +109,7 @@ impl<W: Workflow> Client<W> {
         loop {
             let page = match from_index.take() {
                 Some(keys) => Page { keys, next: None },
-                None => retry::store(|| table.runs(after.as_ref(), PAGE)).await.map_err(Fault::from)?,
+                None => backoff::store(|| table.runs(after.as_ref(), PAGE)).await.map_err(Fault::from)?,
             };
             for keys in page.keys.chunks(PAGE) {
                 self.read_into(&mut list, which, keys).await?;
@@ -135,14 +135,14 @@ impl<W: Workflow> Client<W> {
         let mut keys = Vec::new();
         for band in [Band::Young, Band::Old] {
             let (part, room) = (IndexPart { deployment, band }, most - keys.len());
-            keys.extend(retry::store(|| table.due(part, Timestamp::MAX, room)).await?);
+            keys.extend(backoff::store(|| table.due(part, Timestamp::MAX, room)).await?);
         }
         Ok(keys)
     }
 
     async fn read_into(&self, list: &mut RunList, which: Which, keys: &[RowKey]) -> Result<(), Fault> {
         let table = self.table()?;
-        for (key, row) in keys.iter().zip(retry::store(|| table.get_many(keys)).await?) {
+        for (key, row) in keys.iter().zip(backoff::store(|| table.get_many(keys)).await?) {
             // The row may have expired or been purged meanwhile.
             let Some(mut row) = row.filter(|row| row.body.is_some()) else { continue };
             if which == Which::Open && row.slots.contains_key(&END) {

@@ -2,15 +2,15 @@
 
 use super::{Client, PurgeError, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
-    cleanup::Cleaner,
-    clocks::EVENTS_LEFT_FOR,
+    backoff,
+    commit::finish::Cleaner,
     definition::CloudIndex,
-    envelope::CloudSet,
     error::Fault,
     id::{Incarnation, ObjectsOf, RunId},
-    machine::Workflow,
-    retry,
+    lang::machine::Workflow,
+    runtime::clocks::EVENTS_LEFT_FOR,
     time::Timestamp,
+    wire::envelope::CloudSet,
 };
 
 /// One of the runs that a key leads to: the first run, or a redrive of it.
@@ -74,7 +74,7 @@ impl<W: Workflow> Client<W> {
         let others = clouds.filter(|&cloud| runtime.canonical_cloud(cloud) == cloud && cloud != home);
         for cloud in others.chain([home]) {
             let table = &runtime.cloud(cloud)?.table;
-            retry::store(|| table.purge(run, *started_at)).await?;
+            backoff::store(|| table.purge(run, *started_at)).await?;
         }
         Ok(())
     }

@@ -4,19 +4,20 @@ use serde::{Deserialize, Serialize};
 
 use super::{Client, RedriveError, Status, record_of, status_of};
 use crate::{
-    actor::Actor,
     backend::Row,
-    bounds::check_calls,
-    cleanup::Cleaner,
     codec,
-    envelope::{CloudSet, Continuation, Term},
+    commit::finish::Cleaner,
     error::{Fault, StoreError},
+    flow::bounds::check_calls,
     id::{ObjectsOf, RunId},
-    machine::Workflow,
-    record::{CANCEL, END, REDRIVEN, RunRecord},
-    repair::Repair,
-    take_over,
+    lang::machine::Workflow,
+    recovery::{redrive, repair::Repair},
+    runtime::actor::Actor,
     time::Timestamp,
+    wire::{
+        envelope::{CloudSet, Continuation, Term},
+        record::{CANCEL, END, REDRIVEN, RunRecord},
+    },
 };
 
 /// How often a run can be redriven.
@@ -123,7 +124,7 @@ impl<W: Workflow> Client<W> {
             let why = format!("{} is too large to be redriven: start another run with a new key", failed.run);
             return Err(Fault::Bound(why));
         }
-        take_over::left_of(&self.runtime, failed, record, gave_err).await
+        redrive::left_of(&self.runtime, failed, record, gave_err).await
     }
 
     /// The run that continues `run`, its row, and how often the run was redriven.

@@ -4,12 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Client, MAX_REDRIVES, RunError, Status, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
-    actor::Actor,
     id::RunId,
-    machine::Workflow,
-    report::{self, FoundInstances, InstanceReport, InstanceState, UnseenCloud},
+    lang::machine::Workflow,
+    recovery::report::{self, FoundInstances, InstanceReport, InstanceState, UnseenCloud},
+    runtime::actor::Actor,
     time::Timestamp,
-    trace_id::TraceId,
+    wire::trace_id::TraceId,
 };
 
 /// The maximum number of instances in a report.

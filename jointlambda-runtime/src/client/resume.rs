@@ -4,15 +4,17 @@ use std::sync::PoisonError;
 
 use super::{Client, RunError, StartError, Status, record_of, status_of};
 use crate::{
-    actor::Actor,
     backend::Row,
-    cleanup::Cleaner,
-    envelope::CloudSet,
+    commit::finish::Cleaner,
     error::Fault,
     id::{Digest, RunId},
-    machine::Workflow,
-    record::{CANCEL, END, RunRecord, SENT_AGAIN},
-    repair::Repair,
+    lang::machine::Workflow,
+    recovery::repair::Repair,
+    runtime::actor::Actor,
+    wire::{
+        envelope::CloudSet,
+        record::{CANCEL, END, RunRecord, SENT_AGAIN},
+    },
 };
 
 impl<W: Workflow> Client<W> {

@@ -10,22 +10,25 @@ use bytes::Bytes;
 
 use super::{Client, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, row_in, status_of};
 use crate::{
-    actor::Actor,
-    answers::{self, shape_of},
     backend::{Arrival, Band, Check, IndexPart, Look, Row, Table},
-    codec,
+    backoff, codec,
+    commit::wait::{self, Waiting},
     definition::StateIndex,
-    envelope::{Arrived, CloudSet, Ended, Value},
     error::{Fault, StoreError, chain},
-    gate_row::{self, Waiting},
     id::{Incarnation, RowKey, RunId},
-    machine::{Input, Machine, SHAPES, Step, Travel, Types, Workflow},
-    payload::{ROW_INLINE_MAX, Values},
-    record::{CANCEL, END, RunRecord},
-    retry,
-    ticket::{Claims, Ticket},
+    lang::{
+        answers::{self, shape_of},
+        machine::{Input, Machine, SHAPES, Step, Travel, Types, Workflow},
+    },
+    runtime::actor::Actor,
+    store::payload::{ROW_INLINE_MAX, Values},
     time::Timestamp,
-    wake::Waker,
+    timer::wait::Waker,
+    wire::{
+        envelope::{Arrived, CloudSet, Ended, Value},
+        record::{CANCEL, END, RunRecord},
+        ticket::{Claims, Ticket},
+    },
 };
 
 /// The run that made a ticket, or the run that continues it.
@@ -61,7 +64,7 @@ enum Slot {
 }
 
 impl<W: Workflow> Client<W> {
-    /// Answers what a run waits for, see [`callback`](crate::wait::callback). The first answer to a ticket
+    /// Answers what a run waits for, see [`callback`](crate::lang::wait::callback). The first answer to a ticket
     /// counts. The same answer again is `Ok` again. The answer may come before the run waits for it. If a run
     /// needs only the first few answers, a later one is accepted, too, and changes nothing.
     ///
@@ -158,7 +161,7 @@ impl<W: Workflow> Client<W> {
     ) -> Result<AnswerResult, SignalError> {
         let WaitingRun { table, run, row, chain } = asked;
         let keys: Vec<_> = chain.iter().map(|of| RowKey::ticket(of, claims.id)).collect();
-        let gates = retry::store(|| table.get_many(&keys)).await.map_err(Fault::from)?;
+        let gates = backoff::store(|| table.get_many(&keys)).await.map_err(Fault::from)?;
         let mut is_given = false;
         for (of, gate) in chain.iter().zip(&gates) {
             let Some(gate) = gate else { continue };
@@ -198,16 +201,16 @@ impl<W: Workflow> Client<W> {
             // If the run has begun to wait in the meantime, no sweep is scheduled yet, so the row refuses
             // this answer.
             let arrival = Arrival { only_open: gate.body.is_none(), ..arrival.clone() };
-            let arrived = gate_row::answer(*table, key, &arrival).await.map_err(Fault::from)?;
+            let arrived = wait::answer(*table, key, &arrival).await.map_err(Fault::from)?;
             if !arrived.closed {
                 break arrived;
             }
-            gate = retry::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default();
+            gate = backoff::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default();
         };
         let is_fresh = arrived.fresh;
         let gate = match arrived.row {
             Some(gate) => gate,
-            None => retry::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default(),
+            None => backoff::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default(),
         };
         if !is_fresh {
             match self.slot(of, &gate, claims, answer).await? {
@@ -294,7 +297,7 @@ impl<W: Workflow> Client<W> {
 async fn look_at(table: &dyn Table, record: &RunRecord, key: &RowKey, at: Timestamp) -> Result<(), Fault> {
     let part = IndexPart { deployment: record.deployment, band: Band::Waits };
     let look = Look { next: Check { part, at }, looked_at: table.now(), inc: None };
-    Ok(retry::store(|| table.postpone(key, look)).await?)
+    Ok(backoff::store(|| table.postpone(key, look)).await?)
 }
 
 /// The wait that a gate row describes, if this version can read it.

@@ -3,8 +3,8 @@
 use super::{Client, MAX_REDRIVES, RunError, record_of, redrive::redriven_as};
 use crate::{
     id::RunId,
-    machine::Workflow,
-    traced::{self, Traced},
+    lang::machine::Workflow,
+    recovery::traced::{self, Traced},
 };
 
 impl<W: Workflow> Client<W> {

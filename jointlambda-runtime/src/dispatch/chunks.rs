@@ -4,13 +4,14 @@ use std::mem;
 
 use super::{Dispatch, FaultAt, Tasks, positions};
 use crate::{
-    actor::Actor,
-    commit::Decider,
-    cursor::{At, FanOut, Position},
+    commit::{
+        Decider,
+        cursor::{At, FanOut, Position},
+    },
     definition::FunctionDef,
-    envelope::{Arrived, Call, Chunk, Continuation, Frame, Task},
-    runtime::Runtime,
-    sender::{Outgoing, SendMode},
+    runtime::{Runtime, actor::Actor},
+    send::sender::{Outgoing, SendMode},
+    wire::envelope::{Arrived, Call, Chunk, Continuation, Frame, Task},
 };
 
 /// How many bytes a call takes in an envelope, without its values.

@@ -7,13 +7,15 @@ use futures_util::{StreamExt, stream};
 
 use super::{Dispatch, FaultAt, Tasks, positions};
 use crate::{
-    cursor::{At, FanOut, Position},
+    backoff::{self, CONCURRENCY},
+    commit::{
+        cursor::{At, FanOut, Position},
+        wait::{Gates, Waiting},
+    },
     definition::FunctionDef,
-    envelope::{Arrived, Continuation},
     error::Fault,
-    gate_row::{Gates, Waiting},
-    retry::{self, CONCURRENCY},
     time::Timestamp,
+    wire::envelope::{Arrived, Continuation},
 };
 
 /// The longest wait that a copy makes in place. A sweep is soon enough for longer ones.
@@ -81,7 +83,7 @@ impl Dispatch<'_> {
     pub(super) async fn wait_in_place(self, tasks: &mut Tasks) {
         if let Some(first) = tasks.short.iter().map(|(_, fan_out)| until(fan_out)).min() {
             // Tables count in whole milliseconds.
-            retry::pause(self.time_until(first).max(Duration::from_millis(1))).await;
+            backoff::pause(self.time_until(first).max(Duration::from_millis(1))).await;
             tasks.waits.append(&mut tasks.short);
         }
     }

@@ -8,16 +8,18 @@ use tokio::{sync::Semaphore, time::Instant};
 
 use super::{AT_ONCE, DAY_MS, Limits, PAGE, Sweeper, Swept};
 use crate::{
-    actor::Actor,
     backend::{Check, Look, Row},
+    backoff::{self, is_past},
     codec,
-    envelope::Arrived,
     error::{Fault, chain},
     id::RowKey,
-    record::{END, RunRecord},
-    retry::{self, is_past},
+    recovery::traced::{Exporter, Unread},
+    runtime::actor::Actor,
     time::Timestamp,
-    traced::{Exporter, Unread},
+    wire::{
+        envelope::Arrived,
+        record::{END, RunRecord},
+    },
 };
 
 /// So many runs are exported at once.
@@ -40,7 +42,7 @@ impl Sweeper<'_> {
         let mut seen = HashSet::new();
         while self.ready(limits.until).is_ok() && seen.len() < limits.runs {
             let (now, page) = (table.now(), PAGE.min(limits.runs - seen.len()));
-            let mut due = retry::store(|| table.due(part, now, page)).await?;
+            let mut due = backoff::store(|| table.due(part, now, page)).await?;
             due.retain(|key| seen.insert(key.clone()));
             if due.is_empty() {
                 break;
@@ -92,7 +94,7 @@ impl Sweeper<'_> {
     /// has given it, if it has.
     async fn take_turn(self, key: &RowKey, turn: Option<Timestamp>) -> Result<Option<(Actor, Row)>, Fault> {
         let (table, runtime) = (self.table()?, self.runtime);
-        let row = retry::store(|| table.get(key)).await?.unwrap_or_default();
+        let row = backoff::store(|| table.get(key)).await?.unwrap_or_default();
         let (Some(run), Some(started_at), Some(at)) = (key.as_run(), row.inc, row.check_at) else {
             return Ok(None);
         };
@@ -104,7 +106,7 @@ impl Sweeper<'_> {
         if turn.is_none() {
             let pause = runtime.pause(now.saturating_sub(started_at));
             let next = Check { part: runtime.part_of_ended(), at: now.saturating_add(pause) };
-            retry::store(|| table.postpone(key, Look { next, looked_at: now, inc: row.inc })).await?;
+            backoff::store(|| table.postpone(key, Look { next, looked_at: now, inc: row.inc })).await?;
         }
         let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
         let actor = Actor::client_or_sweep(run, record.term);

@@ -7,9 +7,8 @@ mod mermaid;
 mod svg;
 mod text;
 
-use jointlambda_runtime::{
-    definition::{CloudIndex, Definition, FunctionDef, NodeIndex, Outline, WaitKind},
-    fusion::Processes,
+use jointlambda_runtime::definition::{
+    CloudIndex, Definition, FunctionDef, NodeIndex, Outline, WaitKind, fusion_plan::Processes,
 };
 
 /// The format of a drawing.

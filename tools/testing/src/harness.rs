@@ -11,11 +11,10 @@ use jointlambda_local::{
     Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, embedded::Embedded,
 };
 use jointlambda_runtime::{
-    Runtime,
+    Fusion, Runtime,
     backend::{Backend, Band, Handler, IndexPart, Timestamp},
     client::{Client, RunError},
     definition::Definition,
-    fusion::Fusion,
     id::RunId,
     machine::Workflow,
     runtime::Options,

@@ -12,8 +12,7 @@ use crate::{
     pool::{Blob, Pool, Values, values},
 };
 use jointlambda_runtime::{
-    backend::{Arrival, Arrived, Row, StoreError},
-    gate::Counters,
+    backend::{Arrival, Arrived, Row, StoreError, rule::Counters},
     id::RowKey,
 };
 

@@ -8,8 +8,8 @@ use crate::queue::{Event, Verdict};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{Delivery, Handler},
+    backoff::Backoff,
     error::{Cause, Fault, GivenUp, chain, message_of},
-    retry::Backoff,
 };
 
 /// The part of a delivery's time that is reserved to commit a failure.

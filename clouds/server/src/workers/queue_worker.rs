@@ -27,7 +27,7 @@ use crate::{
 use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
 use jointlambda_remote::callbacks::Callbacks;
 use jointlambda_runtime::{
-    Exporter, backend::Handler, current::functions_left, error::chain, retry::Backoff, runtime::Runtime,
+    Exporter, backend::Handler, backoff::Backoff, current::functions_left, error::chain, runtime::Runtime,
 };
 
 /// How many events are taken at once.

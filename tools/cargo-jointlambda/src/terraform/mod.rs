@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn the_words_that_are_counted_are_those_that_are_logged() {
-        let runtime = include_str!("../../../../jointlambda-runtime/src/entrypoint.rs");
+        let runtime = include_str!("../../../../jointlambda-runtime/src/handler/mod.rs");
         assert!(runtime.contains(UNSIGNED));
     }
 

@@ -6,8 +6,8 @@ use std::{error::Error, str::FromStr};
 use jointlambda_local::{Sample, Takes, embedded::Embedded, virtual_time};
 use jointlambda_plan::{Front, Inputs, Plan};
 use jointlambda_runtime::{
+    Fusion,
     definition::{CloudIndex, Definition},
-    fusion::Fusion,
     machine::Workflow,
     runtime::Options,
 };

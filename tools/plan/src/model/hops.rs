@@ -1,9 +1,6 @@
 //! What it takes and costs to go on: from a call to the next one, to the fan-in of a branch, or to the end of the run.
 
-use jointlambda_runtime::{
-    definition::{CloudIndex, FunctionDef, NodeDef, NodeIndex},
-    fusion::may_follow,
-};
+use jointlambda_runtime::definition::{CloudIndex, FunctionDef, NodeDef, NodeIndex, fusion_plan::may_follow};
 
 use super::{Builder, Weights};
 use crate::{

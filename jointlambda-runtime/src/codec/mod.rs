@@ -1,0 +1,140 @@
+//! Encodes values as MessagePack: users' types with field names, the protocol's own types without.
+//!
+//! MessagePack describes itself, so serde's attributes work (`flatten`, `untagged`, `skip_serializing_if`),
+//! keys need not be strings, and `NaN` stays `NaN`. One limit is serde's own: a `flatten`ed, tagged or
+//! untagged type cannot hold an `i128`. `write.rs` and `read.rs` write and read users' values. They differ
+//! from plain MessagePack in two ways: `Some(None)` is not `None`, and a list of numbers below 256, such as a
+//! `Vec<u8>`, takes one byte for each number.
+
+mod canonical;
+mod read;
+pub(crate) mod shape;
+#[cfg(test)]
+mod tests;
+pub(crate) mod travel;
+mod write;
+
+pub(crate) use canonical::{are_alike, canonical};
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde::{Serialize, de, de::DeserializeOwned, ser};
+
+use crate::error::Fault;
+
+/// The byte in front of a `Some` that would otherwise read as another value. MessagePack never uses it.
+const SOME: u8 = 0xc1;
+/// The MessagePack extension type of a list of numbers below 256, each in one byte.
+const SMALL_NUMBERS: i8 = 1;
+/// How deeply lists, maps and options may be nested. Serde visits them by recursion, and in a debug build a
+/// thread with 2 MB of stack has room for twice this depth.
+const MAX_NESTING: usize = 256;
+/// The same limit for the protocol's structures. The deepest one has 32 nested fan-outs, of up to three lists
+/// each.
+const MAX_PACKED_NESTING: usize = 128;
+
+/// Encodes a user's value. `what` names it in the error.
+pub(crate) fn encode<T: Serialize + ?Sized>(value: &T, what: &str) -> Result<Bytes, Fault> {
+    write::write(value).map(Bytes::from).map_err(|error| fault("encode", what, &error))
+}
+
+/// Decodes a user's value. `what` names it in the error.
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, Fault> {
+    read::read(bytes).map_err(|error| fault("decode", what, &error))
+}
+
+/// Encodes a value that is sent to other functions. A debug build reads it back at once. So a type whose
+/// `Deserialize` does not restore what its `Serialize` wrote is found where the value was made.
+pub(crate) fn encode_to_travel<T: Serialize + DeserializeOwned>(
+    value: &T,
+    what: &str,
+) -> Result<Bytes, Fault> {
+    let bytes = encode(value, what)?;
+    if cfg!(debug_assertions) {
+        decode_travelled::<T>(&bytes, what)?;
+    }
+    Ok(bytes)
+}
+
+/// Decodes a value that another function sent. A debug build writes it again, to check that its `Deserialize`
+/// has kept it.
+pub(crate) fn decode_travelled<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    what: &str,
+) -> Result<T, Fault> {
+    let value = decode::<T>(bytes, what)?;
+    if cfg!(debug_assertions) && !are_alike(bytes, &encode(&value, what)?) {
+        return Err(fault("keep", what, &"a `Deserialize` gives another value than was serialised"));
+    }
+    Ok(value)
+}
+
+/// The reason why a value cannot be written or read.
+#[derive(Debug)]
+struct Malformed(String);
+
+impl fmt::Display for Malformed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Malformed {}
+
+impl ser::Error for Malformed {
+    fn custom<T: fmt::Display>(message: T) -> Self {
+        Malformed(message.to_string())
+    }
+}
+
+impl de::Error for Malformed {
+    fn custom<T: fmt::Display>(message: T) -> Self {
+        Malformed(message.to_string())
+    }
+}
+
+fn too_deep() -> Malformed {
+    Malformed(format!("more than {MAX_NESTING} lists, maps and options are inside one another"))
+}
+
+/// Encodes a structure of the protocol, without field names.
+pub(crate) fn pack<T: Serialize>(value: &T) -> Bytes {
+    Bytes::from(rmp_serde::to_vec(value).expect("the protocol's own structures can be encoded"))
+}
+
+/// Decodes a structure of the protocol. Refuses one that is nested deeper than the protocol ever writes.
+pub(crate) fn unpack<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, Fault> {
+    let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
+    deserializer.set_max_depth(MAX_PACKED_NESTING);
+    T::deserialize(&mut deserializer).map_err(|error| fault("decode", what, &error))
+}
+
+/// The version of the content of rows and slots. It is the first byte of each, so that a release can tell
+/// that it cannot read a later release's row.
+const ROW_VERSION: u8 = 5;
+
+/// Encodes the content of a row or slot.
+pub(crate) fn pack_row<T: Serialize>(value: &T) -> Bytes {
+    let mut bytes = vec![ROW_VERSION];
+    rmp_serde::encode::write(&mut bytes, value).expect("the protocol's own structures can be encoded");
+    Bytes::from(bytes)
+}
+
+/// Decodes the content of a row or slot.
+///
+/// # Errors
+/// [`Fault::Foreign`] if another release wrote it.
+pub(crate) fn unpack_row<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, Fault> {
+    match bytes.split_first() {
+        Some((&ROW_VERSION, body)) => unpack(body, what),
+        Some((other, _)) => {
+            Err(Fault::Foreign(format!("{what} has format {other}, and this build reads {ROW_VERSION}")))
+        }
+        None => Err(fault("decode", what, &"it is empty")),
+    }
+}
+
+fn fault(action: &'static str, what: &str, cause: &dyn std::fmt::Display) -> Fault {
+    Fault::Value { action, what: what.to_owned(), cause: cause.to_string() }
+}

@@ -1,0 +1,289 @@
+//! Runs a workflow's code: user functions, and the glue between them.
+
+use std::{
+    any::Any,
+    panic::{AssertUnwindSafe, catch_unwind},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::{
+    FutureExt,
+    future::{Either, select, try_join_all},
+};
+use tokio::time::Instant;
+
+use crate::{
+    backend::Delivery,
+    backoff,
+    definition::{FunctionDef, FunctionIndex, NodeDef, StateIndex},
+    error::{Fault, message_of},
+    id::Incarnation,
+    lang::{
+        abandonable::{Abandonable, Busy},
+        current::{About, CurrentCall},
+        glue_context::GlueContext,
+        machine::{Machine, Outcome, Start, Started},
+        private::wrong_count,
+    },
+    runtime::{Runtime, actor::Actor},
+    store::payload::Values,
+    wire::envelope::{Continuation, Frame, Value, Vars},
+};
+
+/// How long the process waits to record a failed attempt.
+const NOTED_WITHIN: Duration = Duration::from_secs(1);
+/// How much time after the function's own the process has to record a failed attempt, and to schedule the
+/// next one. The rest of the delivery's time is for the answer to the platform.
+const NOTED_AFTER_END: Duration = Duration::from_millis(100);
+
+/// What the glue after a call may read: the frames around the call, and its variables.
+pub(crate) type Loaded = (Vec<Frame>, Vars);
+
+/// The result of running a call.
+pub(crate) enum Answer<D> {
+    Returned(Outcome),
+    /// The call was decided before the next attempt.
+    Decided(D),
+    /// The next attempt does not fit into this delivery.
+    Again(Again),
+}
+
+/// A further attempt of a call that does not fit into the time of this delivery.
+pub(crate) struct Again {
+    /// How long to wait before the attempt.
+    pub(crate) wait: Duration,
+    /// The result of the attempts so far: the last `Err`, or the last fault if there was no `Err`.
+    pub(crate) last: Result<Outcome, Fault>,
+    /// The number of attempts so far, in all deliveries.
+    pub(crate) made: u32,
+    /// The latest time at which this delivery can schedule the attempt.
+    pub(crate) by: Instant,
+}
+
+/// Runs user functions and glue.
+#[derive(Clone, Copy)]
+pub(crate) struct Executor<'r> {
+    runtime: &'r Runtime,
+    values: Values<'r>,
+}
+
+impl<'r> Executor<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Executor { runtime, values: Values::of(runtime) }
+    }
+
+    /// Makes the function take as long as a simulation says.
+    async fn pace(self, function: &FunctionDef) {
+        if let Some(pace) = &self.runtime.options.pace {
+            pace.wait(function.name, self.runtime.here).await;
+        }
+    }
+
+    /// Runs the user function, and retries it as its `retry(…)` says, while there is time. Before each retry
+    /// it checks with `decided` whether another copy has decided the call, or the run was cancelled. `failed`
+    /// records a failed attempt, and returns the number of failed attempts in all deliveries.
+    pub(crate) async fn call<D, F, G>(
+        self,
+        node: &NodeDef,
+        args: &Bytes,
+        delivery: Delivery,
+        about: &About,
+        decided: impl Fn() -> F,
+        failed: impl Fn() -> G,
+    ) -> Result<Answer<D>, Fault>
+    where
+        F: Future<Output = Result<Option<D>, Fault>>,
+        G: Future<Output = Result<u32, Fault>>,
+    {
+        let (index, function) = self.runtime.called_at(node)?;
+        let start = match self.runtime.code.functions[usize::from(index)] {
+            Start::Call(start) => start,
+            Start::Pure(start, _) => {
+                #[cfg(feature = "testing")]
+                crate::lang::hooks::called(index, args);
+                start
+            }
+            Start::Batch(_) => {
+                let outcomes =
+                    Box::pin(self.batch(index, std::slice::from_ref(args), delivery.remaining, about))
+                        .await?;
+                let outcome = outcomes.into_iter().next();
+                return outcome.map(Answer::Returned).ok_or_else(|| Fault::Poison("no outcome".to_owned()));
+            }
+        };
+        let retry = &function.retry;
+        let end = Instant::now() + Duration::from_millis(function.timeout_ms).min(delivery.remaining);
+        // The attempts of this delivery, and those that earlier deliveries recorded, once this one has read
+        // them.
+        let (mut made, mut last_err) = (0, None);
+        loop {
+            made += 1;
+            self.pace(function).await;
+            let began = Instant::now();
+            let left = end.saturating_duration_since(began);
+            let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
+            let fault = match attempt(function, limit, (about, made), || start(args)).await {
+                Ok(outcome) if !outcome.is_err || outcome.is_final => {
+                    return Ok(Answer::Returned(Outcome { times: made, ..outcome }));
+                }
+                Ok(outcome) => {
+                    last_err = Some(outcome);
+                    None
+                }
+                Err(fault) if retry.attempts == 1 || !fault.is_of_the_function() => return Err(fault),
+                Err(fault) => Some(fault),
+            };
+            let failed_at = Instant::now();
+            if made < retry.attempts {
+                // Without an answer, only the attempts of this delivery count.
+                let until = (failed_at + NOTED_WITHIN).min(end + NOTED_AFTER_END);
+                let in_all = tokio::time::timeout_at(until, Box::pin(failed())).await;
+                made = made.max(in_all.map_or(0, |in_all| in_all.unwrap_or(0)));
+            }
+            let is_last = made >= retry.attempts;
+            let next = failed_at + backoff::of_function(retry).after(made);
+            // A function that blocks its thread would keep running beside the next attempt.
+            let keeps_thread = matches!(fault, Some(Fault::Timeout { blocks: true, .. }));
+            // The next attempt may take as long as this one.
+            let fits = next + (failed_at - began) < end;
+            if !is_last && !keeps_thread && fits {
+                backoff::pause(next.saturating_duration_since(Instant::now())).await;
+                // Without an answer, the commit decides.
+                if let Ok(Ok(Some(decided))) = tokio::time::timeout_at(end, Box::pin(decided())).await {
+                    return Ok(Answer::Decided(decided));
+                }
+                if Instant::now() < end {
+                    continue;
+                }
+            }
+            let last = match (last_err, fault) {
+                // An `Err` counts for more than a later attempt without a result.
+                (Some(outcome), _) => Ok(Outcome { times: made, ..outcome }),
+                (None, Some(fault)) => Err(fault),
+                (None, None) => unreachable!("an attempt gives an `Err` or a fault"),
+            };
+            if !is_last {
+                let wait = next.saturating_duration_since(Instant::now());
+                return Ok(Answer::Again(Again { wait, last, made, by: end + NOTED_AFTER_END }));
+            }
+            return last.map(Answer::Returned).map_err(|fault| fault.after(made));
+        }
+    }
+
+    /// Runs a batch function on the arguments of several calls. Returns one outcome for each call.
+    pub(crate) async fn batch(
+        self,
+        function: FunctionIndex,
+        args: &[Bytes],
+        remaining: Duration,
+        about: &About,
+    ) -> Result<Vec<Outcome>, Fault> {
+        let (def, _) = self.runtime.batch_function(function)?;
+        let Start::Batch(start) = self.runtime.code.functions[usize::from(function)] else {
+            return Err(Fault::Poison(format!("`{}` runs on one call", def.name)));
+        };
+        self.pace(def).await;
+        let limit = Duration::from_millis(def.timeout_ms).min(remaining);
+        let outcomes = attempt(def, limit, (about, 1), || start(args)).await?;
+        if outcomes.len() != args.len() {
+            return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
+        }
+        Ok(outcomes)
+    }
+
+    /// Fetches the stored variables that the glue will read. Variables that it only passes on stay stored.
+    pub(crate) async fn load(
+        self,
+        of: &Incarnation,
+        state: StateIndex,
+        frames: &[Frame],
+        mut vars: Vars,
+    ) -> Result<Loaded, Fault> {
+        let mut frames = frames.to_vec();
+        let reads = self.runtime.code.reads.get(usize::from(state)).copied().unwrap_or(&[]);
+        let all = frames.iter_mut().flat_map(|frame| frame.vars.iter_mut()).chain(vars.iter_mut());
+        let stored = all.filter_map(|(index, value)| match *value {
+            Value::Stored(stored) if reads.contains(&index.0) => Some((stored, value)),
+            _ => None,
+        });
+        try_join_all(stored.map(async |(stored, value)| {
+            *value = Value::Lasting(self.values.fetch(of, value).await?, Some(stored));
+            Ok::<_, Fault>(())
+        }))
+        .await?;
+        Ok((frames, vars))
+    }
+}
+
+/// Runs the glue that follows `at`. A panic in it is a fault of the call, and does not end the process.
+pub(crate) fn glue(
+    runtime: &Runtime,
+    actor: &Actor,
+    at: &str,
+    machine: Machine,
+) -> Result<Continuation, Fault> {
+    let now = actor.term.started_at.saturating_add(runtime.stamp(actor).at_ms);
+    let context = GlueContext {
+        deployment: runtime.deployment,
+        run: actor.run.clone(),
+        term: actor.term,
+        keys: runtime.options.keys.clone(),
+        now,
+        earliest: runtime.earliest().unwrap_or(now).max(actor.term.started_at).min(now),
+    };
+    context
+        .scope(|| catch_unwind(AssertUnwindSafe(|| machine.run())))
+        .map_err(|panic| Fault::Glue { at: at.to_owned(), message: message_of(&*panic) })?
+}
+
+/// Runs a user function once, for no longer than `limit`.
+async fn attempt<T: Send + 'static>(
+    function: &FunctionDef,
+    limit: Duration,
+    (about, count): (&About, u32),
+    start: impl FnOnce() -> Started<T>,
+) -> Result<T, Fault> {
+    let busy = Arc::<Busy>::default();
+    let call = CurrentCall::new(about.clone(), count, Instant::now() + limit);
+    let run = async {
+        #[cfg(feature = "testing")]
+        crate::lang::hooks::begins().await;
+        // The `Deserialize` impl of an argument is user code, and may panic too.
+        let started =
+            catch_unwind(AssertUnwindSafe(start)).map_err(|panic| panicked(function.name, &*panic))?;
+        let started = started.map_err(|fault| fault.of_call(function.name))?;
+        let user = Abandonable::run(call.clone().scope(AssertUnwindSafe(started).catch_unwind()), &busy);
+        let user = match select(user, pin!(call.failed_to_start())).await {
+            Either::Left((user, _)) => user,
+            Either::Right((why, _)) => {
+                return Err(Fault::Startup { function: function.name.to_owned(), why });
+            }
+        };
+        #[cfg(feature = "testing")]
+        crate::lang::hooks::ended().await;
+        user.map_err(|panic| panicked(function.name, &*panic))
+    };
+    let waits_for = {
+        // Dropping the future also drops the record of what it waits for.
+        let mut run = pin!(run);
+        match tokio::time::timeout(limit, run.as_mut()).await {
+            Ok(done) => return done,
+            Err(_) => call.waits_for(),
+        }
+    };
+    let (function, timeout_ms) = (function.name.to_owned(), limit.as_micros().div_ceil(1000) as u64);
+    Err(match waits_for {
+        Some(what) => {
+            let why = format!("the `{what}` that it needs was not made in {timeout_ms} ms");
+            Fault::Startup { function, why }
+        }
+        None => Fault::Timeout { function, timeout_ms, blocks: busy.is_busy() },
+    })
+}
+
+fn panicked(function: &str, panic: &(dyn Any + Send)) -> Fault {
+    Fault::Panic { function: function.to_owned(), message: message_of(panic) }
+}

@@ -1,0 +1,196 @@
+//! Fan-ins that wait only for the first `Ok` branches: when such a fan-in is due, and which of its branches
+//! count.
+//!
+//! The step that fills a slot of the join row also counts how many arrivals are `Ok`. The fan-in is due when
+//! enough are `Ok`, or when so many others have arrived that this is impossible. The copy whose arrival makes
+//! it due continues. Later arrivals change nothing.
+//!
+//! Copies may read the row at different times, and see different arrivals. So which branches count is decided
+//! once, together with what follows: it is committed under the fan-in's own name.
+
+use crate::{
+    backend::{
+        Arrival,
+        rule::{Counters, Rule, Verdict},
+    },
+    codec,
+    commit::Decider,
+    error::{Fault, StoreError},
+    runtime::actor::Actor,
+    store::instance::{Full, Instance, JoinRows},
+    timing,
+    wire::envelope::{Arrived, Ended, Frame},
+};
+
+/// The innermost fan-out around an instance whose branches may fail.
+pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
+    frames.iter().rposition(|frame| frame.first.is_some())
+}
+
+/// Whether a fan-in with these arrivals waits for no other branch. Without `first`, it waits for all
+/// branches.
+pub(crate) fn is_due(first: Option<u32>, arrived: &[Option<Arrived>]) -> bool {
+    let there = || arrived.iter().flatten();
+    let (filled, ok) = (there().count() as u32, there().filter(|arrived| is_ok(arrived)).count() as u32);
+    Rule::new(first, arrived.len() as u32).is_due(Counters { filled, ok })
+}
+
+/// The branches that count, in order: the first `Ok` ones, by the clocks where they ended. If there are too
+/// few, the first branch with an `Err`. If there is no `Err`, the first branch that failed.
+pub(crate) fn that_count(first: u32, arrived: &[Option<Arrived>]) -> Vec<Arrived> {
+    let there = || arrived.iter().enumerate().filter_map(|(index, one)| Some((index, one.as_ref()?)));
+    let mut ok: Vec<_> = there().filter(|(_, one)| is_ok(one)).collect();
+    if ok.len() >= first as usize {
+        ok.sort_by_key(|(index, one)| (one.stamp.at_ms, *index));
+        ok.truncate(first as usize);
+        ok.sort_by_key(|(index, _)| *index);
+        return ok.into_iter().map(|(_, one)| one.clone()).collect();
+    }
+    let rank = |ended: &Ended| match ended {
+        // Nothing follows in a cancelled run.
+        Ended::Cancelled => Some(0),
+        Ended::Err(_) => Some(1),
+        Ended::Failed(_) => Some(2),
+        Ended::Returned(_) => None,
+    };
+    let others = there().filter_map(|(_, one)| Some((rank(&one.ended)?, one)));
+    others.min_by_key(|(rank, _)| *rank).map(|(_, one)| one.clone()).into_iter().collect()
+}
+
+fn is_ok(arrived: &Arrived) -> bool {
+    matches!(arrived.ended, Ended::Returned(_))
+}
+
+impl Decider<'_> {
+    /// Ends a branch of a fan-in that waits for the `first` branches that are `Ok`. Returns the fan-in, if
+    /// this copy is to continue from it.
+    pub(crate) async fn arrive_first(
+        self,
+        actor: &Actor,
+        around: &[Frame],
+        frame: &Frame,
+        first: u32,
+        arrived: Arrived,
+    ) -> Result<Option<Full>, Fault> {
+        let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
+        let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
+        let (ok, value) = (is_ok(&arrived), codec::pack_row(&arrived));
+        let arrival = self.rows.arrival(home, &actor.term, slot, frame.of)?;
+        let arrival = Arrival { ok, first: Some(first), value, ..arrival };
+        timing::point!("committing", event = actor.event.0);
+        let answer = self.rows.arrive(home, &key, &arrival).await;
+        timing::point!("committed", event = actor.event.0);
+        let answer = answer?;
+        match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
+            Verdict::Waits | Verdict::Late => return Ok(None),
+            Verdict::Due | Verdict::Repeated => {}
+        }
+        let row = match answer.row {
+            Some(row) => row,
+            None => self.rows.get(home, &key).await?.unwrap_or_default(),
+        };
+        let slot = |index| row.slots.get(&index).map(|slot| codec::unpack_row(slot, "a slot")).transpose();
+        let all: Vec<Option<Arrived>> = (0..frame.of).map(slot).collect::<Result<_, _>>()?;
+        // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
+        if !answer.fresh && !actor.continues_any_outcome {
+            let theirs = all[frame.index as usize].as_ref();
+            if theirs.is_some_and(|theirs| theirs.stamp.event != actor.event) {
+                return Ok(None);
+            }
+            if self.cleaner.is_over(actor, arrived.objects).await? {
+                return Ok(None);
+            }
+        }
+        let objects = self.runtime.objects_of(&all);
+        let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+        if !is_due(Some(first), &all) {
+            if frame.wait.is_some() {
+                // The run had ended. A slot that is counted took the wait out of the run index.
+                return Ok(None);
+            }
+            return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
+        }
+        let count = that_count(first, &all);
+        Ok(Some(Full::of(join, frame.clone(), count, || self.runtime.stamp(actor))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        definition::CloudIndex,
+        wire::envelope::{CloudSet, EventId, Failure, Stamp, Value},
+    };
+
+    /// Arrivals as letters: `o` is `Ok`, `e` an `Err`, `f` a failure, `x` cancelled, `.` missing. Each
+    /// arrival is a millisecond earlier than the one before it.
+    fn arrived(letters: &str) -> Vec<Option<Arrived>> {
+        let one = |(index, letter): (usize, char)| {
+            let value = Value::Inline(index.to_string().into());
+            let ended = match letter {
+                'o' => Ended::Returned(value),
+                'e' => Ended::Err(value),
+                'f' => Ended::Failed(Failure::new(index.to_string(), Vec::new(), String::new(), 1)),
+                'x' => Ended::Cancelled,
+                _ => return None,
+            };
+            let at_ms = 1000 - index as u64;
+            let stamp = Stamp {
+                event: EventId::NONE,
+                at_ms,
+                on: CloudIndex(0),
+                attempt: 1,
+                took_ms: 0,
+                ran: 1,
+                is_err: letter == 'e',
+            };
+            Some(Arrived::of(ended, CloudSet::NONE, stamp))
+        };
+        letters.chars().enumerate().map(one).collect()
+    }
+
+    fn indices(arrived: &[Arrived]) -> Vec<usize> {
+        arrived.iter().map(|one| (1000 - one.stamp.at_ms) as usize).collect()
+    }
+
+    #[test]
+    fn a_fan_in_is_due_when_enough_are_ok_or_cannot_be() {
+        let cases = [
+            (0, "", true),
+            (1, "...", false),
+            (1, "..o", true),
+            (2, "o.e", false),
+            (2, "oee", true),
+            (2, "ff.", true),
+            (2, "f..", false),
+            (3, "e..", true),
+            (3, "ooo", true),
+        ];
+        for (first, letters, due) in cases {
+            assert_eq!(is_due(Some(first), &arrived(letters)), due, "{first} of {letters}");
+        }
+    }
+
+    #[test]
+    fn a_fan_in_of_all_branches_is_due_when_none_is_missing() {
+        for (letters, due) in [("", true), ("oo.", false), ("f.", false), ("ooo", true), ("oefx", true)] {
+            assert_eq!(is_due(None, &arrived(letters)), due, "{letters}");
+        }
+    }
+
+    #[test]
+    fn the_earliest_that_are_ok_count_else_an_err_else_a_failure() {
+        let cases = [
+            (2, "oooo", vec![2, 3]),
+            (2, "o.eo", vec![0, 3]),
+            (0, "oe", vec![]),
+            (2, "ofee", vec![2]),
+            (2, ".off", vec![2]),
+            (1, "fex", vec![2]),
+        ];
+        for (first, letters, expected) in cases {
+            assert_eq!(indices(&that_count(first, &arrived(letters))), expected, "{first} of {letters}");
+        }
+    }
+}

@@ -1,0 +1,467 @@
+//! Where branches meet: arrivals in join rows, and the fan-in that follows the last one.
+//!
+//! A small fan-in has one join row. A larger one has a tree of rows, so that no row becomes large or hot:
+//! branches arrive in leaf rows, as many in each as the fork says, and full rows arrive at the next level. An
+//! arrival is one atomic operation. The copy that fills the last slot of a row continues, and so does a copy
+//! that finds the row full on a retry. With `at_most(n)`, an arrival also starts the next branch
+//! (`flow/at_most.rs`). Branches that one invocation has run arrive together: one operation fills their slots, if
+//! none of them is filled.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures_util::future;
+
+use crate::{
+    backend::{self, Arrival, Row, rule::Verdict},
+    codec,
+    commit::{Decider, Next, Settled, cursor::At, execute::glue, first_ok},
+    definition::{CloudIndex, NodeDef, NodeIndex},
+    error::{Fault, StoreError},
+    flow::{at_most, batch_rows::place_in_batches, bounds::check_calls},
+    id::{Incarnation, RowKey},
+    lang::machine::{Input, Machine},
+    runtime::actor::Actor,
+    store::instance::{Full, Instance, JoinRows, join_home},
+    timing,
+    wire::{
+        envelope::{Arrived, CloudSet, Continuation, Ended, Frame, Stamp},
+        row::Committed,
+        summary::Summary,
+    },
+};
+
+/// What follows from an arrival.
+pub(crate) struct ArrivalResult {
+    /// The fan-in, if all its branches have arrived and this copy is to continue from it.
+    pub(crate) full: Option<Full>,
+    /// The branch that starts now, if some wait for their turn.
+    pub(crate) next: Option<(At, Continuation)>,
+}
+
+/// An arrival in a fan-out with a limit. It lets another branch start.
+struct Freed {
+    /// The place of the arrival, see `flow/at_most.rs`.
+    place: u32,
+    /// When the branch arrived, in milliseconds since the run's start. All copies of its event see the same
+    /// time.
+    at_ms: u64,
+    objects: CloudSet,
+}
+
+impl Decider<'_> {
+    /// Ends the innermost branch, or the run if there is none. Idempotent. Returns the fan-in, if all its
+    /// branches have arrived and this copy is to continue from it.
+    pub(crate) async fn arrive(
+        self,
+        actor: &Actor,
+        frames: &[Frame],
+        arrived: Arrived,
+    ) -> Result<Option<Full>, Fault> {
+        self.fill(actor, frames, arrived, &mut None).await
+    }
+
+    /// Like [`arrive`](Self::arrive), for branches that may wait for their turn. It also returns the branch
+    /// that starts now.
+    pub(crate) async fn arrive_and_start(
+        self,
+        actor: &Actor,
+        frames: &[Frame],
+        arrived: Arrived,
+    ) -> Result<ArrivalResult, Fault> {
+        let mut freed = None;
+        let full = self.fill(actor, frames, arrived, &mut freed).await?;
+        let next = match freed {
+            Some(freed) if full.is_none() => self.next_branch(actor, frames, freed).await?,
+            _ => None,
+        };
+        Ok(ArrivalResult { full, next })
+    }
+
+    /// The branch that starts in the place of an ended one, if any. In a run that is over, none starts.
+    async fn next_branch(
+        self,
+        actor: &Actor,
+        frames: &[Frame],
+        Freed { place, at_ms, objects }: Freed,
+    ) -> Result<Option<(At, Continuation)>, Fault> {
+        let Some((frame, around)) = frames.split_last() else { return Ok(None) };
+        let found = frame.limit.as_ref().and_then(|limit| at_most::find(frame.of, limit, place));
+        let Some((part, within)) = found else { return Ok(None) };
+        let is_over = self.cleaner.is_over(actor, CloudSet::NONE);
+        let (part, is_over) = future::join(self.values.fetch(&actor.of, part), is_over).await;
+        // If the run's table cannot be read, branches on other clouds continue.
+        if is_over.unwrap_or(false) {
+            return Ok(None);
+        }
+        let part: Vec<Option<(u32, Continuation)>> = codec::unpack(&part?, "a part of a fan-out")?;
+        let Some((index, mut continuation)) = part.into_iter().nth(within).flatten() else { return Ok(None) };
+        if index >= frame.of {
+            return Err(Fault::Poison("a part of a fan-out has a branch too many".to_owned()));
+        }
+        let frames = [around, &[Frame { index, ..frame.clone() }]].concat();
+        let since = actor.term.started_at.saturating_add(at_ms);
+        continuation.begin_times(since, actor.term.deadline);
+        Ok(Some((At { frames, objects, since }, continuation)))
+    }
+
+    /// Ends several branches of a fan-out at once. All of them arrive in one row. Idempotent, even if some of
+    /// them have arrived before, together with other branches. Returns the fan-in as [`arrive`](Self::arrive)
+    /// does.
+    pub(crate) async fn arrive_together(
+        self,
+        actor: &Actor,
+        mut ended: Vec<(Vec<Frame>, Arrived)>,
+    ) -> Result<Option<Full>, Fault> {
+        let fitted: Vec<_> =
+            ended.iter_mut().map(|(frames, arrived)| self.values.fit_slot(actor, frames, arrived)).collect();
+        future::try_join_all(fitted).await?;
+        let ended: Vec<_> = ended.iter().map(|(frames, arrived)| (&frames[..], arrived)).collect();
+        self.fill_slots(actor, &ended, &mut None).await
+    }
+
+    /// Fills the slot of a branch, and the slots above it if this completes their rows. Records whether
+    /// another branch can start.
+    async fn fill(
+        self,
+        actor: &Actor,
+        frames: &[Frame],
+        mut arrived: Arrived,
+        freed: &mut Option<Freed>,
+    ) -> Result<Option<Full>, Fault> {
+        let Some((frame, around)) = frames.split_last() else {
+            self.cleaner.end_as(actor, arrived).await?;
+            return Ok(None);
+        };
+        self.values.fit_slot(actor, frames, &mut arrived).await?;
+        if let Some(first) = frame.first {
+            return Box::pin(self.arrive_first(actor, around, frame, first, arrived)).await;
+        }
+        self.fill_slots(actor, &[(frames, &arrived)], freed).await
+    }
+
+    /// Fills the slots of branches that arrive in one row, and the slots above them if this completes their
+    /// rows.
+    async fn fill_slots(
+        self,
+        actor: &Actor,
+        ended: &[(&[Frame], &Arrived)],
+        freed: &mut Option<Freed>,
+    ) -> Result<Option<Full>, Fault> {
+        let Some(&(frames, arrived)) = ended.first() else { return Ok(None) };
+        let Some((frame, around)) = frames.split_last() else { return Ok(None) };
+        let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
+        let home = rows.cloud;
+        let (mut level, mut of, mut width) = (0, frame.of, rows.slots(0));
+        let mut row = frame.index / width;
+        let objects = ended.iter().fold(CloudSet::NONE, |all, (_, arrived)| all | arrived.objects);
+        let slot = |&(frames, arrived): &(&[Frame], &Arrived)| {
+            (frames.last().map_or(0, |frame| frame.index % width), codec::pack_row(arrived))
+        };
+        let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
+        let top = loop {
+            let key = rows.at(level, row);
+            let arrival = self.rows.arrival(home, &actor.term, 0, width.min(of - row * width))?;
+            // Only branches that were under way are counted.
+            let counts = level == 0 && frame.limit.is_some();
+            let arrival = Arrival { ok: counts, numbered: counts, ..arrival };
+            timing::point!("committing", event = actor.event.0);
+            let answer = self.fill_row(home, &key, &arrival, &slots).await;
+            timing::point!("committed", event = actor.event.0);
+            let mut answer = answer?;
+            if counts {
+                if !answer.fresh && answer.row.is_none() {
+                    answer.row = self.rows.get(home, &key).await?;
+                }
+                let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
+                *freed = made.map(|(number, at_ms)| {
+                    let place = at_most::place(row, number, width);
+                    Freed { place, at_ms, objects }
+                });
+            }
+            // This copy may have stored values after the end of the run.
+            let stored =
+                if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
+            if !stored.is_empty() && Box::pin(self.cleaner.is_over(actor, stored)).await? {
+                return Ok(None);
+            }
+            // A full row has no late arrivals, because each slot is filled once.
+            if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
+                return Ok(None);
+            }
+            let is_top = of <= width;
+            if answer.row.is_none() && (is_top || !answer.fresh) {
+                answer.row = self.rows.get(home, &key).await?;
+            }
+            let there = answer.row.unwrap_or_default();
+            // The event that filled the slot continues, with this or its next delivery, unless the run has
+            // ended. (Above the leaves, a slot stands for a full row, so any copy may continue.)
+            if !answer.fresh && !actor.continues_any_outcome {
+                let filled =
+                    slots.iter().filter_map(|(slot, _)| there.slots.get(slot)).filter(|_| level == 0);
+                let theirs = filled.map(|slot| codec::unpack_row::<Arrived>(slot, "a slot"));
+                let theirs = theirs.collect::<Result<Vec<_>, _>>()?;
+                if !theirs.is_empty() && theirs.iter().all(|theirs| theirs.stamp.event != actor.event) {
+                    return Ok(None);
+                }
+                if Box::pin(self.cleaner.is_over(actor, objects)).await? {
+                    return Ok(None);
+                }
+            }
+            if is_top {
+                break there;
+            }
+            (level, of, width) = (level + 1, of.div_ceil(width), rows.slots(level + 1));
+            slots = vec![(row % width, Bytes::new())];
+            row /= width;
+        };
+        let leaves = match level {
+            0 => vec![Some(top)],
+            _ => self.rows.get_many(home, &rows.leaves(frame.of)).await?,
+        };
+        let arrived = collect(frame, leaves)?;
+        let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
+        let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+        Ok(Some(Full::of(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
+    }
+
+    /// Fills slots of a row in one step. If some are already filled, it repeats the step with the others.
+    /// Slots are never emptied, so this ends.
+    async fn fill_row(
+        self,
+        home: CloudIndex,
+        key: &RowKey,
+        arrival: &Arrival,
+        slots: &[(u32, Bytes)],
+    ) -> Result<backend::Arrived, Fault> {
+        let mut open = slots.to_vec();
+        loop {
+            let mut all = open.iter().cloned();
+            let (slot, value) = all.next().unwrap_or_default();
+            let together = Arrival { slot, value, more: all.collect(), ..arrival.clone() };
+            let mut answer = self.rows.arrive(home, key, &together).await?;
+            if answer.fresh || open.len() <= 1 {
+                return Ok(answer);
+            }
+            if answer.row.is_none() {
+                answer.row = self.rows.get(home, key).await?;
+            }
+            let is_open = |slot: &u32| answer.row.as_ref().is_none_or(|row| !row.slots.contains_key(slot));
+            open.retain(|(slot, _)| is_open(slot));
+            if open.is_empty() {
+                return Ok(answer);
+            }
+        }
+    }
+
+    /// Decides that an instance ends without an outcome, unless it is already decided. Returns what counts.
+    pub(crate) async fn commit_end(self, instance: &Instance, ended: Ended) -> Result<Settled, Fault> {
+        let stamp = self.stamp_of(instance);
+        let arrived = Arrived::of(ended, instance.objects, stamp);
+        let home = instance.home(self.runtime.definition)?;
+        if home.slot.is_some() {
+            // The slot is the outcome; another copy may have filled it meanwhile.
+            self.arrive(&instance.actor, &instance.frames, arrived.clone()).await?;
+            return Ok(self.settled(instance).await?.unwrap_or(Settled::Ended(arrived)));
+        }
+        let body = codec::pack_row(&Committed::Ended(arrived.clone()));
+        match self.create(instance, &home, body).await? {
+            Some(row) => self.read(&instance.actor.of, row).await,
+            None => Ok(Settled::Ended(arrived)),
+        }
+    }
+
+    /// Reads which branches of a fan-out have arrived. Returns their arrivals, by branch.
+    pub(crate) async fn arrived(
+        self,
+        of: &Incarnation,
+        around: &[Frame],
+        frame: &Frame,
+    ) -> Result<Vec<Option<Arrived>>, Fault> {
+        let rows = JoinRows::of(self.runtime.definition, of, around, frame);
+        let rows = self.rows.get_many(rows.cloud, &rows.leaves(frame.of)).await?;
+        let width = frame.width();
+        let slot = |index: u32| {
+            let row = rows[(index / width) as usize].as_ref()?;
+            row.slots.get(&(index % width))
+        };
+        (0..frame.of)
+            .map(|index| slot(index).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose())
+            .collect()
+    }
+
+    /// A fan-in that is due, with these arrivals.
+    pub(crate) fn full_of(self, join: Instance, frame: &Frame, arrived: &[Option<Arrived>]) -> Full {
+        let count = match frame.first {
+            Some(first) => first_ok::that_count(first, arrived),
+            None => arrived.iter().flatten().cloned().collect(),
+        };
+        // Nothing is stored for an answer that has not come.
+        let objects = match frame.wait {
+            Some(_) => arrived.iter().flatten().fold(join.objects, |all, one| all | one.objects),
+            None => self.runtime.objects_of(arrived),
+        };
+        let stamp = self.runtime.stamp(&join.actor);
+        Full::of(Instance { objects, ..join }, frame.clone(), count, || stamp)
+    }
+
+    /// Runs the glue after a fan-in, and decides what follows. Returns `None` if the copy of another event
+    /// was first.
+    pub(crate) async fn fan_in(self, full: Full) -> Result<Option<(Instance, Settled)>, Fault> {
+        let node = self.runtime.node(full.join.node)?;
+        match without_value(&full) {
+            None => {}
+            // Another copy may have seen one more branch, which has a value.
+            Some(ended) if full.frame.first.is_some() => {
+                let settled = self.commit_end(&full.join, ended.ended).await?;
+                let goes_on = self.should_continue(&full.join, &settled).await?;
+                return Ok(goes_on.then_some((full.join, settled)));
+            }
+            Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
+        }
+        let mut continuation = self.glue_after(&full, node).await?;
+        let Full { mut join, last, .. } = full;
+        check_calls(self.runtime.definition, &join.frames, &continuation)?;
+        let is_bare = self.is_bare(node, &continuation);
+        if !is_bare {
+            place_in_batches(self.runtime, &join.actor, &join.frames, &mut continuation);
+        }
+        self.values.fit(&join.actor, &join.frames, &mut continuation, &mut join.objects).await?;
+        let settled = if is_bare {
+            Some(Settled::Next(Next { continuation, objects: join.objects, stamp: last }))
+        } else {
+            self.commit(&join, continuation).await?.map(|(settled, _)| settled)
+        };
+        Ok(settled.map(|settled| (join, settled)))
+    }
+
+    /// What follows a fan-in that has no row to decide, or that cannot continue. Returns `None` for a fan-in
+    /// with a row to decide. Changes nothing.
+    pub(crate) async fn undecided_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
+        let node = self.runtime.node(full.join.node)?;
+        if full.frame.first.is_some() {
+            return Ok(None);
+        }
+        if let Some(ended) = without_value(full) {
+            return Ok(Some(Settled::Ended(ended)));
+        }
+        if !node.pure || node.tail {
+            return Ok(None);
+        }
+        let continuation = self.glue_after(full, node).await?;
+        let is_bare = self.is_bare(node, &continuation);
+        Ok(is_bare.then_some(Settled::Next(Next {
+            continuation,
+            objects: full.join.objects,
+            stamp: full.last,
+        })))
+    }
+
+    /// Like [`undecided_fan_in`](Self::undecided_fan_in), but without the values, which may no longer exist.
+    /// It returns the call that follows if the glue does not return early.
+    pub(crate) fn summarised_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
+        let node = self.runtime.node(full.join.node)?;
+        if full.frame.first.is_some() {
+            return Ok(None);
+        }
+        if let Some(ended) = without_value(full) {
+            return Ok(Some(Settled::Ended(ended)));
+        }
+        let Some(next) = self.bare_next(node) else { return Ok(None) };
+        // Such glue neither leaves nor enters a loop.
+        let summary = Summary::Call { node: next, turns: full.join.turns.clone() };
+        let (continuation, _) = summary.unfold(self.runtime.definition)?;
+        Ok(Some(Settled::Next(Next { continuation, objects: full.join.objects, stamp: full.last })))
+    }
+
+    /// Whether all copies compute the same continuation after a fan-in: a call of one function, or an end, by
+    /// glue that only moves values about. Then it is dispatched without a commit. A call that gathers in
+    /// batches is committed, because its row is committed with it.
+    fn is_bare(self, node: &NodeDef, continuation: &Continuation) -> bool {
+        let is_the_same = match continuation {
+            Continuation::Call(call) => {
+                let next = self.runtime.definition.node(call.node);
+                let function = next.and_then(|next| self.runtime.definition.function_of(next));
+                function.is_none_or(|function| function.batch.is_none())
+            }
+            Continuation::Return(_) | Continuation::Err(_) => true,
+            _ => false,
+        };
+        node.pure && !node.tail && is_the_same
+    }
+
+    /// The one call that follows a fan-in without a commit, if it is known without the values. (The glue may
+    /// still return early instead.)
+    pub(crate) fn bare_next(self, node: &NodeDef) -> Option<NodeIndex> {
+        let (true, &[next]) = (node.pure && !node.tail, node.next) else { return None };
+        let def = self.runtime.definition.node(next)?;
+        self.runtime.definition.function_of(def).filter(|function| function.batch.is_none()).map(|_| next)
+    }
+
+    /// Runs the glue after a full fan-in whose branches all have values.
+    async fn glue_after(self, full: &Full, node: &NodeDef) -> Result<Continuation, Fault> {
+        let Full { join, frame, arrived, .. } = full;
+        let values: Vec<_> = arrived
+            .iter()
+            .filter_map(|arrived| match &arrived.ended {
+                Ended::Returned(value) | Ended::Err(value) => Some(value.clone()),
+                Ended::Failed(_) | Ended::Cancelled => None,
+            })
+            .collect();
+        let of = &join.actor.of;
+        let runtime = self.runtime;
+        let home = join_home(runtime.definition, join.node);
+        let branches = self.values.fetch_outputs(of, home, values).await?;
+        let (frames, vars) = self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
+        let machine = Machine::new(runtime.definition, runtime.code, node.resume, Input::Branches(branches))
+            .with_context(&frames, join.turns.clone(), vars);
+        glue(runtime, &join.actor, node.name, machine)
+    }
+}
+
+/// The number of an arrival among the counted arrivals of its row, and when it was made. `None` if a copy of
+/// another event made it: then that event starts what follows.
+///
+/// A store that keeps no numbers only knows the number of a new arrival. The number of an earlier arrival is
+/// estimated from the times. If the estimate is another arrival's number, a branch that is already started is
+/// sent again, and a sweep starts the missing one.
+fn number_of(
+    answer: &backend::Arrived,
+    slot: u32,
+    stamp: Stamp,
+    actor: &Actor,
+) -> Result<Option<(u32, u64)>, Fault> {
+    if answer.fresh {
+        return Ok(Some((answer.number.unwrap_or(answer.ok), stamp.at_ms)));
+    }
+    let slots = answer.row.iter().flat_map(|row| &row.slots);
+    let stamps = slots.map(|(slot, value)| Ok((*slot, codec::unpack_row::<Arrived>(value, "a slot")?.stamp)));
+    let stamps = stamps.collect::<Result<BTreeMap<u32, Stamp>, Fault>>()?;
+    let Some(made) = stamps.get(&slot).filter(|made| made.event == actor.event) else { return Ok(None) };
+    let later = stamps.values().filter(|other| other.at_ms > made.at_ms).count() as u32;
+    let number = answer.number.unwrap_or(answer.ok.saturating_sub(later).max(1));
+    Ok(Some((number, made.at_ms)))
+}
+
+/// The end of the first branch without a value, if there is one.
+fn without_value(full: &Full) -> Option<Arrived> {
+    let has_value = |arrived: &&Arrived| matches!(arrived.ended, Ended::Returned(_) | Ended::Err(_));
+    let ended = full.arrived.iter().find(|arrived| !has_value(arrived))?;
+    Some(Arrived { objects: full.join.objects, ..ended.clone() })
+}
+
+fn collect(frame: &Frame, leaves: Vec<Option<Row>>) -> Result<Vec<Arrived>, Fault> {
+    let missing = || StoreError::Corrupt("a full fan-in lacks a branch".to_owned());
+    let mut arrived = Vec::with_capacity(frame.of as usize);
+    for (leaf, row) in (0..).zip(leaves) {
+        // A wait that is over has one more slot.
+        let slots = frame.width().min(frame.of.saturating_sub(leaf * frame.width()));
+        for (_, bytes) in row.ok_or_else(missing)?.slots.range(..slots) {
+            arrived.push(codec::unpack_row(bytes, "a slot")?);
+        }
+    }
+    if arrived.len() != frame.of as usize {
+        return Err(missing().into());
+    }
+    Ok(arrived)
+}

@@ -1,0 +1,483 @@
+//! Where the outcome of an instance is decided: its home row is created once, or the slot where
+//! its branch ends is filled once. Beside this module, `commit/join.rs`, `commit/first_ok.rs` and `commit/wait.rs` decide
+//! outcomes, and `commit/finish.rs` decides the end of a run.
+
+pub(crate) mod cursor;
+pub(crate) mod execute;
+pub(crate) mod finish;
+pub(crate) mod first_ok;
+pub(crate) mod join;
+pub(crate) mod wait;
+
+use bytes::Bytes;
+use futures_util::{
+    TryFutureExt,
+    future::{Either, ready},
+};
+
+use crate::{
+    backend::{Invocation, Row, Sent},
+    codec,
+    commit::{
+        execute::{Executor, Loaded, glue},
+        finish::Cleaner,
+    },
+    error::Fault,
+    flow::{batch_rows::place_in_batches, bounds::check_calls},
+    id::Incarnation,
+    lang::machine::{Input, Machine},
+    runtime::{Runtime, process::Process},
+    send::outbox,
+    store::{
+        instance::{Home, Instance, JoinRows, Ran},
+        payload::Values,
+        rows::Rows,
+    },
+    timing,
+    wire::{
+        envelope::{Arrived, CloudSet, Continuation, Ended, Envelope, Place, Stamp, Task, Value},
+        row::Committed,
+        stamp::Inside,
+        summary::Summary,
+    },
+};
+
+/// The decided outcome of an instance.
+#[derive(Clone, Debug)]
+pub(crate) enum Settled {
+    /// The continuation that follows.
+    Next(Next),
+    /// The end of the branch or run. It may have to arrive again.
+    Ended(Arrived),
+    /// The run's row no longer exists, or belongs to another incarnation. Nothing follows.
+    Gone,
+}
+
+/// Whether the copy that continues from an outcome knows that it created the row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CreatedBy {
+    /// The copy itself: its own request got the answer *new*. No other copy gets that answer.
+    ThisCopy,
+    /// Another copy of the same event, or the copy itself by a request whose answer was lost.
+    AnotherCopy,
+}
+
+/// A committed continuation.
+#[derive(Clone, Debug)]
+pub(crate) struct Next {
+    pub(crate) continuation: Continuation,
+    pub(crate) objects: CloudSet,
+    pub(crate) stamp: Stamp,
+}
+
+impl Settled {
+    /// The stamp of the copy that decided the outcome.
+    pub(crate) fn stamp(&self) -> Option<&Stamp> {
+        match self {
+            Settled::Next(next) => Some(&next.stamp),
+            Settled::Ended(arrived) => Some(&arrived.stamp),
+            Settled::Gone => None,
+        }
+    }
+}
+
+/// The decided outcome of an instance, without its values.
+pub(crate) struct Summarised {
+    pub(crate) settled: Settled,
+    /// Whether the outcome lists all branches.
+    pub(crate) is_whole: bool,
+    /// The calls that ran as one instance, if there were several.
+    pub(crate) line: Vec<Inside>,
+    /// How many bytes the outcome passes on.
+    pub(crate) bytes: u64,
+}
+
+impl Summarised {
+    pub(crate) fn of(arrived: Arrived) -> Self {
+        let (line, bytes) = (arrived.line.clone(), arrived.bytes());
+        Summarised { settled: Settled::Ended(arrived), is_whole: true, line, bytes }
+    }
+}
+
+/// Decides outcomes, and reads decided ones.
+#[derive(Clone, Copy)]
+pub(crate) struct Decider<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) rows: Rows<'r>,
+    pub(crate) values: Values<'r>,
+    pub(crate) cleaner: Cleaner<'r>,
+    pub(crate) executor: Executor<'r>,
+    /// Set if the copy may continue with the next call in the same process.
+    pub(crate) process: Option<Process>,
+}
+
+impl<'r> Decider<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        let (rows, values) = (Rows::of(runtime), Values::of(runtime));
+        let (cleaner, executor) = (Cleaner::of(runtime), Executor::of(runtime));
+        Decider { runtime, rows, values, cleaner, executor, process: None }
+    }
+
+    /// Reads the outcome of an instance, if it is decided. Strongly consistent.
+    pub(crate) async fn settled(self, instance: &Instance) -> Result<Option<Settled>, Fault> {
+        let decided = self.decided(instance).await?;
+        self.settled_by(&instance.actor.of, decided).await
+    }
+
+    /// Reads the outcomes of several instances of one node. If they end branches that arrive in one row, this
+    /// reads only that row.
+    pub(crate) async fn all_settled(self, instances: &[Instance]) -> Result<Vec<Option<Settled>>, Fault> {
+        let homes = instances.iter().map(|instance| instance.home(self.runtime.definition));
+        let homes = homes.collect::<Result<Vec<_>, _>>()?;
+        let Some(cloud) = homes.first().map(|home| home.cloud) else { return Ok(Vec::new()) };
+        let mut keys: Vec<_> = homes.iter().map(|home| home.key.clone()).collect();
+        keys.dedup();
+        let rows = match &keys[..] {
+            [key] => vec![self.rows.get(cloud, key).await?],
+            keys => self.rows.get_many(cloud, keys).await?,
+        };
+        let mut settled = Vec::with_capacity(homes.len());
+        for ((instance, home), row) in instances.iter().zip(&homes).zip(rows.iter().cycle()) {
+            let decided = decided_by(row.clone().unwrap_or_default(), home)?;
+            settled.push(self.settled_by(&instance.actor.of, decided).await?);
+        }
+        Ok(settled)
+    }
+
+    /// Finds the first of these instances that is decided, with its outcome. None of them has a tail node.
+    pub(crate) async fn first_settled(
+        self,
+        instances: Vec<Instance>,
+    ) -> Result<Option<(Instance, Settled)>, Fault> {
+        let mut homes = Vec::with_capacity(instances.len());
+        for instance in &instances {
+            homes.push(instance.home(self.runtime.definition)?);
+        }
+        let mut rows: Vec<Option<Row>> = vec![None; homes.len()];
+        for cloud in 0..self.runtime.clouds.len() {
+            let here: Vec<_> = (0..homes.len()).filter(|&at| usize::from(homes[at].cloud) == cloud).collect();
+            let keys: Vec<_> = here.iter().map(|&at| homes[at].key.clone()).collect();
+            if !keys.is_empty() {
+                let read = self.rows.get_many(cloud.into(), &keys).await?;
+                here.into_iter().zip(read).for_each(|(at, row)| rows[at] = row);
+            }
+        }
+        for ((instance, home), row) in instances.into_iter().zip(homes).zip(rows) {
+            match decided_by(row.unwrap_or_default(), &home)? {
+                Some(Decided::Committed(committed)) => {
+                    let settled = self.settled_as(&instance.actor.of, committed).await?;
+                    return Ok(Some((instance, settled)));
+                }
+                Some(Decided::Arrived(_) | Decided::Gone) | None => {}
+            }
+        }
+        Ok(None)
+    }
+
+    /// Like [`settled`](Self::settled), but without the values, which may no longer exist.
+    pub(crate) async fn summarised(self, instance: &Instance) -> Result<Option<Summarised>, Fault> {
+        Ok(match self.decided(instance).await? {
+            None => None,
+            Some(Decided::Gone) => {
+                Some(Summarised { settled: Settled::Gone, is_whole: true, line: Vec::new(), bytes: 0 })
+            }
+            Some(Decided::Arrived(arrived) | Decided::Committed(Committed::Ended(arrived))) => {
+                Some(Summarised::of(arrived))
+            }
+            Some(Decided::Committed(Committed::Next { continuation, objects, stamp, line })) => {
+                let bytes = continuation.bytes();
+                let settled = Settled::Next(Next { continuation, objects, stamp });
+                Some(Summarised { settled, is_whole: true, line, bytes })
+            }
+            Some(Decided::Committed(Committed::Stored { value, summary, objects, stamp, line })) => {
+                let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
+                let settled = Settled::Next(Next { continuation, objects, stamp });
+                Some(Summarised { settled, is_whole, line, bytes: value.len() })
+            }
+        })
+    }
+
+    /// Reads the home row of an instance.
+    async fn decided(self, instance: &Instance) -> Result<Option<Decided>, Fault> {
+        let home = instance.home(self.runtime.definition)?;
+        let row = self.rows.get(home.cloud, &home.key).await?.unwrap_or_default();
+        decided_by(row, &home)
+    }
+
+    /// Runs the glue on the result of the user function, and commits what follows. Returns the outcome that
+    /// counts, if this copy is to continue from it. Returns `None` also if rows of the run may have expired.
+    pub(crate) async fn decide(
+        self,
+        instance: &mut Instance,
+        input: Input,
+        ran: Ran,
+        loaded: Loaded,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        if self.runtime.may_have_expired(&instance.actor.term).await {
+            return Ok(None);
+        }
+        instance.ran = ran;
+        let continuation = self.compute_continuation(instance, input, loaded)?;
+        self.settle(instance, continuation).await
+    }
+
+    /// Like [`decide`](Self::decide), for a continuation that the glue has already computed. `instance`
+    /// records what the user functions did.
+    pub(crate) async fn decide_on(
+        self,
+        instance: &mut Instance,
+        continuation: Continuation,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        if self.runtime.may_have_expired(&instance.actor.term).await {
+            return Ok(None);
+        }
+        self.settle(instance, continuation).await
+    }
+
+    /// Runs the glue on the result of an instance's call, and returns the continuation.
+    pub(crate) fn compute_continuation(
+        self,
+        instance: &Instance,
+        input: Input,
+        (frames, vars): Loaded,
+    ) -> Result<Continuation, Fault> {
+        let runtime = self.runtime;
+        let node = runtime.node(instance.node)?;
+        let machine = Machine::new(runtime.definition, runtime.code, node.resume, input).with_context(
+            &frames,
+            instance.turns.clone(),
+            vars,
+        );
+        let continuation = glue(runtime, &instance.actor, node.name, machine)?;
+        check_calls(runtime.definition, &instance.frames, &continuation)?;
+        Ok(continuation)
+    }
+
+    async fn settle(
+        self,
+        instance: &mut Instance,
+        mut continuation: Continuation,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        place_in_batches(self.runtime, &instance.actor, &instance.frames, &mut continuation);
+        let Instance { actor, frames, objects, .. } = instance;
+        self.values.fit(actor, frames, &mut continuation, objects).await?;
+        self.commit(instance, continuation).await
+    }
+
+    /// Decides the outcome of an instance. Returns the outcome that counts, if this copy is to continue from
+    /// it.
+    ///
+    /// Returns `None` if the copy of another event was first. That event is delivered until its copy has
+    /// continued. If the platform loses the event, a sweep continues. If every losing copy continued, each
+    /// duplicate of a long function would start all successors once more. Returns `None` also if the
+    /// successor was sent with the row (`send/outbox.rs`).
+    pub(crate) async fn commit(
+        self,
+        instance: &Instance,
+        continuation: Continuation,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        let mut objects = instance.objects;
+        let home = instance.home(self.runtime.definition)?;
+        let (stamp, line) = (self.stamp_of(instance), instance.line.clone());
+        if home.slot.is_some() {
+            // The arrival is the commit: `dispatch` makes it, and the first one counts.
+            let ended = match continuation {
+                Continuation::Return(value) => Ended::Returned(value),
+                Continuation::Err(value) => Ended::Err(value),
+                _ => {
+                    let node = self.runtime.node(instance.node)?;
+                    let why = format!("`{}` is a tail node, but something follows it", node.name);
+                    return Err(Fault::Poison(why));
+                }
+            };
+            return Ok(Some((Settled::Ended(Arrived { ended, objects, stamp, line }), CreatedBy::ThisCopy)));
+        }
+        let committed = Committed::Next { continuation, objects, stamp, line };
+        let mut body = codec::pack_row(&committed);
+        let Committed::Next { continuation, line, .. } = committed else { unreachable!("it was made above") };
+        if !self.values.fits_row(&body, home.cloud) {
+            let stored = Box::pin(self.values.store(&instance.actor, body, home.cloud, Place::Object));
+            let value = stored.await?;
+            objects |= CloudSet::of(home.cloud);
+            let summary = Summary::of(&continuation);
+            body = codec::pack_row(&Committed::Stored { value, summary, objects, stamp, line });
+        }
+        let around = (&instance.actor, &*instance.frames, objects);
+        let with = outbox::events_with_row(self.runtime, home.cloud, self.process, around, &continuation);
+        match self.create_with(instance, &home, body, &with).await? {
+            (None, Sent::Yes) => Ok(None),
+            (None, Sent::No) => {
+                Ok(Some((Settled::Next(Next { continuation, objects, stamp }), CreatedBy::ThisCopy)))
+            }
+            (Some(row), _) => Box::pin(self.outcome_of_another_copy(instance, objects, row)).await,
+        }
+    }
+
+    /// Returns what another copy committed, if this copy is to continue from it.
+    async fn outcome_of_another_copy(
+        self,
+        instance: &Instance,
+        objects: CloudSet,
+        row: Row,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        let settled = self.read(&instance.actor.of, row).await?;
+        let instance = Instance { objects, ..instance.clone() };
+        Ok(self.should_continue(&instance, &settled).await?.then_some((settled, CreatedBy::AnotherCopy)))
+    }
+
+    /// Creates a home row. Returns the existing row, if there is one.
+    pub(crate) async fn create(
+        self,
+        instance: &Instance,
+        home: &Home,
+        body: Bytes,
+    ) -> Result<Option<Row>, Fault> {
+        Ok(self.create_with(instance, home, body, &[]).await?.0)
+    }
+
+    async fn create_with(
+        self,
+        instance: &Instance,
+        home: &Home,
+        body: Bytes,
+        with: &[Invocation],
+    ) -> Result<(Option<Row>, Sent), Fault> {
+        let actor = &instance.actor;
+        timing::point!("committing", event = actor.event.0);
+        let created = self.rows.create_with(home.cloud, &home.key, &actor.term, body, with).await;
+        timing::point!("committed", event = actor.event.0);
+        created
+    }
+
+    /// Whether a copy continues from an outcome that it finds decided.
+    pub(crate) async fn should_continue(self, instance: &Instance, settled: &Settled) -> Result<bool, Fault> {
+        let Some(stamp) = settled.stamp() else { return Ok(false) };
+        let is_ours = stamp.event == instance.actor.event;
+        // Once the run has ended, nothing is left to continue with. This copy may also have stored values
+        // after the end.
+        let has_failed = matches!(settled, Settled::Ended(Arrived { ended: Ended::Failed(_), .. }));
+        // An earlier delivery may have stored something after the run was cancelled, and crashed.
+        let was_cancelled = matches!(settled, Settled::Ended(Arrived { ended: Ended::Cancelled, .. }));
+        let needs_run_check = is_ours || has_failed || was_cancelled || !instance.objects.is_empty();
+        let is_over = needs_run_check && self.cleaner.is_over(&instance.actor, instance.objects).await?;
+        Ok(match settled {
+            // Any copy that finds a failure fails the run, or the branch that may fail.
+            _ if has_failed => !is_over,
+            _ if was_cancelled => false,
+            _ => instance.actor.continues_any_outcome || is_ours && !is_over,
+        })
+    }
+
+    /// Reads the outcome in a committed row.
+    pub(crate) async fn read(self, of: &Incarnation, row: Row) -> Result<Settled, Fault> {
+        self.settled_as(of, codec::unpack_row(&row.body.unwrap_or_default(), "a row")?).await
+    }
+
+    /// Not an `async fn`: each call reads its row while its function runs, and its future would reserve
+    /// memory for all of this.
+    fn settled_by(
+        self,
+        of: &Incarnation,
+        decided: Option<Decided>,
+    ) -> impl Future<Output = Result<Option<Settled>, Fault>> + Send {
+        let settled = match decided {
+            None => None,
+            Some(Decided::Gone) => Some(Settled::Gone),
+            Some(Decided::Arrived(arrived)) => Some(Settled::Ended(arrived)),
+            Some(Decided::Committed(committed)) => {
+                return Either::Right(self.settled_as(of, committed).map_ok(Some));
+            }
+        };
+        Either::Left(ready(Ok(settled)))
+    }
+
+    fn settled_as(
+        self,
+        of: &Incarnation,
+        committed: Committed,
+    ) -> impl Future<Output = Result<Settled, Fault>> + Send {
+        let settled = match committed {
+            Committed::Next { continuation, objects, stamp, .. } => {
+                Settled::Next(Next { continuation, objects, stamp })
+            }
+            Committed::Ended(arrived) => Settled::Ended(arrived),
+            Committed::Stored { value, objects, stamp, .. } => {
+                return Either::Right(Box::pin(self.settled_as_stored(of, value, objects, stamp)));
+            }
+        };
+        Either::Left(ready(Ok(settled)))
+    }
+
+    async fn settled_as_stored(
+        self,
+        of: &Incarnation,
+        value: Value,
+        objects: CloudSet,
+        stamp: Stamp,
+    ) -> Result<Settled, Fault> {
+        match codec::unpack_row(&self.values.fetch(of, &value).await?, "a row")? {
+            Committed::Next { continuation, .. } => Ok(Settled::Next(Next { continuation, objects, stamp })),
+            _ => Err(Fault::Poison("a stored row holds no continuation".to_owned())),
+        }
+    }
+
+    /// Whether the work that a damaged envelope asks for is done: its run is over, or its instance is
+    /// decided. The content of the envelope is unchecked, so its home is unknown. This asks every table.
+    pub(crate) async fn has_continued(self, envelope: &Envelope) -> Result<bool, Fault> {
+        let actor = crate::runtime::actor::Actor::copy(envelope, 1);
+        if self.cleaner.is_over(&actor, CloudSet::NONE).await? {
+            return Ok(true);
+        }
+        let mut homes = Vec::new();
+        if let Task::Call(call) = &envelope.task {
+            homes.push((Instance::of_call(&actor, envelope, call).row(), None));
+        }
+        if let Some((frame, around)) = envelope.frames.split_last() {
+            let (leaf, slot) =
+                JoinRows::of(self.runtime.definition, &actor.of, around, frame).of_branch(frame.index);
+            homes.push((leaf, Some(slot)));
+        }
+        for cloud in 0..self.runtime.clouds.len() {
+            for (key, slot) in &homes {
+                let row = self.rows.get(cloud.into(), key).await?;
+                if row.is_some_and(|row| match slot {
+                    Some(slot) => row.slots.contains_key(slot),
+                    None => row.body.is_some(),
+                }) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// The stamp of an outcome that is decided for an instance now.
+    pub(crate) fn stamp_of(self, instance: &Instance) -> Stamp {
+        let Ran { times, is_err } = instance.ran;
+        Stamp { ran: times, is_err, ..self.runtime.stamp(&instance.actor) }
+    }
+}
+
+/// The content of a home row.
+enum Decided {
+    /// The row belongs to another incarnation of the run, or does not exist.
+    Gone,
+    Arrived(Arrived),
+    Committed(Committed),
+}
+
+fn decided_by(row: Row, home: &Home) -> Result<Option<Decided>, Fault> {
+    if home.inc.is_some() && row.inc != home.inc {
+        return Ok(Some(Decided::Gone));
+    }
+    Ok(match home.slot {
+        Some(slot) => {
+            let arrived = row.slots.get(&slot).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose()?;
+            arrived.map(Decided::Arrived)
+        }
+        None => {
+            let committed = row.body.map(|body| codec::unpack_row(&body, "a row")).transpose()?;
+            committed.map(Decided::Committed)
+        }
+    })
+}

@@ -1,0 +1,479 @@
+//! Carries out a committed continuation: invokes successors, and arrives at fan-ins.
+//!
+//! Everything here is idempotent: any number of copies may dispatch the same continuation.
+
+mod chunks;
+pub(crate) mod fused;
+mod waits;
+
+use std::{collections::HashSet, mem, pin::pin};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, future, stream};
+
+pub(crate) use chunks::end_together;
+
+use crate::{
+    backoff::CONCURRENCY,
+    codec,
+    commit::{
+        Decider, Next, Settled,
+        cursor::{At, FanOut, Follows, Position, Visit, Visitor},
+        finish::Cleaner,
+        join::ArrivalResult,
+    },
+    definition::FunctionDef,
+    dispatch::fused::follow,
+    error::Fault,
+    flow::at_most,
+    runtime::{Runtime, actor::Actor},
+    send::sender::{Outgoing, SendMode, Sender},
+    store::{
+        instance::{Full, Instance},
+        payload::Values,
+    },
+    wire::{
+        continuation,
+        envelope::{
+            Arrived, Call, CloudSet, Continuation, Ended, Envelope, Failure, Frame, MAX_DEPTH, Place, Relay,
+            Stamp, Task, Value,
+        },
+    },
+};
+
+/// A fan-out that starts more calls than this at once is started through relays.
+const MAX_DIRECT: usize = 256;
+/// How many relays one function starts.
+const RELAYS: usize = 64;
+/// Up to this many branches that are large fan-outs themselves are started by the same function.
+const MAX_WIDE_BRANCHES: usize = 4;
+
+/// A fault, and where it happened.
+#[derive(Debug)]
+pub(crate) struct FaultAt {
+    pub(crate) fault: Fault,
+    /// The fan-outs around the place of the fault.
+    pub(crate) frames: Vec<Frame>,
+}
+
+impl FaultAt {
+    fn in_frames(frames: &[Frame]) -> impl FnOnce(Fault) -> Self {
+        move |fault| FaultAt { fault, frames: frames.to_vec() }
+    }
+}
+
+impl From<FaultAt> for Fault {
+    fn from(stuck: FaultAt) -> Self {
+        stuck.fault
+    }
+}
+
+/// Dispatches the decided outcome of an instance, and every fan-in that this completes.
+pub(crate) async fn go_on(runtime: &Runtime, instance: Instance, settled: Settled) -> Result<(), FaultAt> {
+    Dispatch::new(runtime, &instance.actor).run(instance.frames, settled).await
+}
+
+/// Dispatches the first continuation of a run. If the code that follows at once is broken, the run fails: its
+/// row already exists.
+pub(crate) async fn begin(runtime: &Runtime, root: Instance, first: Settled) -> Result<(), Fault> {
+    let (actor, objects) = (root.actor.clone(), root.objects);
+    match go_on(runtime, root, first).await {
+        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+            let failure = Failure::new("the start", Vec::new(), fault.to_string(), 1);
+            fail_around(runtime, &actor, frames, failure, objects).await
+        }
+        done => Ok(done?),
+    }
+}
+
+/// Continues from a due fan-in, for a sweep or a client. Neither has an event that would be delivered again.
+/// So if the code that follows is broken for good, this fails the innermost branch around it that may fail,
+/// or the run.
+pub(crate) async fn fire(runtime: &Runtime, full: Full) -> Result<(), Fault> {
+    let (join, node) = (full.join.clone(), runtime.node(full.join.node)?);
+    let tasks = Tasks { full: vec![full], ..Tasks::default() };
+    match Dispatch::new(runtime, &join.actor).finish(tasks).await {
+        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+            let failure = join.failure(node, fault.to_string(), 1);
+            fail_around(runtime, &join.actor, frames, failure, join.objects).await
+        }
+        done => Ok(done?),
+    }
+}
+
+/// Continues with an instance whose event is no longer delivered, or with what that event has decided since.
+pub(crate) async fn continue_abandoned(
+    runtime: &Runtime,
+    instance: Instance,
+    settled: Settled,
+    attempts: u32,
+) -> Result<(), Fault> {
+    let decider = Decider::of(runtime);
+    if !decider.should_continue(&instance, &settled).await? {
+        return Ok(());
+    }
+    let Some((instance, settled)) = follow(decider, instance, settled).await? else { return Ok(()) };
+    // If the instance already has an outcome, the fault is in what comes after, such as the glue of a fan-in.
+    // If that code is broken for good, this fails the innermost branch around it that may fail, or the run.
+    // If a store or cloud is down, the run waits.
+    match go_on(runtime, instance.clone(), settled).await {
+        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+            let failure = instance.failure(runtime.node(instance.node)?, fault.to_string(), attempts);
+            fail_around(runtime, &instance.actor, frames, failure, instance.objects).await
+        }
+        done => Ok(done?),
+    }
+}
+
+/// Fails the innermost branch that may fail, or the run if there is none. If the code after that branch is
+/// broken too, this fails the next branch around it.
+async fn fail_around(
+    runtime: &Runtime,
+    actor: &Actor,
+    mut frames: Vec<Frame>,
+    failure: Failure,
+    objects: CloudSet,
+) -> Result<(), Fault> {
+    for _ in 0..MAX_DEPTH {
+        let ended = Ended::Failed(failure.clone());
+        let arrived = Arrived::of(ended, objects, runtime.stamp(actor));
+        match Dispatch::new(runtime, actor).run(frames, Settled::Ended(arrived)).await {
+            Err(stuck) if stuck.fault.is_of_the_code() => frames = stuck.frames,
+            done => return Ok(done?),
+        }
+    }
+    Cleaner::of(runtime).end(actor, Ended::Failed(failure), objects).await
+}
+
+/// Starts a part of a wide fan-out.
+pub(crate) async fn relay(
+    runtime: &Runtime,
+    actor: &Actor,
+    envelope: Envelope,
+    relay: Relay,
+) -> Result<(), Fault> {
+    let Envelope { objects, frames, .. } = envelope;
+    let bytes = Values::of(runtime).fetch(&actor.of, &relay.branches).await?;
+    let branches: Vec<Continuation> = codec::unpack(&bytes, "a part of a fan-out")?;
+    let room = (relay.frame.of - relay.frame.index) as usize;
+    if branches.len() > room {
+        return Err(Fault::Poison("refused an envelope: a part is larger than its fan-out".to_owned()));
+    }
+    for branch in &branches {
+        let checked = branch.check(runtime.definition, frames.len() + 1, false);
+        checked.map_err(|why| Fault::Poison(format!("refused an envelope: {why}")))?;
+    }
+    let (dispatch, mut tasks) = (Dispatch::new(runtime, actor), Tasks::default());
+    let (at, fan_out) = (At { frames, objects, since: relay.since }, FanOut { frame: relay.frame, branches });
+    tasks.positions = dispatch.start_branches(&at, fan_out, &mut tasks).await?;
+    dispatch.send_all(mem::take(&mut tasks.outgoing)).await?;
+    Ok(dispatch.finish(tasks).await?)
+}
+
+/// The visitor that starts what a continuation says.
+#[derive(Clone, Copy)]
+struct Dispatch<'a> {
+    runtime: &'a Runtime,
+    decider: Decider<'a>,
+    sender: Sender<'a>,
+    actor: &'a Actor,
+}
+
+/// The tasks that follow from a continuation.
+#[derive(Default)]
+struct Tasks {
+    /// The parts of the continuation that are not yet processed.
+    positions: Vec<Position>,
+    outgoing: Vec<Outgoing>,
+    /// Branches that end, with their ends.
+    arrivals: Vec<(Vec<Frame>, Arrived)>,
+    /// Fan-ins that are due at once.
+    full: Vec<Full>,
+    /// Fan-ins that wait for a time or for answers, with their positions.
+    waits: Vec<(At, FanOut)>,
+    /// Waits that end so soon that this copy waits for them.
+    short: Vec<(At, FanOut)>,
+}
+
+impl Tasks {
+    fn is_empty(&self) -> bool {
+        let Tasks { positions, outgoing, arrivals, full, waits, short } = self;
+        positions.is_empty()
+            && outgoing.is_empty()
+            && arrivals.is_empty()
+            && full.is_empty()
+            && waits.is_empty()
+            && short.is_empty()
+    }
+}
+
+impl Visitor for Dispatch<'_> {
+    type Mark = ();
+    type Found = Tasks;
+    type Fault = FaultAt;
+
+    async fn call(&self, at: At, call: Call, visit: &mut Visit<(), Tasks>) -> Result<(), FaultAt> {
+        let At { frames, objects, since } = at;
+        let (_, function) = self.runtime.callee(call.node).map_err(FaultAt::in_frames(&frames))?;
+        let mode = function.batch.map_or(SendMode::Alone, |_| SendMode::Gather { since, again: false });
+        let envelope = self.sender.envelope(self.actor, frames, objects, Task::Call(call));
+        visit.found.outgoing.push(Outgoing { function, envelope, mode });
+        Ok(())
+    }
+
+    async fn fan_out(
+        &self,
+        at: At,
+        mut fan_out: FanOut,
+        visit: &mut Visit<(), Tasks>,
+    ) -> Result<(), FaultAt> {
+        if fan_out.frame.wait.is_some() {
+            visit.found.waits.push((at, fan_out));
+            return Ok(());
+        }
+        if fan_out.branches.is_empty() {
+            let join = fan_out.fan_in(self.actor, &at);
+            let at_ms = at.since.saturating_sub(self.actor.term.started_at);
+            let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
+            visit.found.full.push(Full::of(join, fan_out.frame, Vec::new(), now));
+            return Ok(());
+        }
+        if let Some(limit) = &fan_out.frame.limit {
+            // The other branches start one by one, each when another one has arrived. Only branches that end
+            // at once do not wait.
+            let first = at_most::first(&fan_out.branches, limit.at_once);
+            let branches = fan_out.branches.split_off(first);
+            let frame = Frame { index: first as u32, limit: None, ..fan_out.frame.clone() };
+            let later = positions(FanOut { frame, branches }, &at);
+            visit.positions.extend(later.filter(|position| position.continuation.is_end()));
+        }
+        let here = self.start_branches(&at, fan_out, &mut visit.found).await;
+        visit.positions.extend(here.map_err(FaultAt::in_frames(&at.frames))?);
+        Ok(())
+    }
+
+    async fn end(&self, at: At, ended: Ended, visit: &mut Visit<(), Tasks>) -> Result<(), FaultAt> {
+        let arrived = Arrived::of(ended, at.objects, self.runtime.stamp(self.actor));
+        visit.found.arrivals.push((at.frames, arrived));
+        Ok(())
+    }
+}
+
+impl<'a> Dispatch<'a> {
+    fn new(runtime: &'a Runtime, actor: &'a Actor) -> Self {
+        Dispatch { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime), actor }
+    }
+
+    /// Makes every arrival. Collects the fan-ins that are now full, and the branches that start in the place
+    /// of others. Returns the first fault.
+    async fn arrive_all(self, arrivals: Vec<(Vec<Frame>, Arrived)>) -> (Tasks, Result<(), FaultAt>) {
+        let (mut tasks, mut done) = (Tasks::default(), Ok(()));
+        let arrive = |(frames, arrived): (Vec<Frame>, Arrived)| async move {
+            // If a branch cannot arrive, it cannot fail either.
+            let around = &frames[..frames.len().saturating_sub(1)];
+            let arrived = self.decider.arrive_and_start(self.actor, &frames, arrived).await;
+            arrived.map_err(FaultAt::in_frames(around))
+        };
+        let mut answers = pin!(stream::iter(arrivals).map(arrive).buffer_unordered(CONCURRENCY));
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(ArrivalResult { full, next }) => {
+                    tasks.full.extend(full);
+                    let next = next.map(|(at, continuation)| Position { at, continuation, mark: () });
+                    tasks.positions.extend(next);
+                }
+                Err(stuck) => done = done.and(Err(stuck)),
+            }
+        }
+        (tasks, done)
+    }
+
+    /// Sends every message, even if one of them fails: a message that is sent need not be sent again.
+    async fn send_all(self, mut outgoing: Vec<Outgoing>) -> Result<(), FaultAt> {
+        let send = |one: Outgoing| async move {
+            self.sender.send(&one).await.map_err(FaultAt::in_frames(&one.envelope.frames))
+        };
+        // The common case needs no stream.
+        if outgoing.len() <= 1 {
+            return match outgoing.pop() {
+                Some(one) => send(one).await,
+                None => Ok(()),
+            };
+        }
+        stream::iter(outgoing)
+            .map(send)
+            .buffer_unordered(CONCURRENCY)
+            .fold(Ok(()), async |all, one| all.and(one))
+            .await
+    }
+
+    /// Continues from a decided outcome in these frames, until nothing is left to do.
+    async fn run(self, frames: Vec<Frame>, settled: Settled) -> Result<(), FaultAt> {
+        let mut tasks = Tasks::default();
+        self.follow(frames, settled, &mut tasks).await?;
+        self.finish(tasks).await
+    }
+
+    /// Sends messages, makes arrivals and fires fan-ins, until nothing is left to do.
+    async fn finish(self, mut tasks: Tasks) -> Result<(), FaultAt> {
+        // A fault in one part does not stop the others. The first fault is returned at the end.
+        let mut done = Ok(());
+        // If an event comes again, each branch that it ended before finds the fan-in due. It continues from there once, or a
+        // chain of such fan-outs would double the work at each of them.
+        let mut continued = HashSet::new();
+        while !tasks.is_empty() {
+            // The row of a wait must exist before a call is sent that fills it.
+            while !tasks.positions.is_empty() || !tasks.waits.is_empty() {
+                for position in mem::take(&mut tasks.positions) {
+                    tasks = self.split(position, tasks).await?;
+                }
+                done = done.and(self.open_waits(&mut tasks).await);
+            }
+            let (outgoing, arrivals) = (mem::take(&mut tasks.outgoing), mem::take(&mut tasks.arrivals));
+            let (sent, (led_to, arrived)) =
+                future::join(self.send_all(outgoing), self.arrive_all(arrivals)).await;
+            done = done.and(sent).and(arrived);
+            tasks.positions.extend(led_to.positions);
+            tasks.full.extend(led_to.full);
+            if tasks.full.is_empty() && tasks.positions.is_empty() {
+                // Everything else has been started.
+                self.wait_in_place(&mut tasks).await;
+            }
+            let fire = |full: Full| async move {
+                let around = full.join.frames.clone();
+                self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
+            };
+            let mut full = mem::take(&mut tasks.full);
+            full.retain(|full| continued.insert(full.join.row()));
+            if full.is_empty() {
+                continue;
+            }
+            let mut fired = pin!(stream::iter(full).map(fire).buffer_unordered(CONCURRENCY));
+            while let Some(fired) = fired.next().await {
+                let followed = match fired {
+                    Ok(Some((join, settled))) => self.follow(join.frames, settled, &mut tasks).await,
+                    Ok(None) => Ok(()),
+                    Err(stuck) => Err(stuck),
+                };
+                done = done.and(followed);
+            }
+        }
+        done
+    }
+
+    /// Collects the tasks that follow from an outcome. A failure that ends the run ends it at once.
+    async fn follow(self, frames: Vec<Frame>, settled: Settled, tasks: &mut Tasks) -> Result<(), FaultAt> {
+        match Follows::after(frames, settled) {
+            Follows::Next(frames, Next { continuation, objects, stamp }) => {
+                let since = self.actor.term.started_at.saturating_add(stamp.at_ms);
+                tasks.positions.push(Position { at: At { frames, objects, since }, continuation, mark: () });
+            }
+            Follows::Arrival(frames, arrived) => tasks.arrivals.push((frames, arrived)),
+            Follows::Failure(Arrived { ended, objects, .. }) => {
+                let ended = Box::pin(self.decider.cleaner.end(self.actor, ended, objects)).await;
+                return ended.map_err(FaultAt::in_frames(&[]));
+            }
+            // The client or sweep that cancels the run also ends it, after it has stopped everything else.
+            Follows::Nothing => {}
+        }
+        Ok(())
+    }
+
+    /// Splits a continuation into messages, arrivals and fan-ins that are full at once.
+    async fn split(self, position: Position, tasks: Tasks) -> Result<Tasks, FaultAt> {
+        let Position { at: At { frames, since, .. }, continuation, .. } = &position;
+        let is_counted = frames.last().is_some_and(|frame| frame.first.is_some());
+        let checked = continuation.check(self.runtime.definition, frames.len(), is_counted);
+        let refused = checked.map_err(|why| Fault::Poison(format!("refused a row: {why}")));
+        refused.map_err(FaultAt::in_frames(frames))?;
+        let mut visit = Visit { found: tasks, ..Visit::new((), *since) };
+        visit.positions.push(position);
+        while let Some(Position { at, continuation, .. }) = visit.positions.pop() {
+            self.visit(at, continuation, &mut visit).await?;
+        }
+        Ok(visit.found)
+    }
+
+    /// Starts the branches from `frame.index` on. A few branches are started one by one, and many through
+    /// relays, so that the total time grows with the logarithm of their number. Returns the branches that
+    /// continue here.
+    async fn start_branches(
+        self,
+        around: &At,
+        fan_out: FanOut,
+        tasks: &mut Tasks,
+    ) -> Result<Vec<Position>, Fault> {
+        let FanOut { frame, branches } = &fan_out;
+        // The size of a fan-out includes the calls of fan-outs directly inside it. If only a few branches are
+        // large, they continue here, and their own branches are relayed.
+        let sizes: Vec<usize> = continuation::sizes(branches, frame.index, frame.chunk).collect();
+        let is_few = sizes.iter().filter(|&&size| size > MAX_DIRECT).count() <= MAX_WIDE_BRANCHES;
+        let goes_on_here = |size: usize| is_few && size > MAX_DIRECT;
+        let all = sizes.iter().filter(|&&size| !goes_on_here(size)).sum::<usize>();
+        let first_call = branches.iter().find_map(Continuation::first_call);
+        let relayed_by = match first_call {
+            Some(call) => Some(self.runtime.callee(call.node)?.1),
+            None => self.relay_of_waits(branches),
+        };
+        let is_wide = all > MAX_DIRECT && branches.len() > 1 && frame.first.is_none();
+        let (Some(function), true) = (relayed_by, is_wide) else {
+            return Ok(self.in_chunks(fan_out, around, tasks));
+        };
+        let most = all.div_ceil(RELAYS).max(MAX_DIRECT / 4);
+        let (mut here, mut parts) = (Vec::new(), Vec::with_capacity(RELAYS));
+        let FanOut { frame, branches } = fan_out;
+        let mut index = frame.index;
+        let mut rest = branches.into_iter();
+        let mut sizes = sizes.into_iter().peekable();
+        while let Some(mut size) = sizes.next() {
+            let (is_here, mut count) = (goes_on_here(size), 1);
+            if !is_here {
+                while let Some(more) = sizes.next_if(|&more| !goes_on_here(more) && size + more <= most) {
+                    (size, count) = (size + more, count + 1);
+                }
+            }
+            let part = FanOut {
+                frame: Frame { index, ..frame.clone() },
+                branches: rest.by_ref().take(count).collect(),
+            };
+            index += count as u32;
+            if is_here {
+                here.extend(positions(part, around));
+            } else {
+                parts.push((part.frame, codec::pack(&part.branches)));
+            }
+        }
+        let relays = stream::iter(parts)
+            .map(|(frame, part)| self.relay_of(frame, part, function, around))
+            .buffered(CONCURRENCY)
+            .try_collect::<Vec<_>>();
+        let relays = relays.await?;
+        tasks.outgoing.extend(relays);
+        Ok(here)
+    }
+
+    /// The message to a relay. Its branches are stored if they do not fit into the message.
+    async fn relay_of(
+        self,
+        frame: Frame,
+        part: Bytes,
+        function: &'static FunctionDef,
+        around: &At,
+    ) -> Result<Outgoing, Fault> {
+        let At { frames, mut objects, since } = around.clone();
+        let mut branches = Value::Inline(part.clone());
+        // The other half is for the frames.
+        if branches.wire_len() > self.runtime.envelope_limit(function) / 2 {
+            branches = self.decider.values.store(self.actor, part, function.on, Place::Object).await?;
+            objects |= CloudSet::of(function.on);
+        }
+        let task = Task::Relay(Relay { frame, branches, since });
+        let envelope = self.sender.envelope(self.actor, frames, objects, task);
+        Ok(Outgoing { function, envelope, mode: SendMode::Alone })
+    }
+}
+
+/// The positions of the branches of a fan-out.
+fn positions(fan_out: FanOut, around: &At) -> impl Iterator<Item = Position> {
+    fan_out.branches(around).map(|(at, continuation)| Position { at, continuation, mark: () })
+}

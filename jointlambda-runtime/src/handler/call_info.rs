@@ -1,0 +1,91 @@
+//! What a function can learn about its call from the rows.
+
+use std::sync::Arc;
+
+use futures_util::{FutureExt, future::BoxFuture};
+
+use crate::{
+    codec,
+    commit::{Decider, finish::Cleaner},
+    error::Fault,
+    id::{Digest, RowKey},
+    lang::current::{About, Home, Place},
+    runtime::Runtime,
+    store::instance::Instance,
+    wire::{
+        envelope::{CloudSet, path},
+        record::RunRecord,
+        trace_id::{Part, SpanId, TraceId},
+    },
+};
+
+/// The rows of one call.
+struct Rows {
+    runtime: Runtime,
+    /// The instance whose row has the outcome.
+    instance: Instance,
+    /// The call itself, if it is only a part of that instance.
+    call: Option<Instance>,
+}
+
+/// What a function that runs for this instance may know.
+pub(crate) fn about(runtime: &Runtime, instance: &Instance) -> About {
+    let home = Rows { runtime: runtime.clone(), instance: instance.clone(), call: None };
+    About::of(Arc::new(home))
+}
+
+/// What a function may know that runs for `call`, a part of the instance.
+pub(crate) fn about_inside(runtime: &Runtime, instance: &Instance, call: &Instance) -> About {
+    let home = Rows { runtime: runtime.clone(), instance: instance.clone(), call: Some(call.clone()) };
+    About::of(Arc::new(home))
+}
+
+/// The id of a call. It derives from the run that was started first, also in a redrive of that run.
+pub(crate) fn id_of(instance: &Instance) -> String {
+    let actor = &instance.actor;
+    let origin = actor.term.origin.unwrap_or(actor.of);
+    let name = RowKey::instance(&origin, instance.node, &path(&instance.frames, &instance.turns));
+    Digest::of(name.as_str().as_bytes()).to_string()
+}
+
+impl Home for Rows {
+    fn id(&self) -> String {
+        id_of(self.call.as_ref().unwrap_or(&self.instance))
+    }
+
+    fn place(&self) -> Place {
+        let call = self.call.as_ref().unwrap_or(&self.instance);
+        let (definition, of) = (self.runtime.definition(), &call.actor.of);
+        let node = definition.node(call.node);
+        let here = definition.clouds.get(usize::from(self.runtime.here));
+        let path = path(&call.frames, &call.turns);
+        Place {
+            run: call.actor.run.clone(),
+            function: node.and_then(|node| definition.function_of(node)).map_or("", |function| function.name),
+            node: node.map_or("", |node| node.name),
+            attempt: 1,
+            cloud: here.map_or("", |cloud| cloud.name),
+            trace: TraceId::of(of),
+            span: SpanId::of(of, Part::Call, call.node, &path),
+            path,
+        }
+    }
+
+    fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>> {
+        async {
+            let row = Cleaner::of(&self.runtime).run_row(&self.instance.actor).await?;
+            let body =
+                row.and_then(|row| row.body).ok_or_else(|| Fault::Poison("the run is gone".to_owned()))?;
+            Ok(codec::unpack_row::<RunRecord>(&body, "a run row")?.key)
+        }
+        .boxed()
+    }
+
+    fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
+        async {
+            Ok(Decider::of(&self.runtime).settled(&self.instance).await?.is_some()
+                || Cleaner::of(&self.runtime).is_over(&self.instance.actor, CloudSet::NONE).await?)
+        }
+        .boxed()
+    }
+}

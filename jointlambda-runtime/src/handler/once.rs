@@ -1,0 +1,56 @@
+//! Calls with `at_most_once`: a row records that a copy has begun the call, and no other copy begins it
+//! again.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec,
+    definition::FunctionDef,
+    error::Fault,
+    runtime::{Runtime, clocks::APART_MS},
+    store::{instance::Instance, rows::Rows},
+    time::Timestamp,
+};
+
+/// The body of that row.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Begun {
+    /// A random id of the copy that has begun the call.
+    by: u64,
+    at: Timestamp,
+    /// When the copy must have ended.
+    until: Timestamp,
+}
+
+/// Records that this copy begins a call. The copy may run it for as long as the delivery and the function's
+/// timeout allow.
+///
+/// # Errors
+/// [`Fault::Interrupted`] if another copy began the call and has ended without an outcome.
+/// [`Fault::Underway`] if that copy may still commit an outcome.
+pub(crate) async fn begin(
+    runtime: &Runtime,
+    instance: &Instance,
+    function: &FunctionDef,
+    remaining: Duration,
+) -> Result<(), Fault> {
+    let at = runtime.now();
+    let longest_ms = function.timeout_ms.min(remaining.as_millis() as u64);
+    let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
+    let ours = Begun { by: fastrand::u64(..), at, until };
+    let (key, body) = (instance.row().begun(), codec::pack_row(&ours));
+    let there = Rows::of(runtime).create(function.on, &key, &instance.actor.term, body).await?;
+    let Some(row) = there else { return Ok(()) };
+    let begun: Begun = codec::unpack_row(&row.body.unwrap_or_default(), "the beginning of a call")?;
+    if begun == ours {
+        // The first answer to this same request was lost.
+        return Ok(());
+    }
+    let function = function.name.to_owned();
+    if at >= begun.until || begun.at < runtime.ended_before {
+        return Err(Fault::Interrupted { function });
+    }
+    Err(Fault::Underway { function, for_s: begun.until.saturating_sub(at).div_ceil(1_000) })
+}

@@ -1,0 +1,76 @@
+//! The types of answers that a workflow waits for. The client and the command read answers with them.
+
+use std::{
+    any::TypeId,
+    collections::HashMap,
+    sync::{LazyLock, Mutex, PoisonError},
+};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec::{self, shape::Shapes, travel::Travel},
+    error::Fault,
+};
+
+/// The error of a wait: no answer came in time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("no answer came in time")]
+pub struct TimedOut;
+
+/// A type of answer: how to read it from JSON, and how to recognise its tickets.
+pub struct AnswerType {
+    shape: fn(&mut Shapes),
+    id: fn() -> u32,
+    read: fn(&str) -> Result<Bytes, String>,
+}
+
+impl AnswerType {
+    /// The type of the answers to [`callback::<T>`](crate::lang::wait::callback).
+    pub fn of<T: Travel>() -> Self {
+        let read = |json: &str| {
+            let answer: T = serde_json::from_str(json).map_err(|error| error.to_string())?;
+            encode(&answer).map_err(|fault| fault.to_string())
+        };
+        AnswerType { shape: Shapes::of::<T>, id: shape_of::<T>, read }
+    }
+
+    pub(crate) fn add_shape(&self, shapes: &mut Shapes) {
+        (self.shape)(shapes);
+    }
+
+    /// Whether tickets for this type of answer have this shape.
+    pub(crate) fn has_shape(&self, shape: u32) -> bool {
+        (self.id)() == shape
+    }
+
+    /// Reads an answer from JSON, and encodes it.
+    pub(crate) fn read(&self, json: &str) -> Result<Bytes, String> {
+        (self.read)(json)
+    }
+}
+
+/// Encodes an answer as a fan-in expects it.
+pub(crate) fn encode<T: Travel>(answer: &T) -> Result<Bytes, Fault> {
+    codec::encode(&Ok::<&T, TimedOut>(answer), "an answer")
+}
+
+/// The encoded value that takes the place of an answer that did not come in time.
+pub(crate) fn timed_out() -> Result<Bytes, Fault> {
+    codec::encode(&Err::<(), TimedOut>(TimedOut), "an answer")
+}
+
+/// A hash that identifies a type of answer.
+pub(crate) fn shape_of<T: Travel>() -> u32 {
+    static KNOWN: LazyLock<Mutex<HashMap<TypeId, u32>>> = LazyLock::new(Mutex::default);
+    if let Some(&shape) = KNOWN.lock().unwrap_or_else(PoisonError::into_inner).get(&TypeId::of::<T>()) {
+        return shape;
+    }
+    let mut shapes = Shapes::new();
+    shapes.of::<T>();
+    let [a, b, c, d, ..] = shapes.finish();
+    let shape = u32::from_be_bytes([a, b, c, d]);
+    KNOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(TypeId::of::<T>(), shape);
+    shape
+}

@@ -1,0 +1,248 @@
+//! What a user function can ask about its current call.
+
+use std::{
+    fmt,
+    sync::{Arc, Mutex, OnceLock, PoisonError},
+    time::Duration,
+};
+
+use futures_util::future::{BoxFuture, pending};
+use tokio::{sync::Notify, time::Instant};
+
+pub use crate::lang::abandonable::functions_left;
+use crate::{
+    backoff::Backoff,
+    error::{Error, Fault, Result, chain},
+    id::RunId,
+    wire::trace_id::{SpanId, TraceId},
+};
+
+tokio::task_local! {
+    static CURRENT: CurrentCall;
+}
+
+/// How often `unwanted` reads whether the call's outcome still matters.
+const LOOKS: Backoff =
+    Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30), jitter_percent: 0 };
+
+/// The call that this function runs for. Call it in the `#[function]` itself, and pass the result to tasks
+/// that it spawns: those run for no call.
+///
+/// Outside of a call, for example in the plain run, this returns a first attempt without a time limit, with a
+/// new id each time.
+///
+/// ```
+/// # use jointlambda_runtime::current::call;
+/// async fn charge(cents: u64) -> String {
+///     // A payment provider that is sent the same key again charges nothing again.
+///     format!("POST /charges amount={cents} idempotency-key={}", call().id())
+/// }
+/// ```
+pub fn call() -> CurrentCall {
+    CURRENT.try_with(Clone::clone).unwrap_or_else(|_| {
+        let id = format!("{:032x}", fastrand::u128(..));
+        CurrentCall { about: About::of_none(id), attempt: 1, end: None, startup: Arc::default() }
+    })
+}
+
+/// The place of the current call in its run, to label log lines. `None` if this task runs for no call, or for
+/// several calls in a batch.
+pub fn place() -> Option<Place> {
+    let current = CURRENT.try_with(|call| Some((call.about.home.clone()?, call.attempt))).ok()??;
+    let (home, attempt) = current;
+    Some(Place { attempt, ..home.place() })
+}
+
+/// The place of a call in its run.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Place {
+    /// The id of the run.
+    pub run: RunId,
+    /// The function that runs.
+    pub function: &'static str,
+    /// The name of the call site.
+    pub node: &'static str,
+    /// The branch indexes and loop counters around the call, outermost first.
+    pub path: Vec<u32>,
+    /// The number of the attempt, from 1, as far as it is known.
+    pub attempt: u32,
+    /// The cloud where the function runs.
+    pub cloud: &'static str,
+    /// The trace id of the run.
+    pub trace: TraceId,
+    /// The span id of the call.
+    pub span: SpanId,
+}
+
+/// A call, as the function that runs for it sees it: see [`call`].
+#[derive(Clone)]
+pub struct CurrentCall {
+    about: About,
+    attempt: u32,
+    end: Option<Instant>,
+    startup: Arc<Startup>,
+}
+
+/// What all copies of a call have in common.
+#[derive(Clone)]
+pub(crate) struct About {
+    /// The ids of the call, one for each member of a batch. Computed on first use.
+    ids: Arc<OnceLock<Vec<String>>>,
+    home: Option<Arc<dyn Home>>,
+}
+
+impl About {
+    /// A single call, whose `home` reads its rows.
+    pub(crate) fn of(home: Arc<dyn Home>) -> Self {
+        About { ids: Arc::default(), home: Some(home) }
+    }
+
+    /// The members of a batch.
+    pub(crate) fn of_batch(ids: Vec<String>) -> Self {
+        About { ids: Arc::new(ids.into()), home: None }
+    }
+
+    /// No call of a run.
+    fn of_none(id: String) -> Self {
+        About::of_batch(vec![id])
+    }
+}
+
+/// What the rows of a call say about it, read on request.
+pub(crate) trait Home: Send + Sync {
+    /// The id of the call.
+    fn id(&self) -> String;
+    /// The place of the call in its run, for the first attempt.
+    fn place(&self) -> Place;
+    /// The key that the run was started with.
+    fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>>;
+    /// Whether the outcome of the call is decided, or the run is over.
+    fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>>;
+}
+
+/// Whether the process could create the states that its functions need.
+#[derive(Default)]
+struct Startup {
+    failed: OnceLock<String>,
+    failing: Notify,
+    /// The names of what is being created.
+    making: Mutex<Vec<&'static str>>,
+}
+
+/// Something that is being created for a function. Dropping this ends it.
+pub(crate) struct Making<'c>(&'c Startup, &'static str);
+
+impl Drop for Making<'_> {
+    fn drop(&mut self) {
+        let mut making = self.0.making.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(one) = making.iter().position(|made| *made == self.1) {
+            making.swap_remove(one);
+        }
+    }
+}
+
+impl CurrentCall {
+    /// An attempt that ends by `end`.
+    pub(crate) fn new(about: About, attempt: u32, end: Instant) -> Self {
+        CurrentCall { about, attempt, end: Some(end), startup: Arc::default() }
+    }
+
+    /// Runs a user function for this call.
+    pub(crate) fn scope<F: Future>(self, function: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, function)
+    }
+
+    /// The call that the current task runs for, if there is one.
+    pub(crate) fn of_this_task() -> Option<Self> {
+        CURRENT.try_with(Clone::clone).ok()
+    }
+
+    /// The id of the call: 32 hexadecimal digits. It is the same for all copies, deliveries, attempts and
+    /// failovers of the call, and when its run is redriven. Every other call has another id. Use it as the
+    /// idempotency key of a service. A service that remembers refusals refuses the same key again in a
+    /// redriven run. So a function that returns an `Err` for such a refusal needs another key, or a new run.
+    ///
+    /// In a batch function this is the id of the first member: see [`ids`](Self::ids).
+    pub fn id(&self) -> &str {
+        &self.ids()[0]
+    }
+
+    /// The ids of all members of a batch, in their order. Outside of a batch, only [`id`](Self::id).
+    pub fn ids(&self) -> &[String] {
+        let About { ids, home } = &self.about;
+        ids.get_or_init(|| home.iter().map(|home| home.id()).collect())
+    }
+
+    /// The number of this attempt, from 1, as far as it is known. No platform says which delivery it makes.
+    /// After a backoff that was too long for one execution, it is 1 again.
+    pub fn attempt(&self) -> u32 {
+        self.attempt
+    }
+
+    /// How much time this attempt has left.
+    pub fn remaining(&self) -> Duration {
+        self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()))
+    }
+
+    /// The idempotency key that the run was started with. This reads the row of the run.
+    ///
+    /// # Errors
+    /// The store failed, or the call belongs to no single run: it is in a plain run or a batch.
+    pub async fn run_key(&self) -> Result<String> {
+        let Some(home) = &self.about.home else { return Err(Error::new("this call is of no single run")) };
+        home.run_key().await.map_err(|fault| Error::new(chain(&fault)))
+    }
+
+    /// Waits until the outcome of this call no longer matters, because its run was cancelled or another copy
+    /// was faster. It reads the row of the call after 1 s, and then with growing pauses of up to 30 s. A long
+    /// function can wait for this beside its work, and stop early.
+    pub async fn unwanted(&self) {
+        let Some(home) = &self.about.home else { return pending().await };
+        for looks in 1.. {
+            LOOKS.pause(looks).await;
+            // An error of the store says nothing about the call.
+            if matches!(home.is_decided().await, Ok(true)) {
+                return;
+            }
+        }
+    }
+
+    /// Notes that the function waits for something that the process creates once.
+    pub(crate) fn making(&self, what: &'static str) -> Making<'_> {
+        self.startup.making.lock().unwrap_or_else(PoisonError::into_inner).push(what);
+        Making(&self.startup, what)
+    }
+
+    /// The name of what the function waits for.
+    pub(crate) fn waits_for(&self) -> Option<&'static str> {
+        self.startup.making.lock().unwrap_or_else(PoisonError::into_inner).first().copied()
+    }
+
+    /// Records that the function cannot run, because the process could not create what it needs.
+    pub(crate) fn fail_to_start(&self, why: String) {
+        let _ = self.startup.failed.set(why);
+        self.startup.failing.notify_waiters();
+    }
+
+    /// Waits until the function cannot run in this process, and returns the reason.
+    pub(crate) async fn failed_to_start(&self) -> String {
+        loop {
+            let mut failing = std::pin::pin!(self.startup.failing.notified());
+            failing.as_mut().enable();
+            if let Some(why) = self.startup.failed.get() {
+                return why.clone();
+            }
+            failing.await;
+        }
+    }
+}
+
+impl fmt::Debug for CurrentCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CurrentCall")
+            .field("id", &self.id())
+            .field("attempt", &self.attempt)
+            .finish_non_exhaustive()
+    }
+}

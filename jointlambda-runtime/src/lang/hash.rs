@@ -1,0 +1,73 @@
+//! The complete hash of a definition. It covers what the macros hash, the shapes of the types that travel,
+//! and the formats of this runtime.
+
+use std::sync::OnceLock;
+
+use sha2::{Digest, Sha256};
+
+use crate::{
+    codec::shape::Shapes,
+    definition::{Definition, StateIndex},
+    lang::machine::{Code, Input, Machine, SHAPES, Step, Types, Workflow},
+};
+
+/// The version of what this runtime writes: rows, envelopes, and tables of the glue. It is raised whenever
+/// the format or meaning of one of them changes, so that runs in flight end on the version that started them.
+pub(crate) const FORMATS: u32 = 5;
+
+/// A workflow's tables with the complete hash.
+pub struct Hashed {
+    tables: &'static Definition,
+    whole: OnceLock<Definition>,
+}
+
+impl Hashed {
+    /// Takes the tables as the macros emit them.
+    pub const fn new(tables: &'static Definition) -> Self {
+        Hashed { tables, whole: OnceLock::new() }
+    }
+
+    /// The tables of `W`. The first call in a process computes the hash, in microseconds to milliseconds.
+    pub fn get<W: Workflow>(&self) -> &Definition {
+        self.get_with(W::code(), &[Shapes::of::<W::Input>, Shapes::of::<W::Output>, W::shapes])
+    }
+
+    /// Not generic, so that it is compiled once and not for each workflow.
+    fn get_with(&self, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> &Definition {
+        self.whole.get_or_init(|| hashed(self.tables, code, signatures))
+    }
+}
+
+fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> Definition {
+    let mut digest = Sha256::new();
+    digest.update(FORMATS.to_be_bytes());
+    digest.update(tables.hash.to_be_bytes());
+    digest.update(shapes(tables, code, signatures));
+    let whole: [u8; 32] = digest.finalize().into();
+    let (first, _) = whole.split_first_chunk().expect("a digest has more bytes than a hash");
+    Definition { hash: u64::from_be_bytes(*first), ..*tables }
+}
+
+/// The shapes of what the workflow and its functions take and return, of the variables that live across
+/// calls, and of what branches return.
+fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> [u8; 32] {
+    let mut shapes = Shapes::new();
+    signatures.iter().for_each(|add| add(&mut shapes));
+    let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
+    if let Ok(Step::Types(Types { shapes: all, answers })) = (code.glue)(&mut machine) {
+        answers.iter().for_each(|answer| answer.add_shape(&mut shapes));
+        for (index, add) in all.into_iter().enumerate() {
+            add(&mut shapes);
+            // Variables come first. The results of branches come after them, and have one owner each.
+            if let (Some(name), Some((of, shared))) = (code.vars.get(index), shapes.shares) {
+                panic!(
+                    "`{name}` of the workflow `{}` lives across calls, and `{of}` holds an `{shared}`: each function and \
+                     each branch would change a copy of its own. Return what is to be added up, and combine it after \
+                     the call.",
+                    tables.name
+                );
+            }
+        }
+    }
+    shapes.finish()
+}

@@ -1,0 +1,386 @@
+//! The machine that runs the generated glue.
+//!
+//! The glue of a workflow is one function over numbered states. A state runs the workflow's own code from one
+//! outcome to the next calls, and returns the [`Continuation`]. It runs before the commit, in the function
+//! whose result it uses, and never waits.
+//!
+//! Variables live in the machine between states: as values if one state directly follows another, and encoded
+//! if they travel to another function. A variable of an enclosing fan-out is read from its frame.
+
+mod opening;
+mod var;
+
+use std::any::Any;
+
+use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
+
+pub use crate::{
+    codec::travel::Travel,
+    lang::function::{Encode, Outcome, Start, Started},
+};
+use opening::Opening;
+pub use var::Var;
+pub(crate) use var::held;
+
+use crate::{
+    codec::shape::Shapes,
+    definition::{Definition, NodeIndex, StateIndex, VarIndex},
+    error::{Failed, Fault},
+    lang::answers::AnswerType,
+    wire::envelope::{Call, Continuation, Frame, Value, Vars},
+};
+
+/// A workflow, as the macros generate it from a workflow function.
+pub trait Workflow: Send + Sync + 'static {
+    /// The type of the workflow function's parameter, or the tuple of its parameters.
+    type Input: Travel;
+    /// The return type of the workflow function.
+    type Output: Travel;
+    /// The static tables. Their hash is computed on first use.
+    fn definition() -> &'static Definition;
+    /// Adds the shapes of what the functions take and return.
+    #[doc(hidden)]
+    fn shapes(shapes: &mut Shapes);
+    /// The code.
+    fn code() -> &'static Code;
+    /// Runs the workflow function itself, as ordinary Rust in this process.
+    fn plain(input: Self::Input) -> LocalBoxFuture<'static, Self::Output>;
+}
+
+/// The code that belongs to a [`Definition`].
+pub struct Code {
+    /// The glue.
+    pub glue: fn(&mut Machine) -> Result<Step, Fault>,
+    /// For each function: how it starts.
+    pub functions: &'static [Start],
+    /// For each state: the variables that the glue may read from there until it ends.
+    pub reads: &'static [&'static [u16]],
+    /// The names of the variables.
+    pub vars: &'static [&'static str],
+}
+
+/// The result of a state of the glue.
+pub enum Step {
+    /// Continue in another state.
+    Goto(StateIndex),
+    /// The glue has ended.
+    Next(Continuation),
+    /// The answer in the state [`SHAPES`].
+    Types(Types),
+}
+
+/// The types that only the glue knows, and no table.
+pub struct Types {
+    /// The shapes of the variables, and then of what branches return.
+    pub shapes: Vec<fn(&mut Shapes)>,
+    /// The types of the answers that the workflow waits for.
+    pub answers: Vec<AnswerType>,
+}
+
+impl Step {
+    /// The same end, as an `Err`.
+    fn into_err(self) -> Self {
+        match self {
+            Step::Next(Continuation::Return(value)) => Step::Next(Continuation::Err(value)),
+            step => step,
+        }
+    }
+}
+
+/// The state of the glue that runs nothing and returns its types.
+pub const SHAPES: u16 = u16::MAX;
+
+/// The input of a state.
+pub(crate) enum Input {
+    /// The outcome of a call, or the run's input.
+    One(Box<dyn Any + Send>),
+    /// The failure of a call in `catch`.
+    Failed(Failed),
+    /// The encoded outcomes of the branches of a fan-in, in branch order.
+    Branches(Vec<Bytes>),
+}
+
+enum Held {
+    Here { value: Box<dyn Any + Send>, encode: fn(&dyn Any, &str) -> Result<Value, Fault> },
+    Encoded(Value),
+}
+
+/// The state of one run of the glue.
+pub struct Machine {
+    definition: &'static Definition,
+    code: &'static Code,
+    state: StateIndex,
+    input: Option<Input>,
+    turns: Vec<u32>,
+    vars: Vec<(VarIndex, Held)>,
+    frames: Vec<Vars>,
+    opening: Vec<Opening>,
+}
+
+impl Machine {
+    /// A machine that begins in `state` with `input`.
+    pub(crate) fn new(
+        definition: &'static Definition,
+        code: &'static Code,
+        state: StateIndex,
+        input: Input,
+    ) -> Self {
+        Machine {
+            definition,
+            code,
+            state,
+            input: Some(input),
+            turns: Vec::new(),
+            vars: Vec::new(),
+            frames: Vec::new(),
+            opening: Vec::new(),
+        }
+    }
+
+    /// Adds the frames, loop counters and variables that travelled in the envelope.
+    pub(crate) fn with_context(mut self, frames: &[Frame], turns: Vec<u32>, vars: Vars) -> Self {
+        self.frames = frames.iter().map(|frame| frame.vars.clone()).collect();
+        self.turns = turns;
+        self.vars = vars.into_iter().map(|(index, value)| (index, Held::Encoded(value))).collect();
+        self
+    }
+
+    /// Runs the glue to its end.
+    pub(crate) fn run(mut self) -> Result<Continuation, Fault> {
+        let first = (self.code.glue)(&mut self)?;
+        self.follow(first)
+    }
+
+    fn follow(&mut self, mut step: Step) -> Result<Continuation, Fault> {
+        loop {
+            match step {
+                Step::Next(continuation) => return Ok(continuation),
+                Step::Types(_) => return Err(Fault::Poison(format!("state {} runs nothing", self.state))),
+                Step::Goto(state) => {
+                    self.state = state;
+                    step = (self.code.glue)(self)?;
+                }
+            }
+        }
+    }
+
+    /// The state to run.
+    pub fn state(&self) -> u16 {
+        self.state.0
+    }
+
+    /// The error for a state that the glue does not have.
+    pub fn unknown_state(&self) -> Result<Step, Fault> {
+        Err(Fault::Poison(format!("`{}` has no state {}", self.definition.name, self.state)))
+    }
+
+    /// The outcome with which the state begins.
+    pub fn outcome<T: 'static>(&mut self) -> Result<T, Fault> {
+        match self.input.take() {
+            Some(Input::One(value)) => match value.downcast() {
+                Ok(value) => Ok(*value),
+                Err(_) => Err(Fault::Poison("the outcome is not of the function's return type".to_owned())),
+            },
+            _ => Err(Fault::Poison("the state has no outcome to begin with".to_owned())),
+        }
+    }
+
+    /// The outcome of a call in `catch`, or its failure.
+    pub fn caught<T: 'static>(&mut self) -> Result<Result<T, Failed>, Fault> {
+        if let Some(Input::Failed(_)) = &self.input
+            && let Some(Input::Failed(failed)) = self.input.take()
+        {
+            return Ok(Err(failed));
+        }
+        self.outcome().map(Ok)
+    }
+
+    /// The outcomes of the branches of a fan-in.
+    pub fn branches<T>(&mut self, returned: &Var<T>) -> Result<Vec<T>, Fault> {
+        self.take_branches()?.iter().map(|bytes| (returned.decode)(bytes, "a branch's outcome")).collect()
+    }
+
+    /// The encoded outcomes of branches with different types.
+    pub fn take_branches(&mut self) -> Result<Vec<Bytes>, Fault> {
+        match self.input.take() {
+            Some(Input::Branches(branches)) => Ok(branches),
+            _ => Err(Fault::Poison("the state has no branches to begin with".to_owned())),
+        }
+    }
+
+    /// One of the outcomes that [`take_branches`](Machine::take_branches) returned.
+    pub fn branch<T>(&self, branches: &[Bytes], index: usize, returned: &Var<T>) -> Result<T, Fault> {
+        let bytes = branches.get(index).ok_or_else(|| Fault::Poison("a branch is missing".to_owned()))?;
+        (returned.decode)(bytes, "a branch's outcome")
+    }
+
+    /// The outcome of a [`race!`](crate::race). All its branches return the same type.
+    pub fn winner<T>(&mut self, returned: &Var<T>) -> Result<T, Fault> {
+        match &self.take_branches()?[..] {
+            [bytes] => (returned.decode)(bytes, "a branch's outcome"),
+            _ => Err(Fault::Poison("a race has another number of winners than one".to_owned())),
+        }
+    }
+
+    /// Takes a variable out of the machine, or reads it from an enclosing fan-out.
+    pub fn take<T>(&mut self, var: &Var<T>) -> Result<T, Fault> {
+        let held = match self.vars.iter().position(|(index, _)| *index == var.index) {
+            Some(at) => self.vars.swap_remove(at).1,
+            None => Held::Encoded(self.shared(var.index)?),
+        };
+        let value = match held {
+            Held::Here { value, .. } => return Ok((var.release)(value)),
+            Held::Encoded(value) => value,
+        };
+        let name = self.name(var.index);
+        let not_fetched = || Fault::Poison(format!("`{name}` was not fetched before the glue ran"));
+        let mut taken = (var.decode)(value.bytes().ok_or_else(not_fetched)?, name)?;
+        (var.resume)(&mut taken, &value, self.turns.last().copied().unwrap_or(0));
+        Ok(taken)
+    }
+
+    /// Finds a variable in the enclosing fan-outs, innermost first.
+    fn shared(&self, var: VarIndex) -> Result<Value, Fault> {
+        let opening = self.opening.iter().rev().map(|opening| &opening.vars);
+        let frames = self.frames.iter().rev();
+        opening
+            .chain(frames)
+            .flatten()
+            .find(|(index, _)| *index == var)
+            .map(|(_, value)| value.clone())
+            .ok_or_else(|| Fault::Poison(format!("the variable `{}` did not travel", self.name(var))))
+    }
+
+    fn name(&self, var: VarIndex) -> &'static str {
+        self.code.vars.get(usize::from(var)).copied().unwrap_or("a variable")
+    }
+
+    /// Passes a variable to the next state without encoding it.
+    pub fn pass<T>(&mut self, var: &Var<T>, value: T) {
+        self.forget(var.index);
+        self.vars.push((var.index, Held::Here { value: (var.hold)(value), encode: var.encode_held }));
+    }
+
+    /// Encodes a variable so that it can travel.
+    pub fn keep<T>(&mut self, var: &Var<T>, value: &T) -> Result<(), Fault> {
+        self.forget(var.index);
+        let value = (var.encode)(value, self.name(var.index))?;
+        self.vars.push((var.index, Held::Encoded(value)));
+        Ok(())
+    }
+
+    fn forget(&mut self, var: VarIndex) {
+        self.vars.retain(|(index, _)| *index != var);
+    }
+
+    /// Continues in another state.
+    pub fn goto(&self, state: u16) -> Result<Step, Fault> {
+        Ok(Step::Goto(StateIndex(state)))
+    }
+
+    /// Enters a loop. `depth` is the number of loops around it.
+    pub fn enter(&mut self, depth: usize) {
+        self.turns.truncate(depth);
+        self.turns.push(0);
+    }
+
+    /// Begins a turn of a loop after its condition holds. `depth` is the number of loops around it.
+    ///
+    /// # Errors
+    /// The loop has already turned `max_turns` times. Its condition is evaluated once more than that, so a
+    /// call in the condition may have that counter.
+    pub fn begin_turn(&self, depth: usize) -> Result<(), Fault> {
+        match self.turns.get(depth) {
+            Some(turn) if *turn < self.definition.max_turns => Ok(()),
+            Some(_) => Err(Fault::Bound(format!(
+                "a loop of `{}` passed its bound of {} turns: raise it with `#[workflow(max_turns = …)]`",
+                self.definition.name, self.definition.max_turns
+            ))),
+            None => Err(lost_counters()),
+        }
+    }
+
+    /// Returns to the head of a loop. `depth` is the number of loops around it.
+    pub fn turn(&mut self, depth: usize) -> Result<(), Fault> {
+        self.turns.truncate(depth + 1);
+        match self.turns.get_mut(depth) {
+            Some(turn) => {
+                *turn = turn.saturating_add(1);
+                Ok(())
+            }
+            None => Err(lost_counters()),
+        }
+    }
+
+    /// Leaves all loops except the outermost `depth`.
+    pub fn leave(&mut self, depth: usize) {
+        self.turns.truncate(depth);
+    }
+
+    /// Ends the glue with a call. Only the variables in `live` travel.
+    pub fn call(&mut self, node: u16, live: &[u16], args: Result<Bytes, Fault>) -> Result<Step, Fault> {
+        let args = args?;
+        if cfg!(debug_assertions) {
+            self.check_args(NodeIndex(node), &args)?;
+        }
+        let args = Value::Inline(args);
+        let vars = self.encode_vars(live)?;
+        Ok(Step::Next(Continuation::Call(Call {
+            node: NodeIndex(node),
+            turns: self.turns.clone(),
+            args,
+            vars,
+            gathers: None,
+        })))
+    }
+
+    /// Checks that the called function can read its arguments. The function does not run, because its future
+    /// is never polled.
+    fn check_args(&self, node: NodeIndex, args: &Bytes) -> Result<(), Fault> {
+        let function = self.definition.node(node).and_then(|node| self.definition.function_index(node));
+        let Some(function) = function.map(usize::from) else { return Ok(()) };
+        let read = match self.code.functions.get(function) {
+            Some(Start::Call(start) | Start::Pure(start, _)) => start(args).map(drop),
+            Some(Start::Batch(start)) => start(std::slice::from_ref(args)).map(drop),
+            None => Ok(()),
+        };
+        read.map_err(|fault| fault.of_call(self.definition.functions[function].name))
+    }
+
+    /// Takes out the variables in `live`, encoded, and drops the others.
+    fn encode_vars(&mut self, live: &[u16]) -> Result<Vars, Fault> {
+        let mut vars = Vars::with_capacity(live.len());
+        for (index, held) in std::mem::take(&mut self.vars) {
+            if !live.contains(&index.0) {
+                continue;
+            }
+            let value = match held {
+                Held::Here { value, encode } => encode(&*value, self.name(index))?,
+                Held::Encoded(value) => value,
+            };
+            vars.push((index, value));
+        }
+        vars.sort_unstable_by_key(|(index, _)| *index);
+        Ok(vars)
+    }
+
+    /// Ends the innermost branch, or the run, with a value.
+    pub fn give_back<T>(&mut self, returned: &Var<T>, value: T) -> Result<Step, Fault> {
+        self.vars.clear();
+        let value = (returned.encode)(&value, "a returned value")?;
+        Ok(Step::Next(Continuation::Return(value)))
+    }
+
+    /// Ends the run, or a branch whose fan-in waits for the first `Ok` branches. Records whether the value is
+    /// an `Err`.
+    pub fn end<T>(&mut self, returned: &Var<T>, value: T, is_err: fn(&T) -> bool) -> Result<Step, Fault> {
+        let is_err = is_err(&value);
+        let step = self.give_back(returned, value)?;
+        Ok(if is_err { step.into_err() } else { step })
+    }
+}
+
+fn lost_counters() -> Fault {
+    Fault::Poison("the loop counters did not travel".to_owned())
+}

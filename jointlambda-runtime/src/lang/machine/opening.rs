@@ -1,0 +1,163 @@
+//! How the glue starts fan-outs and waits.
+
+use super::{Machine, Step};
+use crate::{
+    definition::NodeIndex,
+    error::Fault,
+    lang::{
+        glue_context::GlueContext,
+        plain::{check_at_most, check_chunks, check_first},
+        wait::{Awaited, Begin, Span, Until, Waited},
+    },
+    time::Timestamp,
+    wire::envelope::{Continuation, Fork, Limit, Vars, Wait},
+};
+use jointlambda_providers::bounds::SLOTS;
+
+/// A fan-out whose branches are being started.
+pub(super) struct Opening {
+    join: NodeIndex,
+    turns: Vec<u32>,
+    pub(super) vars: Vars,
+    branches: Vec<Continuation>,
+    /// How many `Ok` branches the fan-in waits for, if not for all.
+    first: Option<usize>,
+    wait: Option<Wait>,
+    /// How many branches may be under way at once.
+    at_once: Option<u32>,
+    /// How many branches one invocation brings.
+    chunk: Option<u32>,
+}
+
+impl Machine {
+    /// Opens a fan-out that ends at `join`. The variables in `live` are for its branches, and for the code
+    /// after the fan-in.
+    pub fn open(&mut self, join: u16, live: &[u16]) -> Result<(), Fault> {
+        let vars = self.encode_vars(live)?;
+        let turns = std::mem::take(&mut self.turns);
+        self.opening.push(Opening {
+            join: NodeIndex(join),
+            turns,
+            vars,
+            branches: Vec::new(),
+            first: None,
+            wait: None,
+            at_once: None,
+            chunk: None,
+        });
+        Ok(())
+    }
+
+    /// The last fan-out that was opened.
+    fn last_opened(&mut self) -> &mut Opening {
+        self.opening.last_mut().expect("a fan-out is opened before anything is said of it")
+    }
+
+    /// Limits how many branches of the last opened fan-out are under way at once.
+    pub fn at_most(&mut self, at_once: usize) {
+        check_at_most(at_once);
+        self.last_opened().at_once = Some(u32::try_from(at_once).unwrap_or(u32::MAX));
+    }
+
+    /// Sets how many branches of the last opened fan-out one invocation brings.
+    pub fn chunks(&mut self, size: usize) {
+        check_chunks(size);
+        self.last_opened().chunk = Some(u32::try_from(size).unwrap_or(u32::MAX));
+    }
+
+    /// Limits how long the fan-in of the last opened fan-out waits.
+    ///
+    /// # Errors
+    /// The run has to end before that time.
+    pub fn within(&mut self, time: impl Span) -> Result<(), Fault> {
+        let time = time.span();
+        let until = Some(self.time_of(Until::After(time))?);
+        let lasts_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        self.last_opened().wait = Some(Wait { until, lasts_ms, ..Wait::default() });
+        Ok(())
+    }
+
+    /// Ends the glue with a wait for a time, or for answers from outside. In the next state, [`Waited::end`]
+    /// returns the outcome.
+    ///
+    /// # Errors
+    /// The run has to end before that time.
+    pub fn wait<W: Awaited>(
+        &mut self,
+        node: u16,
+        live: &[u16],
+        _: &Waited<W>,
+        wait: W,
+    ) -> Result<Step, Fault> {
+        let Begin { until, asked, precise } = wait.begin();
+        let until = until.map(|until| self.time_of(until)).transpose()?;
+        self.open(node, live)?;
+        let opening = self.last_opened();
+        let ticket = asked.as_ref().map(|asked| asked.id);
+        opening.wait = Some(Wait { until, ticket, precise, ..Wait::default() });
+        if let Some(asked) = asked {
+            opening.first = Some(asked.wanted as usize);
+            opening.branches = vec![Continuation::Answer; asked.of as usize];
+        }
+        self.close()
+    }
+
+    /// When a wait ends that begins now.
+    fn time_of(&self, until: Until) -> Result<Timestamp, Fault> {
+        let context = GlueContext::with(|context| (context.now, context.earliest, context.term.deadline));
+        let (now, earliest, deadline) = context.unwrap_or((0, 0, u64::MAX));
+        if let Some(at) = [now, earliest].map(|now| until.at(now)).into_iter().find(|at| *at <= deadline) {
+            return Ok(at);
+        }
+        let (name, after_s) = (self.definition.name, (until.at(earliest) - deadline).div_ceil(1000));
+        Err(Fault::Bound(format!(
+            "a wait of `{name}` would end {after_s} s after the deadline of its run: start runs with a later one, by `deadline` in `jointlambda.toml` or `Options::deadline`"
+        )))
+    }
+
+    /// [`open`](Machine::open)s a fan-out whose fan-in waits for the `first` branches that are `Ok`. Returns
+    /// whether it needs any branches.
+    pub fn open_first(&mut self, join: u16, live: &[u16], first: usize) -> Result<bool, Fault> {
+        self.open(join, live)?;
+        self.last_opened().first = Some(first);
+        Ok(first > 0)
+    }
+
+    /// Ends the first part of a branch's glue. That part began after [`open`](Machine::open), or after the
+    /// previous branch.
+    pub fn branch_begins_with(&mut self, step: Result<Step, Fault>) -> Result<(), Fault> {
+        let continuation = self.follow(step?)?;
+        self.turns.clear();
+        self.vars.clear();
+        let max = self.definition.max_branches;
+        let name = self.definition.name;
+        let opening = self.opening.last_mut().expect("a branch is started between `open` and `close`");
+        if opening.branches.len() >= max as usize {
+            return Err(Fault::Bound(format!(
+                "a fan-out of `{name}` passed its bound of {max} branches: raise it with `#[workflow(max_branches = …)]`"
+            )));
+        }
+        if opening.first.is_some() && opening.branches.len() >= SLOTS as usize {
+            return Err(Fault::Bound(format!(
+                "a `first_ok` of `{name}` passed its bound of {SLOTS} branches: use `try_fan_out` for more, or `first_ok` of parts"
+            )));
+        }
+        opening.branches.push(continuation);
+        Ok(())
+    }
+
+    /// Ends the glue with the last fan-out that was opened.
+    pub fn close(&mut self) -> Result<Step, Fault> {
+        let Opening { join, turns, vars, branches, first, wait, at_once, chunk } =
+            self.opening.pop().expect("a fan-out is closed after it is opened");
+        self.turns.clone_from(&turns);
+        let first = first.map(|first| {
+            check_first(first, branches.len());
+            first as u32
+        });
+        // If the limit is not below the number of branches, all start at once.
+        let at_once = at_once.filter(|&at_once| (at_once as usize) < branches.len());
+        let limit = at_once.map(|at_once| Limit { at_once, rest: Vec::new() });
+        Ok(Step::Next(Fork { join, turns, vars, branches, first, wait, limit, width: None, chunk }.into()))
+    }
+}

@@ -1,0 +1,17 @@
+//! The language at run time: the machine that runs the glue, the direct call, and what user code can ask for.
+
+pub(crate) mod abandonable;
+pub(crate) mod answers;
+pub mod current;
+pub(crate) mod function;
+pub(crate) mod glue_context;
+pub(crate) mod hash;
+#[cfg(feature = "testing")]
+pub(crate) mod hooks;
+pub mod machine;
+pub(crate) mod mailbox;
+pub mod plain;
+#[doc(hidden)]
+pub mod private;
+pub mod state;
+pub mod wait;

@@ -1,0 +1,345 @@
+//! The language as ordinary Rust: what `fan_out`, `join!` and the other constructs do when the workflow
+//! function is called directly. Every distributed run must give the same result as this plain run.
+
+use std::{
+    panic::AssertUnwindSafe,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    task::{Context, Poll},
+};
+
+use futures_util::{
+    FutureExt,
+    stream::{FuturesUnordered, StreamExt},
+};
+
+use crate::{error::Failed, lang::wait::Span};
+
+mod together;
+
+use together::together;
+
+pin_project_lite::pin_project! {
+    /// The future that [`fan_out`] and the other functions of the language return. By its type the compiler
+    /// distinguishes them from other functions with the same names.
+    #[must_use = "futures do nothing unless you `.await` them"]
+    pub struct Construct<F> {
+        #[pin]
+        future: F,
+    }
+}
+
+impl<F: Future> Future for Construct<F> {
+    type Output = F::Output;
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        self.project().future.poll(context)
+    }
+}
+
+pin_project_lite::pin_project! {
+    /// The future that [`fan_out`] and [`try_fan_out`] return.
+    #[must_use = "futures do nothing unless you `.await` them"]
+    pub struct FanOut<F> {
+        #[pin]
+        future: F,
+        at_once: Arc<AtomicUsize>,
+    }
+}
+
+impl<F: Future> Future for FanOut<F> {
+    type Output = F::Output;
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        self.project().future.poll(context)
+    }
+}
+
+impl<F: Future> FanOut<F> {
+    /// Limits how many branches are under way at once, for example to protect a service. In a distributed run
+    /// a branch counts from its start to its end. A call that is delivered twice counts once.
+    ///
+    /// # Panics
+    /// If `at_once` is 0.
+    pub fn at_most(self, at_once: usize) -> Construct<F> {
+        check_at_most(at_once);
+        self.at_once.store(at_once, Relaxed);
+        Construct { future: self.future }
+    }
+
+    /// Puts `size` branches into one invocation. Their first calls run side by side in one process, and share
+    /// its memory. This is cheaper for short calls. In the plain run it changes nothing.
+    ///
+    /// # Panics
+    /// If `size` is 0.
+    pub fn chunks(self, size: usize) -> Construct<F> {
+        check_chunks(size);
+        Construct { future: self.future }
+    }
+}
+
+/// # Panics
+/// If `at_once` is 0, so that no branch could start.
+pub(crate) fn check_at_most(at_once: usize) {
+    assert!(at_once > 0, "`at_most(0)` starts no branch: let at least one be under way");
+}
+
+/// # Panics
+/// If `size` is 0, so that no invocation would bring a branch.
+pub(crate) fn check_chunks(size: usize) {
+    assert!(size > 0, "`chunks(0)` has no branch in an invocation: let there be at least one");
+}
+
+/// Runs `branch` once for each item, all at the same time, and returns the results in the order of the items.
+/// An empty list gives an empty `Vec`.
+///
+/// In a distributed run each branch is a separate chain of functions.
+///
+/// ```
+/// # use jointlambda_runtime::plain::fan_out;
+/// # async fn double(x: u32) -> u32 { 2 * x }
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// assert_eq!(fan_out(1..=3, async |x| double(x).await).await, [2, 4, 6]);
+/// # });
+/// ```
+pub fn fan_out<I, F, U>(items: I, branch: F) -> FanOut<impl Future<Output = Vec<U>>>
+where
+    I: IntoIterator,
+    F: AsyncFn(I::Item) -> U,
+{
+    let at_once = Arc::new(AtomicUsize::new(usize::MAX));
+    FanOut { at_once: at_once.clone(), future: each(items, branch, at_once) }
+}
+
+async fn each<I, F, U>(items: I, branch: F, at_once: Arc<AtomicUsize>) -> Vec<U>
+where
+    I: IntoIterator,
+    F: AsyncFn(I::Item) -> U,
+{
+    together(items.into_iter().collect(), at_once.load(Relaxed), branch).await
+}
+
+pin_project_lite::pin_project! {
+    /// The future that [`catch`] returns.
+    #[must_use = "futures do nothing unless you `.await` them"]
+    pub struct Caught<F> {
+        #[pin]
+        future: F,
+    }
+}
+
+impl<F: Future> Future for Caught<F> {
+    type Output = F::Output;
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        self.project().future.poll(context)
+    }
+}
+
+impl<T, F: Future<Output = Result<T, Failed>>> Caught<F> {
+    /// Also returns a failure if the call has no outcome within `time`, for any reason: for example a long
+    /// outage of its cloud, or many retries. A later outcome is dropped.
+    pub fn within(self, time: impl Span) -> Construct<impl Future<Output = Result<T, Failed>>> {
+        let time = time.span();
+        let in_time = tokio::time::timeout(time, self.future);
+        Construct { future: async move { in_time.await.unwrap_or_else(|_| Err(Failed::of_time(time))) } }
+    }
+}
+
+/// Turns the failure of a call into a value. If its function panics, or its platform gives up on it for
+/// another reason (it timed out or ended its process), the workflow continues with [`Failed`], for example to
+/// undo earlier steps.
+///
+/// An `Err` that the function returns is a normal outcome: then `catch(f(x)).await` is a `Result<Result<…>,
+/// Failed>`. In a distributed run the platform retries a function that fails, after minutes. `retry(…)` does
+/// so sooner. In the plain run this catches a panic, and nothing else can fail.
+///
+/// ```
+/// # use jointlambda_runtime::plain::catch;
+/// # async fn pay(amount: u32) -> u32 { assert!(amount < 100, "too much"); amount }
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// assert_eq!(catch(pay(5)).await.unwrap(), 5);
+/// assert_eq!(catch(pay(500)).await.unwrap_err().to_string(), "too much");
+/// # });
+/// ```
+///
+/// # Errors
+/// [`Failed`], if the call has no outcome.
+pub fn catch<C: Future>(call: C) -> Caught<impl Future<Output = Result<C::Output, Failed>>> {
+    let caught = AssertUnwindSafe(call).catch_unwind();
+    Caught { future: async move { caught.await.map_err(|panic| Failed::of_panic(&*panic)) } }
+}
+
+/// [`fan_out`] for branches that may fail. All branches run to their end. Then it returns the values, or the
+/// first error in the order of the items.
+///
+/// # Errors
+/// The error of the first item, in list order, whose branch failed.
+pub fn try_fan_out<I, F, U, E>(items: I, branch: F) -> FanOut<impl Future<Output = Result<Vec<U>, E>>>
+where
+    I: IntoIterator,
+    F: AsyncFn(I::Item) -> Result<U, E>,
+{
+    let at_once = Arc::new(AtomicUsize::new(usize::MAX));
+    let each = each(items, branch, at_once.clone());
+    FanOut { at_once, future: async move { each.await.into_iter().collect() } }
+}
+
+/// Redundancy: runs `branch` once for each item, all at the same time, and waits for the first `k` branches
+/// that are `Ok`. Returns their values in the order of the items. `first_ok(0, …)` returns an empty `Vec` at
+/// once.
+///
+/// In a distributed run each branch is a separate chain of functions, and there can be up to 128 branches.
+/// Nothing stops the branches that are too late: they run to their end, and their results are dropped. (The
+/// plain run drops the branches themselves.) If a branch fails because its platform gave up on it, the run
+/// does not fail: the branch counts as one that is not `Ok`.
+///
+/// # Errors
+/// If so many branches are not `Ok` that `k` cannot be reached, the `Err` of the first item, in list order,
+/// whose branch had ended with one by then. (If all of those failed without an `Err`, the surrounding branch
+/// or run fails, too.)
+///
+/// # Panics
+/// If `k` is larger than the number of items.
+///
+/// ```
+/// # use jointlambda_runtime::plain::first_ok;
+/// # async fn ask(mirror: &str) -> Result<u32, String> {
+/// #     if mirror == "down" { Err("it is down".to_owned()) } else { Ok(7) }
+/// # }
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// let mirrors = ["here", "down", "there"];
+/// assert_eq!(first_ok(1, mirrors, async |mirror| ask(mirror).await).await, Ok(vec![7]));
+/// assert_eq!(first_ok(3, mirrors, async |mirror| ask(mirror).await).await, Err("it is down".to_owned()));
+/// # });
+/// ```
+pub fn first_ok<I, F, U, E>(
+    k: usize,
+    items: I,
+    branch: F,
+) -> Construct<impl Future<Output = Result<Vec<U>, E>>>
+where
+    I: IntoIterator,
+    F: AsyncFn(I::Item) -> Result<U, E>,
+{
+    Construct { future: first(k, items, branch) }
+}
+
+async fn first<I, F, U, E>(k: usize, items: I, branch: F) -> Result<Vec<U>, E>
+where
+    I: IntoIterator,
+    F: AsyncFn(I::Item) -> Result<U, E>,
+{
+    if k == 0 {
+        return Ok(Vec::new());
+    }
+    let items: Vec<_> = items.into_iter().collect();
+    check_first(k, items.len());
+    let may_err = items.len() - k;
+    let branch = &branch;
+    let run = |(index, item)| async move { (index, branch(item).await) };
+    let mut branches: FuturesUnordered<_> = items.into_iter().enumerate().map(run).collect();
+    let (mut values, mut errors) = (Vec::new(), Vec::new());
+    while values.len() < k
+        && errors.len() <= may_err
+        && let Some((index, outcome)) = branches.next().await
+    {
+        match outcome {
+            Ok(value) => values.push((index, value)),
+            Err(error) => errors.push((index, error)),
+        }
+    }
+    if errors.len() > may_err {
+        let first = errors.into_iter().min_by_key(|(index, _)| *index);
+        return Err(first.expect("it is more than none").1);
+    }
+    values.sort_by_key(|(index, _)| *index);
+    Ok(values.into_iter().map(|(_, value)| value).collect())
+}
+
+/// # Panics
+/// If `k` is larger than the number of branches.
+pub(crate) fn check_first(k: usize, branches: usize) {
+    assert!(
+        k <= branches,
+        "`first_ok` waits for the first {k} of {branches} branches: wait for no more than there are"
+    );
+}
+
+/// Runs up to twelve different branches at the same time, each a call or an `async` block, and waits for
+/// all. Returns their values as a tuple.
+#[macro_export]
+macro_rules! join {
+    ($($branch:expr),+ $(,)?) => { $crate::private::join!($($branch),+) };
+}
+
+/// [`join!`] for branches that may fail. All branches run to their end. Then it returns `Ok` with the tuple
+/// of their values, or the `Err` of the first branch, in order, that failed.
+#[macro_export]
+macro_rules! try_join {
+    ($($branch:expr),+ $(,)?) => { $crate::private::AllOk::all_ok($crate::private::join!($($branch),+)) };
+}
+
+/// Redundancy: runs one to twelve different branches at the same time, and returns the first `Ok`. Each
+/// branch is a call or an `async` block, and all return a `Result` of one type. If all are `Err`, it returns
+/// the `Err` of the first branch, in order. This is `first_ok(1, …)` for different branches, with the same
+/// rules for branches that are too late or fail.
+///
+/// ```
+/// # use jointlambda_runtime::race;
+/// # async fn ask(mirror: &str) -> Result<u32, String> {
+/// #     if mirror == "down" { Err("it is down".to_owned()) } else { Ok(7) }
+/// # }
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// let answer = race!(ask("down"), async { Ok(ask("here").await? + 1) });
+/// assert_eq!(answer, Ok(8));
+/// # });
+/// ```
+#[macro_export]
+macro_rules! race {
+    ($($branch:expr),+ $(,)?) => {{
+        let prize = $crate::private::Prize::unclaimed();
+        $crate::private::Race::race(($($crate::private::contender(prize, $branch),)+)).await
+    }};
+}
+
+/// A tuple of `Result`s with one error type.
+#[diagnostic::on_unimplemented(
+    message = "the branches of `try_join!` give `Result`s with one error type, and these give `{Self}`",
+    label = "not all are such `Result`s",
+    note = "where no branch can fail, use `join!`; one that cannot fail beside others ends with `Ok(…)`"
+)]
+pub trait AllOk {
+    /// The tuple of the values.
+    type Values;
+    /// The error type.
+    type Error;
+    /// Returns the values, or the first error.
+    fn all_ok(self) -> Result<Self::Values, Self::Error>;
+}
+
+macro_rules! all_ok {
+    ($($value:ident $result:ident),+) => {
+        impl<Error, $($value),+> AllOk for ($(Result<$value, Error>,)+) {
+            type Values = ($($value,)+);
+            type Error = Error;
+            fn all_ok(self) -> Result<Self::Values, Error> {
+                let ($($result,)+) = self;
+                Ok(($($result?,)+))
+            }
+        }
+    };
+}
+
+all_ok!(A a);
+all_ok!(A a, B b);
+all_ok!(A a, B b, C c);
+all_ok!(A a, B b, C c, D d);
+all_ok!(A a, B b, C c, D d, E e);
+all_ok!(A a, B b, C c, D d, E e, F f);
+all_ok!(A a, B b, C c, D d, E e, F f, G g);
+all_ok!(A a, B b, C c, D d, E e, F f, G g, H h);
+all_ok!(A a, B b, C c, D d, E e, F f, G g, H h, I i);
+all_ok!(A a, B b, C c, D d, E e, F f, G g, H h, I i, J j);
+all_ok!(A a, B b, C c, D d, E e, F f, G g, H h, I i, J j, K k);
+all_ok!(A a, B b, C c, D d, E e, F f, G g, H h, I i, J j, K k, L l);

@@ -1,0 +1,78 @@
+//! Batch functions: how they start on many calls, and how the workflow function calls one directly.
+
+use std::any::Any;
+
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{
+    codec,
+    error::{ARGS, Fault},
+    lang::machine::{Outcome, Started},
+};
+
+/// Decodes the arguments of several calls, each a tuple of one value, and starts the function on all of them.
+pub fn start_batch<T, U, F>(
+    calls: &[Bytes],
+    function: impl FnOnce(Vec<T>) -> F,
+    is_err: fn(&U) -> bool,
+) -> Started<Vec<Outcome>>
+where
+    T: Serialize + DeserializeOwned,
+    U: Any + Send,
+    F: Future<Output = Vec<U>> + Send + 'static,
+{
+    let items = calls.iter().map(|args| {
+        let (item,): (T,) = codec::decode_travelled(args, ARGS)?;
+        Ok::<T, Fault>(item)
+    });
+    let future = function(items.collect::<Result<_, _>>()?);
+    Ok(Box::pin(async move {
+        let outcomes = future.await.into_iter();
+        let outcome =
+            |value| Outcome { is_err: is_err(&value), is_final: false, times: 1, value: Box::new(value) };
+        outcomes.map(outcome).collect()
+    }))
+}
+
+/// A batch function, for a workflow function that is called directly. The value is passed to
+/// [`call`](OneOfBatch::call), and not here. By then its type is known, so that errors of rustc are about the
+/// value.
+pub fn one_of_batch<T, U, R>(name: &'static str, function: fn(Vec<T>) -> R) -> OneOfBatch<T, R>
+where
+    R: Future<Output = Vec<U>>,
+{
+    OneOfBatch { name, function }
+}
+
+/// See [`one_of_batch`].
+pub struct OneOfBatch<T, R> {
+    name: &'static str,
+    function: fn(Vec<T>) -> R,
+}
+
+impl<T, R> OneOfBatch<T, R> {
+    /// Calls the function with a batch of one.
+    ///
+    /// # Panics
+    /// If it does not return exactly one value.
+    pub async fn call<U>(self, item: T) -> U
+    where
+        R: Future<Output = Vec<U>>,
+    {
+        let mut outcomes = (self.function)(vec![item]).await;
+        match (outcomes.pop(), outcomes.len()) {
+            (Some(outcome), 0) => outcome,
+            (outcome, rest) => {
+                panic!("{}", wrong_count(self.name, 1, rest + usize::from(outcome.is_some())))
+            }
+        }
+    }
+}
+
+/// The message for a batch function that returns the wrong number of outcomes.
+pub(crate) fn wrong_count(function: &str, members: usize, outcomes: usize) -> String {
+    format!(
+        "`{function}` was given a batch of {members}, and gave {outcomes} values: it must give one for each, in order"
+    )
+}

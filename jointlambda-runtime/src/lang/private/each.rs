@@ -1,0 +1,215 @@
+//! The list or range of a `for` loop around calls, in a form that travels from turn to turn.
+
+use std::{
+    collections::VecDeque,
+    ops::{Range, RangeInclusive},
+    panic::{AssertUnwindSafe, catch_unwind},
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec,
+    error::{Failed, Fault},
+    lang::machine::{Travel, Var, held},
+    wire::envelope::{Stored, Value},
+};
+
+/// The elements that are still to come.
+///
+/// A small list is sent again in each turn. A stored list does not change: later turns carry a reference to
+/// it, and the loop's counter says which elements are left.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Each<T> {
+    items: VecDeque<T>,
+    /// The panic of the iterator after these elements, if it panicked. It is reported when the loop gets
+    /// there.
+    panic: Option<String>,
+    /// The turn that takes the first of these elements.
+    at: u32,
+    /// Where the list is stored, if it was read from there.
+    #[serde(skip)]
+    stored: Option<Stored>,
+}
+
+/// The elements of `items`, no more than a loop may turn: one more shows that it is too long.
+///
+/// The elements are computed before the first turn, because an iterator cannot travel. If the iterator
+/// panics, this matters only if the loop gets that far.
+pub fn each<I: IntoIterator>(items: I, max_turns: u32) -> Each<I::Item> {
+    let mut iterator = items.into_iter();
+    let mut each = Each { items: VecDeque::new(), panic: None, at: 0, stored: None };
+    while each.items.len() <= max_turns as usize {
+        match catch_unwind(AssertUnwindSafe(|| iterator.next())) {
+            Ok(Some(item)) => each.items.push_back(item),
+            Ok(None) => break,
+            Err(panic) => {
+                each.panic = Some(Failed::of_panic(&*panic).to_string());
+                break;
+            }
+        }
+    }
+    each
+}
+
+impl<T> Iterator for Each<T> {
+    type Item = T;
+    fn next(&mut self) -> Option<T> {
+        let item = self.items.pop_front();
+        if item.is_some() {
+            self.at += 1;
+        } else if let Some(panic) = self.panic.take() {
+            panic!("{panic}");
+        }
+        item
+    }
+}
+
+/// The variable of such a list.
+pub fn list<T: Travel>(index: u16) -> Var<Each<T>> {
+    Var {
+        encode: Each::to_travel,
+        encode_held: |each, name| held::<Each<T>>(each).to_travel(name),
+        resume: Each::resume,
+        ..Var::new(index)
+    }
+}
+
+impl<T> Each<T> {
+    fn to_travel(&self, name: &str) -> Result<Value, Fault>
+    where
+        Self: Travel,
+    {
+        match self.stored {
+            Some(stored) => Ok(Value::Stored(stored)),
+            None => Ok(Value::Lasting(codec::encode_to_travel(self, name)?, None)),
+        }
+    }
+
+    /// Drops the elements of earlier turns, which a stored list still has.
+    fn resume(&mut self, came: &Value, turn: u32) {
+        if let Value::Lasting(_, stored) = came {
+            self.stored = *stored;
+        }
+        while self.at < turn && self.items.pop_front().is_some() {
+            self.at += 1;
+        }
+    }
+}
+
+/// A range, with or without an end, is its own state.
+pub fn each_in_range<R>(range: R) -> R {
+    range
+}
+
+/// The rest of `first..=last`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct EachInClosedRange<T>(Option<(T, T)>);
+
+/// The numbers of a closed range. An encoded `RangeInclusive` does not remember that it is exhausted.
+pub fn each_in_closed_range<T>(range: RangeInclusive<T>) -> EachInClosedRange<T> {
+    EachInClosedRange(Some(range.into_inner()))
+}
+
+impl<T: PartialOrd> Iterator for EachInClosedRange<T>
+where
+    RangeInclusive<T>: Iterator<Item = T>,
+{
+    type Item = T;
+    fn next(&mut self) -> Option<T> {
+        let (first, last) = self.0.take()?;
+        let mut range = first..=last;
+        let item = range.next();
+        if !range.is_empty() {
+            self.0 = Some(range.into_inner());
+        }
+        item
+    }
+}
+
+/// The next element. This is a function, so that generated code needs no trait in scope.
+pub fn next<I: Iterator>(each: &mut I) -> Option<I::Item> {
+    each.next()
+}
+
+/// Ranges travel as serde encodes them.
+const _: fn(Range<u8>) -> Range<u8> = each_in_range;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{definition::CloudIndex, id::Digest, wire::envelope::Place};
+
+    #[test]
+    fn a_closed_range_remembers_that_it_is_exhausted() {
+        let mut each = each_in_closed_range(1..=2_u8);
+        let mut seen = Vec::new();
+        while let Some(n) = each.next() {
+            seen.push(n);
+            let bytes = rmp_serde::to_vec(&each).unwrap();
+            each = rmp_serde::from_slice(&bytes).unwrap();
+        }
+        assert_eq!(seen, [1, 2]);
+        assert_eq!(each_in_closed_range(seen[1]..=seen[0]).next(), None);
+        assert_eq!(each_in_closed_range(250..=255_u8).count(), 6);
+    }
+
+    #[test]
+    fn an_element_that_panics_does_so_when_the_loop_gets_there() {
+        let mut list = each((0..9_u32).map(|n| 10 / (2 - n)), 100);
+        assert_eq!((list.next(), list.next()), (Some(5), Some(10)));
+        assert!(catch_unwind(AssertUnwindSafe(|| list.next())).is_err());
+    }
+
+    /// Reads a stored list in a later turn.
+    fn read_back(list: &Each<u32>, turn: u32) -> (Each<u32>, Stored) {
+        let Ok(Value::Lasting(bytes, None)) = list.to_travel("a list") else {
+            panic!("it is not stored yet")
+        };
+        let (cloud, digest, len) = (CloudIndex(0), Digest::of(&bytes), bytes.len() as u32);
+        let stored = Stored { cloud, place: Place::Object, digest, len };
+        let mut read: Each<u32> = codec::decode(&bytes, "a list").unwrap();
+        read.resume(&Value::Lasting(bytes, Some(stored)), turn);
+        (read, stored)
+    }
+
+    #[test]
+    fn a_stored_list_keeps_its_name_and_goes_on_where_the_loop_is() {
+        let mut list = each(10..15_u32, 100);
+        // Turn 0 calls nothing. The list first travels in turn 1.
+        assert_eq!((list.next(), list.next()), (Some(10), Some(11)));
+        for (turn, left) in [(2, vec![12, 13, 14]), (4, vec![14]), (5, vec![])] {
+            let (mut read, stored) = read_back(&list, turn);
+            assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
+            assert_eq!(read.by_ref().collect::<Vec<_>>(), left);
+            assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
+        }
+    }
+
+    #[test]
+    fn a_list_in_place_travels_without_the_elements_that_were_taken() {
+        let mut list = each(10..15_u32, 100);
+        let mut lengths = Vec::new();
+        for turn in 1..=5 {
+            assert_eq!(list.next(), Some(9 + turn));
+            let bytes = list.to_travel("a list").unwrap().bytes().unwrap().clone();
+            list = codec::decode(&bytes, "a list").unwrap();
+            list.resume(&Value::Inline(bytes.clone()), turn);
+            lengths.push(bytes.len());
+        }
+        assert!(lengths.is_sorted_by(|longer, shorter| longer > shorter), "{lengths:?}");
+        assert_eq!(list.next(), None);
+    }
+
+    #[test]
+    fn a_stored_list_panics_when_the_loop_gets_there() {
+        let list = each((0..9_u32).map(|n| 10 / (2 - n)), 100);
+        assert_eq!(read_back(&list, 1).0.next(), Some(10));
+        assert!(catch_unwind(AssertUnwindSafe(|| read_back(&list, 2).0.next())).is_err());
+    }
+
+    #[test]
+    fn an_endless_list_is_cut_beyond_the_bound() {
+        assert_eq!(each(0_u64.., 5).count(), 6);
+    }
+}

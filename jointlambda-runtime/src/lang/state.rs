@@ -1,0 +1,101 @@
+//! Values that a process creates once, on first use: connections, models, clients.
+
+use std::{
+    any::{Any, TypeId, type_name},
+    collections::HashMap,
+    future::pending,
+    panic::AssertUnwindSafe,
+    sync::{Mutex, PoisonError},
+};
+
+use futures_util::{FutureExt as _, future::BoxFuture};
+use tokio::sync::OnceCell;
+
+use crate::{
+    error::{Error, Result, message_of},
+    lang::current::CurrentCall,
+};
+
+type Value = Box<dyn Any + Send + Sync>;
+
+/// How to create a value. `#[init]` registers this.
+pub struct Init {
+    /// The type of the value.
+    pub ty: fn() -> TypeId,
+    /// Creates the value.
+    pub make: fn() -> BoxFuture<'static, Result<Value>>,
+}
+
+inventory::collect!(Init);
+
+/// The value of type `T` that the function with `#[init]` creates. Each process creates it once, on first
+/// use. So a program creates only what its functions need, on each cloud from that cloud's environment.
+///
+/// In a distributed run this never returns an `Err`. If the value cannot be created, because its function
+/// returns an `Err`, panics or takes too long, the call gets no outcome. Instead the delivery fails, as if a
+/// store were down, and the call is retried until the run's deadline. Each attempt needs enough time to
+/// create the value. (Call this in the function itself. A task that it spawns runs for no call, and gets the
+/// `Err`.)
+///
+/// # Errors
+/// In the plain run, the error of the function with `#[init]`.
+///
+/// # Panics
+/// If no function with `#[init]` returns a `T`, or if several do.
+pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
+    let (cell, call) = (cell_of::<T>(), CurrentCall::of_this_task());
+    // Another call may be creating the value at the moment.
+    let _making = call.as_ref().filter(|_| !cell.initialized()).map(|call| call.making(type_name::<T>()));
+    let make = || async {
+        let made = (init_of::<T>().make)();
+        if call.is_none() {
+            return made.await;
+        }
+        let made = AssertUnwindSafe(made).catch_unwind().await;
+        made.unwrap_or_else(|panic| Err(Error::new(format!("it panicked: {}", message_of(&*panic)))))
+    };
+    match (cell.get_or_try_init(make).await, &call) {
+        (Ok(value), _) => Ok(value.downcast_ref().expect("it was made as one")),
+        (Err(error), None) => Err(error),
+        (Err(error), Some(call)) => {
+            call.fail_to_start(format!("failed to make the `{}` that it needs: {error:?}", type_name::<T>()));
+            pending().await
+        }
+    }
+}
+
+fn init_of<T: 'static>() -> &'static Init {
+    let mut all = inventory::iter::<Init>().filter(|init| (init.ty)() == TypeId::of::<T>());
+    let ty = type_name::<T>();
+    let Some(init) = all.next() else {
+        panic!("there is no `{ty}`: write an `async fn` with `#[init]` that gives one")
+    };
+    assert!(all.next().is_none(), "several functions with `#[init]` give a `{ty}`: keep one");
+    init
+}
+
+/// The cell of the value. It lives as long as the process.
+fn cell_of<T: 'static>() -> &'static OnceCell<Value> {
+    static CELLS: Mutex<Option<HashMap<TypeId, &'static OnceCell<Value>>>> = Mutex::new(None);
+    let mut cells = CELLS.lock().unwrap_or_else(PoisonError::into_inner);
+    let cells = cells.get_or_insert_default();
+    cells.entry(TypeId::of::<T>()).or_insert_with(|| Box::leak(Box::default()))
+}
+
+/// The type that a function with `#[init]` returns.
+pub fn type_made<T: 'static, E, F: Future<Output = Result<T, E>>>(_: fn() -> F) -> TypeId {
+    TypeId::of::<T>()
+}
+
+/// Runs a function with `#[init]`.
+pub fn make<T, E, F>(init: fn() -> F) -> BoxFuture<'static, Result<Value>>
+where
+    T: Send + Sync + 'static,
+    E: Into<Error> + 'static,
+    F: Future<Output = Result<T, E>> + Send + 'static,
+{
+    Box::pin(async move {
+        let made = init().await.map_err(Into::into)?;
+        Ok(Box::new(made) as Value)
+    })
+}

@@ -1,0 +1,8 @@
+//! Reads a run back from its rows: to repair it, stop it, redrive it, or report on it.
+
+pub(crate) mod redrive;
+pub(crate) mod repair;
+pub(crate) mod report;
+pub(crate) mod traced;
+pub(crate) mod traversal;
+pub(crate) mod walk;

@@ -1,0 +1,225 @@
+//! The visitor for redrives: it collects what is left to do in an ended run, without what was committed.
+
+use std::collections::HashMap;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::{
+    backoff::CONCURRENCY,
+    codec,
+    commit::{
+        Decider, Next, Settled,
+        cursor::{At, FanOut, Position, Visit, Visitor},
+    },
+    error::Fault,
+    recovery::traversal::{Limits, Traversal},
+    runtime::{Runtime, actor::Actor},
+    store::instance::{Full, Instance},
+    wire::{
+        envelope::{Arrived, Call, CloudSet, Continuation, Ended, Frame, Stamp, Value},
+        record::RunRecord,
+    },
+};
+
+/// Collects what is left to do in a run that has ended and been stopped, with its values in place, for the
+/// new run. If the run `gave_err`, this includes the calls that returned the `Err`. If the result calls
+/// nothing, the `Err` came from the workflow's own code.
+pub(crate) async fn left_of(
+    runtime: &Runtime,
+    actor: &Actor,
+    record: &RunRecord,
+    gave_err: bool,
+) -> Result<Continuation, Fault> {
+    let visitor = TakeOver { runtime, decider: Decider::of(runtime), actor };
+    let mut traversal = Traversal::from(visitor.root(record, gave_err).await);
+    let limits = Limits { found: usize::MAX, looked_at: usize::MAX, until: None, wide: &runtime.wide };
+    let found = traversal.go_on(&visitor, &limits).await;
+    traversal.done?;
+    let mut left = whole(&[], &mut found.into_iter().collect())?;
+    visitor.load_values(&mut left).await?;
+    Ok(left)
+}
+
+/// The visitor.
+struct TakeOver<'a> {
+    runtime: &'a Runtime,
+    decider: Decider<'a>,
+    actor: &'a Actor,
+}
+
+/// What the visitor knows about a position.
+#[derive(Clone)]
+struct Mark {
+    /// The branch around the position: the indexes of branches, outermost first.
+    branch: Vec<u32>,
+    /// The end of that branch.
+    arrived: Option<Arrived>,
+    /// Whether the run ended with an `Err` that may come from this branch.
+    gave_err: bool,
+}
+
+/// What is left of a branch, or of the run.
+enum Left {
+    All(Continuation),
+    /// A fan-out, with the values of branches that have returned. The other branches are collected
+    /// separately.
+    FanOut(Frame, Vec<Option<Continuation>>),
+}
+
+type Found = Vec<(Vec<u32>, Left)>;
+
+impl Visitor for TakeOver<'_> {
+    type Mark = Mark;
+    type Found = Found;
+    type Fault = Fault;
+
+    async fn call(&self, at: At, call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
+        let settled = self.settled(&instance, &visit.mark).await?;
+        // The call returned the `Err` that ended the branch or run, so it is called again.
+        let gave_it = |settled: &Settled| is_an_end(settled) && settled.stamp().is_some_and(|by| by.is_err);
+        let settled = settled.filter(|settled| !(visit.mark.gave_err && gave_it(settled)));
+        self.go_on(instance, settled, Left::All(Continuation::Call(call)), visit);
+        Ok(())
+    }
+
+    async fn fan_out(&self, at: At, fan_out: FanOut, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        let instance = fan_out.fan_in(self.actor, &at);
+        let mut settled = self.settled(&instance, &visit.mark).await?;
+        let frame = fan_out.frame.clone();
+        let is_decided = |settled: &Settled| !(visit.mark.gave_err && is_an_end(settled));
+        if matches!(&settled, Some(Settled::Next(_))) && settled.as_ref().is_some_and(is_decided) {
+            self.go_on(instance, settled, Left::FanOut(frame, Vec::new()), visit);
+            return Ok(());
+        }
+        let arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame).await?;
+        if settled.is_none() && arrived.iter().all(Option::is_some) {
+            let at_ms = at.since.saturating_sub(self.actor.term.started_at);
+            let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
+            let arrived = arrived.iter().flatten().cloned().collect();
+            let full = Full::of(instance.clone(), frame.clone(), arrived, now);
+            settled = self.decider.undecided_fan_in(&full).await?;
+        }
+        // The `Err` came from some of the branches, so all of them are visited.
+        let gave_err = !settled.as_ref().is_none_or(is_decided);
+        let settled = settled.filter(|_| !gave_err);
+        let mut returned = Vec::with_capacity(arrived.len());
+        for ((index, arrived), (at, continuation)) in (0..).zip(arrived).zip(fan_out.branches(&at)) {
+            let value = arrived.as_ref().and_then(|arrived| ends_with(arrived.ended.clone()));
+            let value = value.filter(|_| !gave_err);
+            if value.is_none() {
+                let branch = [&visit.mark.branch[..], &[index]].concat();
+                visit.positions.push(Position { at, continuation, mark: Mark { branch, arrived, gave_err } });
+            }
+            returned.push(value);
+        }
+        self.go_on(instance, settled, Left::FanOut(frame, returned), visit);
+        Ok(())
+    }
+
+    async fn end(&self, _: At, ended: Ended, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        let end = match ended {
+            Ended::Failed(failure) => Continuation::Failed(failure),
+            ended => ends_with(ended).expect("a continuation that does not fail ends with a value"),
+        };
+        visit.found.push((visit.mark.branch.clone(), Left::All(end)));
+        Ok(())
+    }
+
+    async fn answer(&self, _: At, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        // The answer is not requested again, whatever the workflow did with it. The same is true of an answer
+        // that did not come in time.
+        let answered = visit.mark.arrived.clone().and_then(|arrived| ends_with(arrived.ended));
+        let left = answered.unwrap_or(Continuation::Answer);
+        visit.found.push((visit.mark.branch.clone(), Left::All(left)));
+        Ok(())
+    }
+}
+
+impl TakeOver<'_> {
+    async fn root(&self, record: &RunRecord, gave_err: bool) -> Result<Position<Mark>, Fault> {
+        let first = self.decider.values.fetch(&self.actor.of, &record.first).await?;
+        let at = At { frames: Vec::new(), objects: CloudSet::NONE, since: self.actor.term.started_at };
+        let mark = Mark { branch: Vec::new(), arrived: None, gave_err };
+        Ok(Position { at, continuation: codec::unpack_row(&first, "a run row")?, mark })
+    }
+
+    async fn settled(&self, instance: &Instance, mark: &Mark) -> Result<Option<Settled>, Fault> {
+        // The slot of the join row is the home of the branch's last node, and has already been read.
+        match &mark.arrived {
+            Some(arrived) if self.runtime.node(instance.node)?.tail => {
+                Ok(Some(Settled::Ended(arrived.clone())))
+            }
+            _ => self.decider.settled(instance).await,
+        }
+    }
+
+    /// Continues after what is committed. If nothing is committed, `left` is what is left of the branch.
+    fn go_on(
+        &self,
+        instance: Instance,
+        settled: Option<Settled>,
+        left: Left,
+        visit: &mut Visit<Mark, Found>,
+    ) {
+        let left = match settled {
+            Some(Settled::Next(Next { continuation, stamp, .. })) => {
+                let since = self.actor.term.started_at.saturating_add(stamp.at_ms);
+                let at = At { frames: instance.frames, objects: CloudSet::NONE, since };
+                visit.positions.push(Position { at, continuation, mark: visit.mark.clone() });
+                return;
+            }
+            Some(Settled::Ended(arrived)) => ends_with(arrived.ended).map_or(left, Left::All),
+            Some(Settled::Gone) | None => left,
+        };
+        visit.found.push((visit.mark.branch.clone(), left));
+    }
+
+    /// Replaces values that were stored for the failed run by their bytes.
+    async fn load_values(&self, left: &mut Continuation) -> Result<(), Fault> {
+        let stored = left.values_mut().into_iter().filter(|value| !matches!(value, Value::Inline(_)));
+        let (values, of) = (self.decider.values, &self.actor.of);
+        // The futures are created first. If their closure were held across an await, this could not be
+        // spawned.
+        let brought = stored.map(|value| async move {
+            *value = Value::Inline(values.fetch(of, value).await?);
+            Ok::<_, Fault>(())
+        });
+        let brought: Vec<_> = brought.collect();
+        stream::iter(brought).buffer_unordered(CONCURRENCY).try_collect().await
+    }
+}
+
+/// Combines what is left of a branch.
+fn whole(branch: &[u32], found: &mut HashMap<Vec<u32>, Left>) -> Result<Continuation, Fault> {
+    match found.remove(branch) {
+        Some(Left::All(continuation)) => Ok(continuation),
+        Some(Left::FanOut(frame, returned)) => {
+            let branches = (0..).zip(returned).map(|(index, value)| match value {
+                Some(value) => Ok(value),
+                None => whole(&[branch, &[index]].concat(), found),
+            });
+            let branches = branches.collect::<Result<_, _>>()?;
+            Ok(FanOut { frame, branches }.into())
+        }
+        None => Err(Fault::Poison("a branch of a failed run was not found".to_owned())),
+    }
+}
+
+/// Whether this outcome ends the branch, or the run.
+fn is_an_end(settled: &Settled) -> bool {
+    match settled {
+        Settled::Next(next) => matches!(next.continuation, Continuation::Return(_) | Continuation::Err(_)),
+        Settled::Ended(arrived) => matches!(arrived.ended, Ended::Returned(_) | Ended::Err(_)),
+        Settled::Gone => false,
+    }
+}
+
+/// The continuation that ends like this. `None` if there is no value.
+fn ends_with(ended: Ended) -> Option<Continuation> {
+    match ended {
+        Ended::Returned(value) => Some(Continuation::Return(value)),
+        Ended::Err(value) => Some(Continuation::Err(value)),
+        Ended::Failed(_) | Ended::Cancelled => None,
+    }
+}

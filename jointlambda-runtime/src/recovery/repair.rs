@@ -1,0 +1,202 @@
+//! Repairs a run that stands still, by sending its open calls again, or stops a run, by cancelling everything
+//! that is open.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use tokio::time::Instant;
+
+use crate::{
+    backoff::{CONCURRENCY, is_past},
+    commit::finish::Cleaner,
+    error::Fault,
+    recovery::walk::{LookTimes, Purpose, RepairVisitor, Waits},
+    runtime::{Runtime, actor::Actor},
+    send::sender::{OpenCall, Outgoing, SendMode, Sender},
+    time::Timestamp,
+    wire::{
+        envelope::{self, Envelope, Failure, Task},
+        record::RunRecord,
+    },
+};
+
+/// How long to search an overdue run for the call that it waited for.
+const LONGEST_SEARCH: Duration = Duration::from_secs(30);
+
+/// The result of a walk that sends calls again.
+#[derive(Debug)]
+pub(crate) struct Resumed {
+    /// How many calls were sent.
+    pub(crate) sent: usize,
+    /// Whether the walk has read the whole run, and sent all calls that it found.
+    pub(crate) is_whole: bool,
+    /// The fault of a store or cloud that prevented that.
+    pub(crate) done: Result<(), Fault>,
+    /// How many parts of the run were read.
+    pub(crate) parts: usize,
+    /// The waits that the walk found.
+    pub(crate) waits: Waits,
+}
+
+/// A duration such as `7 days`, `2 h` or `90 s`, in the largest unit that divides it.
+fn duration_text(seconds: u64) -> String {
+    match seconds {
+        0 => "0 s".to_owned(),
+        day if day.is_multiple_of(86_400) && day > 86_400 => format!("{} days", day / 86_400),
+        hours if hours.is_multiple_of(3_600) => format!("{} h", hours / 3_600),
+        minutes if minutes.is_multiple_of(60) => format!("{} min", minutes / 60),
+        seconds => format!("{seconds} s"),
+    }
+}
+
+/// Repairs and stops runs.
+#[derive(Clone, Copy)]
+pub(crate) struct Repair<'r> {
+    runtime: &'r Runtime,
+    cleaner: Cleaner<'r>,
+    sender: Sender<'r>,
+}
+
+impl<'r> Repair<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Repair { runtime, cleaner: Cleaner::of(runtime), sender: Sender::of(runtime) }
+    }
+
+    /// Sends the open calls of a run again. A sweep passes `look`, and then only calls are sent that have
+    /// been open long enough to be due.
+    ///
+    /// # Errors
+    /// Faults of the run's own code or data, which prevent it from continuing.
+    pub(crate) async fn resume(
+        self,
+        actor: &Actor,
+        record: &RunRecord,
+        look: Option<LookTimes>,
+        until: Option<Instant>,
+    ) -> Result<Resumed, Fault> {
+        // Half of the time is for reading, and the other half for sending.
+        let now = Instant::now();
+        let half = until.map(|until| now + until.saturating_duration_since(now) / 2);
+        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Resume { look }, half);
+        let mut walking = walk.begin(record).await;
+        let (mut sent, mut left, mut sending) = (0, 0, Ok(()));
+        loop {
+            let lost = walk.next_open_calls(&mut walking).await;
+            if lost.is_empty() {
+                break;
+            }
+            let found = lost.len();
+            let (some, done) = self.send_again(actor, lost, look, until).await;
+            (sent, left, sending) = (sent + some, left + found - some, sending.and(done));
+        }
+        let (is_whole, parts) = (walking.is_whole() && left == 0, walking.looked_at());
+        // A fault of the code ends the run, so it counts before any other fault.
+        let done = match (sending, walking.done) {
+            (Err(sending), Err(walked)) if walked.is_of_the_code() && !sending.is_of_the_code() => {
+                Err(walked)
+            }
+            (sending, walked) => sending.and(walked),
+        };
+        match self.cleaner.unless_ended(actor, done).await {
+            Err(fault) if fault.is_of_the_code() => Err(fault),
+            done => Ok(Resumed { sent, is_whole, done, parts, waits: walk.waits() }),
+        }
+    }
+
+    /// Sends calls again, if possible not first to the first of their clouds. If a sweep has found a call of
+    /// a batch function at a `look`, the call goes alone. Otherwise it gathers again, which also helps the
+    /// other calls of its batch. Returns how many calls were sent before `until`, and the first fault.
+    async fn send_again(
+        self,
+        actor: &Actor,
+        calls: Vec<OpenCall>,
+        look: Option<LookTimes>,
+        until: Option<Instant>,
+    ) -> (usize, Result<(), Fault>) {
+        let Repair { runtime, sender, .. } = self;
+        let outgoing = calls.into_iter().map(|OpenCall { frames, call, objects, since, is_unsent }| {
+            let function = runtime.callee(call.node)?.1;
+            let mode = match function.batch {
+                Some(_) if look.is_none() || is_unsent => SendMode::Gather { since, again: !is_unsent },
+                _ if is_unsent => SendMode::Alone,
+                _ => SendMode::Again,
+            };
+            let envelope = sender.envelope(actor, frames, objects, Task::Call(call));
+            // A batch reads the rows of its members before it begins, and has every member that was sent.
+            let again = matches!(mode, SendMode::Again);
+            Ok(Outgoing { function, envelope: Envelope { again, ..envelope }, mode })
+        });
+        let outgoing: Vec<Result<Outgoing, Fault>> = outgoing.collect();
+        let sends = outgoing.into_iter().map(|one| async move {
+            match is_past(until) {
+                true => Ok(false),
+                false => sender.send(&one?).await.map(|()| true),
+            }
+        });
+        let sends: Vec<_> = sends.collect();
+        let count = async |(sent, done): (usize, Result<(), Fault>), one: Result<bool, Fault>| match one {
+            Ok(is_sent) => (sent + usize::from(is_sent), done),
+            Err(fault) => (sent, done.and(Err(fault))),
+        };
+        stream::iter(sends).buffer_unordered(CONCURRENCY).fold((0, Ok(())), count).await
+    }
+
+    /// Stops every open part of a run that is being cancelled, and then ends the run, unless it ends
+    /// differently in the meantime. A run that is too large for this continues until its deadline. Returns
+    /// whether the run has ended.
+    pub(crate) async fn stop(
+        self,
+        actor: &Actor,
+        record: &RunRecord,
+        until: Option<Instant>,
+    ) -> Result<bool, Fault> {
+        let stopped = self.close(actor, record, until).await;
+        if stopped.is_err() && self.cleaner.has_ended(actor).await? {
+            return Ok(true);
+        }
+        // After the deadline the run ends, even if parts of it cannot be read.
+        if matches!(stopped, Ok(true)) || self.runtime.is_past(&actor.term).await {
+            return self.cleaner.end_cancelled(actor, record.objects).await.map(|()| true);
+        }
+        stopped?;
+        tracing::warn!(run = %actor.run, "not stopped completely: the next sweep goes on, and the deadline ends it");
+        Ok(false)
+    }
+
+    /// Decides every open part of a run as cancelled, so that nothing more is decided in it. Returns whether
+    /// that was all of it.
+    pub(crate) async fn close(
+        self,
+        actor: &Actor,
+        record: &RunRecord,
+        until: Option<Instant>,
+    ) -> Result<bool, Fault> {
+        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Stop, until);
+        let mut walking = walk.begin(record).await;
+        walk.next_open_calls(&mut walking).await;
+        let is_whole = walking.is_whole();
+        walking.done.map(|()| is_whole)
+    }
+
+    /// The failure of a run that is past its deadline. If a call was sent again and again without an outcome,
+    /// the failure names that call.
+    pub(crate) async fn overdue(self, actor: &Actor, record: &RunRecord, now: Timestamp) -> Failure {
+        let after_s = record.term.deadline.saturating_sub(record.term.started_at) / 1000;
+        let cause = format!("the run had not ended {} after its start", duration_text(after_s));
+        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Find { now }, None);
+        let found = async { walk.next_open_calls(&mut walk.begin(record).await).await };
+        // The run ends even if its rows cannot be read now.
+        let lost = tokio::time::timeout(LONGEST_SEARCH, found).await.unwrap_or_default();
+        let Some(OpenCall { frames, call, since, .. }) = lost.first() else {
+            let Some((wait, path)) = walk.waits().open else {
+                return Failure::new("the run", Vec::new(), cause, 1);
+            };
+            let at = self.runtime.definition.node(wait).map_or("the run", |node| node.name);
+            return Failure::new(at, path, format!("{cause}, and no answer had come"), 1);
+        };
+        let open_s = now.saturating_sub(*since) / 1000;
+        let cause = format!("{cause}, and this call had no outcome for {open_s} s");
+        let at = self.runtime.definition.node(call.node).map_or("the run", |node| node.name);
+        Failure::new(at, envelope::path(frames, &call.turns), cause, 1)
+    }
+}

@@ -1,0 +1,494 @@
+//! The visitor that reports on a run: it reads every instance from the rows alone.
+
+use std::sync::{
+    Mutex, PoisonError,
+    atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec,
+    commit::{
+        Decider, Next, Settled, Summarised,
+        cursor::{At, FanOut, Position, Visit, Visitor},
+        first_ok,
+    },
+    definition::{CloudIndex, NodeDef},
+    error::{Fault, StoreError},
+    flow::at_most::{self, Started},
+    recovery::traversal::{Limits, Traversal},
+    runtime::{Runtime, actor::Actor},
+    store::instance::{Full, Instance},
+    time::Timestamp,
+    wire::{
+        envelope::{Arrived, Call, CloudSet, Ended, EventId, Failure, Stamp, path},
+        record::RunRecord,
+        stamp::Inside,
+    },
+};
+
+/// One instance of a run: a call of a function, or a fan-in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct InstanceReport {
+    /// The name of the node.
+    pub node: String,
+    /// The branch indexes and loop counters around the node, outermost first.
+    pub path: Vec<u32>,
+    /// When the instance was dispatched, in milliseconds since the epoch. For a fan-in, when its branches
+    /// were.
+    pub since: Timestamp,
+    /// The state of the instance.
+    pub state: InstanceState,
+    /// The first call of the line to which this call belongs, unless it is the first itself. Successive calls
+    /// of `pure` functions run as one instance with one outcome. `state` says when each of them returned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part_of: Option<String>,
+    /// The call whose process also ran this one, if this call had no event of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with: Option<String>,
+    /// How many bytes the instance passes on: to what follows it, or to the fan-in of its branch. A fan-in
+    /// passes on what its branches returned.
+    #[serde(default)]
+    pub bytes: u64,
+    /// How many branches one event brings, of a fan-in whose fan-out has `chunks(…)`. It is missing where the branches were too
+    /// many or too large for a row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chunk: Option<u32>,
+}
+
+/// The state of an instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum InstanceState {
+    /// A fan-in waits for branches, for answers from outside, or for a time.
+    Waiting {
+        /// How many branches or answers have arrived.
+        arrived: u32,
+        /// How many branches or answers there are. 0 if the fan-in waits only for a time.
+        of: u32,
+        /// When the wait ends at the latest, in milliseconds since the epoch, if the workflow says so.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        until: Option<Timestamp>,
+    },
+    /// It was dispatched and is not decided. It waits in a queue, runs, or is lost until a sweep finds it.
+    Running,
+    /// It is not decided either, but its fan-in has not waited for its branch. Its outcome changes nothing.
+    Late,
+    /// The table that has its row does not answer: see [`RunReport::unseen`](crate::RunReport::unseen). The
+    /// report leaves out what follows it.
+    Unseen,
+    /// Its outcome is decided.
+    Committed {
+        /// When, in milliseconds since the epoch.
+        at: Timestamp,
+        /// The cloud of the copy that decided it.
+        on: String,
+        /// How long that copy had run by then, in milliseconds. For a later call of a line, the time since
+        /// the call before it.
+        took_ms: u64,
+        /// The number of that copy's delivery, from 1.
+        attempt: u32,
+        /// How often the function had run by then, as far as that copy knew. More than once after a
+        /// `retry(…)`, and 0 for a fan-in.
+        ran: u32,
+        /// Whether the outcome is an `Err`.
+        is_err: bool,
+    },
+    /// The platform gave up on it.
+    Failed {
+        /// When, in milliseconds since the epoch.
+        at: Timestamp,
+        /// The cloud that gave up.
+        on: String,
+        /// The cause, and the number of attempts.
+        failure: Failure,
+    },
+    /// The run was cancelled before it was decided.
+    Cancelled {
+        /// When, in milliseconds since the epoch.
+        at: Timestamp,
+    },
+}
+
+/// A cloud whose table does not answer. The report leaves out what the table holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct UnseenCloud {
+    /// The cloud's name in the workflow.
+    pub cloud: String,
+    /// The table's error. The table may be down, or deny read access.
+    pub why: String,
+}
+
+/// The instances of a run, for a report.
+pub(crate) struct FoundInstances {
+    pub(crate) instances: Vec<InstanceReport>,
+    /// Whether there may be more instances.
+    pub(crate) is_cut: bool,
+    pub(crate) unseen: Vec<UnseenCloud>,
+}
+
+/// Reports up to `most` instances of a run, in the order of the workflow. This reads no stored values.
+/// `returned` says whether the run has returned.
+pub(crate) async fn instances(
+    runtime: &Runtime,
+    actor: &Actor,
+    record: &RunRecord,
+    returned: bool,
+    most: usize,
+) -> Result<FoundInstances, Fault> {
+    let (decider, is_cut, done) = (Decider::of(runtime), AtomicBool::new(false), AtomicUsize::new(0));
+    let report = Report { runtime, decider, actor, is_cut, done, most, unseen: Mutex::default() };
+    let mark = Mark { order: vec![0], arrived: None, returned, is_late: false, led: None };
+    let mut traversal = Traversal::from(report.root(record, mark).await);
+    let limits = Limits { found: 2 * most, looked_at: MOST_READ, until: None, wide: &runtime.wide };
+    let mut found = traversal.go_on(&report, &limits).await;
+    let is_cut = !traversal.is_whole() || found.len() > most || report.is_cut.into_inner();
+    traversal.done?;
+    found.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    // Instances that are simply done make room for the others.
+    let others = found.iter().filter(|(_, instance)| !instance.state.is_done()).count();
+    let mut room = most.saturating_sub(others);
+    found.retain(|(_, instance)| {
+        let is_told = !instance.state.is_done() || room > 0;
+        room -= usize::from(is_told && instance.state.is_done());
+        is_told
+    });
+    let instances = found.into_iter().take(most).map(|(_, instance)| instance).collect();
+    let unseen = report.unseen.into_inner().unwrap_or_else(PoisonError::into_inner);
+    Ok(FoundInstances { instances, is_cut, unseen })
+}
+
+/// How many parts of a run a report reads at most.
+const MOST_READ: usize = 200_000;
+
+impl InstanceState {
+    /// Whether it has an outcome that is not an `Err`.
+    pub fn is_done(&self) -> bool {
+        matches!(self, InstanceState::Committed { is_err: false, .. })
+    }
+}
+
+/// The visitor.
+struct Report<'a> {
+    runtime: &'a Runtime,
+    decider: Decider<'a>,
+    actor: &'a Actor,
+    /// Whether instances were left out.
+    is_cut: AtomicBool,
+    /// How many instances were found that are simply done. Up to `most` of them are kept.
+    done: AtomicUsize,
+    most: usize,
+    /// The clouds whose tables did not answer.
+    unseen: Mutex<Vec<UnseenCloud>>,
+}
+
+/// What the visitor knows about a position.
+#[derive(Clone)]
+struct Mark {
+    /// The position in the workflow: the number of a step, the branch that begins there, the number of a step
+    /// in that branch, and so on.
+    order: Vec<u32>,
+    /// The end of the branch around the position.
+    arrived: Option<Arrived>,
+    /// Whether the branch, or the run, has returned.
+    returned: bool,
+    /// Whether nothing waits for the branch any more.
+    is_late: bool,
+    /// The event that decided the previous call, and the call for which that event was sent.
+    led: Option<(EventId, &'static str)>,
+}
+
+/// Instances, with their positions in the workflow.
+type Found = Vec<(Vec<u32>, InstanceReport)>;
+
+impl Visitor for Report<'_> {
+    type Mark = Mark;
+    type Found = Found;
+    type Fault = Fault;
+
+    async fn call(&self, at: At, call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        let node = self.runtime.node(call.node)?;
+        let instance = Instance::new(self.actor, at.frames, call.node, call.turns, at.objects);
+        let Some(found) = self.settled(&instance, node, &visit.mark).await? else {
+            let reported = self.instance_report(node, &instance, at.since, InstanceState::Unseen);
+            self.found(visit, visit.mark.order.clone(), reported);
+            return Ok(());
+        };
+        let bytes = found.as_ref().map_or(0, |found| found.bytes);
+        let (settled, line) = found.map(|found| (found.settled, found.line)).unzip();
+        // The time limit of the call was over, and its fan-in ended in its place.
+        let ended_without_it = |settled: &Settled| match settled {
+            Settled::Ended(Arrived { ended: Ended::Returned(_), stamp, .. }) => stamp.ran == 0,
+            _ => false,
+        };
+        let is_timed_out = instance.frames.last().is_some_and(|frame| frame.wait.is_some())
+            && settled.as_ref().is_some_and(ended_without_it);
+        let ran = settled.as_ref().and_then(Settled::stamp).filter(|stamp| stamp.ran > 0);
+        let led = visit.mark.led.filter(|(event, _)| ran.is_some_and(|ran| ran.event == *event));
+        visit.mark.led = ran.map(|ran| (ran.event, led.map_or(node.name, |(_, name)| name)));
+        let with = led.map(|(_, name)| name.to_owned());
+        // After a fan-in without a row, the next call is made unless the workflow's code returned early.
+        // After an early return, the call has no row, or the outcome in its place does not come from a
+        // function.
+        let is_made = match &settled {
+            Some(Settled::Ended(Arrived { ended: Ended::Returned(_) | Ended::Err(_), stamp, .. })) => {
+                stamp.ran > 0
+            }
+            Some(_) => true,
+            None => !visit.mark.returned,
+        };
+        if let (Some(line), Some(stamp)) = (&line, settled.as_ref().and_then(Settled::stamp))
+            && !line.is_empty()
+        {
+            let mut reported = self.line_reports(node, &instance, at.since, stamp, line);
+            if let Some(last) = reported.last_mut() {
+                last.bytes = bytes;
+            }
+            for (at, one) in (0..).zip(reported) {
+                let with = with.clone().filter(|_| at == 0);
+                self.found(visit, [&visit.mark.order[..], &[at]].concat(), InstanceReport { with, ..one });
+            }
+        } else if is_made || is_timed_out {
+            let state = match &settled {
+                _ if is_timed_out => InstanceState::Late,
+                None if visit.mark.is_late => InstanceState::Late,
+                settled => self.state(node, settled.as_ref()),
+            };
+            let reported = self.instance_report(node, &instance, at.since, state);
+            self.found(visit, visit.mark.order.clone(), InstanceReport { with, bytes, ..reported });
+        }
+        self.go_on(instance, settled, visit);
+        Ok(())
+    }
+
+    async fn fan_out(&self, at: At, fan_out: FanOut, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        let node = self.runtime.node(fan_out.frame.join)?;
+        let instance = fan_out.fan_in(self.actor, &at);
+        let settled = self.settled(&instance, node, &visit.mark).await?;
+        let frame = fan_out.frame.clone();
+        let arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame);
+        let arrived = self.seen(self.runtime.definition.home_of(node), arrived).await?;
+        let is_unseen = settled.is_none() || arrived.is_none();
+        let mut settled = settled.flatten().map(|found| found.settled);
+        let arrived = arrived.unwrap_or_else(|| vec![None; frame.of as usize]);
+        let there = arrived.iter().flatten().count() as u32;
+        // Nothing arrives at a wait for a time.
+        let is_only_time = frame.wait.is_some() && frame.first.is_none() && frame.of == 0;
+        let waits = is_only_time || !first_ok::is_due(frame.first, &arrived);
+        let until = frame.wait.and_then(|wait| wait.until);
+        if settled.is_none() && there == frame.of {
+            let at_ms = at.since.saturating_sub(self.actor.term.started_at);
+            let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
+            let arrived = arrived.iter().flatten().cloned().collect();
+            settled =
+                self.decider.summarised_fan_in(&Full::of(instance.clone(), frame.clone(), arrived, now))?;
+        }
+        let state = match &settled {
+            None if is_unseen => InstanceState::Unseen,
+            None if visit.mark.is_late => InstanceState::Late,
+            None if waits => InstanceState::Waiting { arrived: there, of: frame.of, until },
+            settled => self.state(node, settled.as_ref()),
+        };
+        let after_branches = [&visit.mark.order[..], &[u32::MAX]].concat();
+        let bytes = arrived.iter().flatten().map(Arrived::bytes).sum();
+        let reported = self.instance_report(node, &instance, at.since, state);
+        self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.chunk, ..reported });
+        visit.mark.led = None;
+        // The position that was added last is visited next: the branches come first, in their order.
+        self.go_on(instance, settled, visit);
+        let Mark { order, is_late, .. } = &visit.mark;
+        let started = at_most::started(&fan_out.branches, frame.limit.as_ref(), frame.width(), &arrived);
+        let branches = (0..).zip(fan_out.branches(&at)).zip(arrived).zip(started).filter_map(
+            |(((index, (mut at, continuation)), arrived), started)| {
+                match started {
+                    Started::After(stamp) => at.since = self.at(&stamp),
+                    // A branch that waits for its turn has nothing to report.
+                    Started::NotYet if arrived.is_none() => return None,
+                    Started::AtOnce | Started::NotYet => {}
+                }
+                let ended = arrived.as_ref().map(|arrived| &arrived.ended);
+                let mark = Mark {
+                    order: [&order[..], &[index, 0]].concat(),
+                    returned: matches!(ended, Some(Ended::Returned(_) | Ended::Err(_))),
+                    is_late: *is_late || !waits && arrived.is_none(),
+                    arrived,
+                    led: None,
+                };
+                Some(Position { at, continuation, mark })
+            },
+        );
+        let branches: Vec<_> = branches.collect();
+        visit.positions.extend(branches.into_iter().rev());
+        Ok(())
+    }
+
+    async fn end(&self, _: At, _: Ended, _: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+        Ok(())
+    }
+}
+
+impl Report<'_> {
+    async fn root(&self, record: &RunRecord, mark: Mark) -> Result<Position<Mark>, Fault> {
+        let continuation = match &record.summary {
+            Some(summary) => {
+                let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
+                self.is_cut.fetch_or(!is_whole, Relaxed);
+                continuation
+            }
+            None => {
+                let first = self.decider.values.fetch(&self.actor.of, &record.first).await?;
+                codec::unpack_row(&first, "a run row")?
+            }
+        };
+        let at = At { frames: Vec::new(), objects: CloudSet::NONE, since: self.actor.term.started_at };
+        Ok(Position { at, continuation, mark })
+    }
+
+    /// Reads from the table of a cloud. `None` if the table does not answer. Then it is not asked again,
+    /// because each request would wait as long. Without the home table of the run, there is no report.
+    async fn seen<T>(
+        &self,
+        cloud: CloudIndex,
+        read: impl Future<Output = Result<T, Fault>>,
+    ) -> Result<Option<T>, Fault> {
+        let name = self.name_of(cloud);
+        let unseen = || self.unseen.lock().unwrap_or_else(PoisonError::into_inner);
+        if unseen().iter().any(|unseen| unseen.cloud == name) {
+            return Ok(None);
+        }
+        match read.await {
+            Err(Fault::Store(error))
+                if cloud != self.runtime.definition.home
+                    && (error.is_transient() || matches!(error, StoreError::Denied(_))) =>
+            {
+                let mut unseen = unseen();
+                if unseen.iter().all(|unseen| unseen.cloud != name) {
+                    unseen.push(UnseenCloud { cloud: name, why: error.to_string() });
+                }
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
+    /// The outcome of an instance, with its calls if there were several. `None` if its table does not answer.
+    async fn settled(
+        &self,
+        instance: &Instance,
+        node: &NodeDef,
+        mark: &Mark,
+    ) -> Result<Option<Option<Summarised>>, Fault> {
+        let summarised = match mark.arrived.as_ref().filter(|_| node.tail) {
+            // The slot of the join row is the home of the branch's last node, and has already been read.
+            Some(arrived) => Some(Summarised::of(arrived.clone())),
+            None => {
+                let cloud = instance.home(self.runtime.definition)?.cloud;
+                match self.seen(cloud, self.decider.summarised(instance)).await? {
+                    Some(summarised) => summarised,
+                    None => return Ok(None),
+                }
+            }
+        };
+        if let Some(summarised) = &summarised {
+            self.is_cut.fetch_or(!summarised.is_whole, Relaxed);
+        }
+        Ok(Some(summarised))
+    }
+
+    /// Adds an instance, unless there are already enough done ones.
+    fn found(&self, visit: &mut Visit<Mark, Found>, order: Vec<u32>, instance: InstanceReport) {
+        if instance.state.is_done() && self.done.fetch_add(1, Relaxed) >= self.most {
+            self.is_cut.store(true, Relaxed);
+        } else {
+            visit.found.push((order, instance));
+        }
+    }
+
+    /// Continues with the next step of the same branch.
+    fn go_on(&self, instance: Instance, settled: Option<Settled>, visit: &mut Visit<Mark, Found>) {
+        let Some(Settled::Next(Next { continuation, stamp, .. })) = settled else { return };
+        let at = At { frames: instance.frames, objects: CloudSet::NONE, since: self.at(&stamp) };
+        let mut mark = visit.mark.clone();
+        if let Some(step) = mark.order.last_mut() {
+            *step += 1;
+        }
+        visit.positions.push(Position { at, continuation, mark });
+    }
+
+    fn instance_report(
+        &self,
+        node: &NodeDef,
+        instance: &Instance,
+        since: Timestamp,
+        state: InstanceState,
+    ) -> InstanceReport {
+        let path = path(&instance.frames, &instance.turns);
+        let node = node.name.to_owned();
+        InstanceReport { node, path, since, state, part_of: None, with: None, bytes: 0, chunk: None }
+    }
+
+    /// Reports each call of a line that began at `first`. The line was dispatched at `since`, and the copy
+    /// with this stamp ran it.
+    fn line_reports(
+        &self,
+        first: &NodeDef,
+        instance: &Instance,
+        mut since: Timestamp,
+        stamp: &Stamp,
+        line: &[Inside],
+    ) -> Vec<InstanceReport> {
+        let began = self.at(stamp).saturating_sub(stamp.took_ms);
+        let mut before_ms = 0;
+        let tell = |(position, inside): (usize, &Inside)| {
+            let node = self.runtime.definition.node(inside.node)?;
+            let (at, on) = (began.saturating_add(inside.by_ms), self.name_of(stamp.on));
+            let Inside { ran, is_err, .. } = *inside;
+            let took_ms = inside.by_ms.saturating_sub(std::mem::replace(&mut before_ms, inside.by_ms));
+            let state = InstanceState::Committed { at, on, took_ms, attempt: stamp.attempt, ran, is_err };
+            let path = path(&instance.frames, &inside.turns);
+            let part_of = (position > 0).then(|| first.name.to_owned());
+            let since = std::mem::replace(&mut since, at);
+            let node = node.name.to_owned();
+            Some(InstanceReport { node, path, since, state, part_of, with: None, bytes: 0, chunk: None })
+        };
+        line.iter().enumerate().filter_map(tell).collect()
+    }
+
+    fn name_of(&self, cloud: CloudIndex) -> String {
+        let cloud = self.runtime.definition.clouds.get(usize::from(cloud));
+        cloud.map_or("an unknown cloud", |cloud| cloud.name).to_owned()
+    }
+
+    fn at(&self, stamp: &Stamp) -> Timestamp {
+        self.actor.term.started_at.saturating_add(stamp.at_ms)
+    }
+
+    fn state(&self, node: &NodeDef, settled: Option<&Settled>) -> InstanceState {
+        let on = |stamp: &Stamp| self.name_of(stamp.on);
+        let committed = |stamp: &Stamp| InstanceState::Committed {
+            at: self.at(stamp),
+            on: on(stamp),
+            took_ms: stamp.took_ms,
+            attempt: stamp.attempt,
+            ran: stamp.ran,
+            is_err: stamp.is_err,
+        };
+        match settled {
+            None | Some(Settled::Gone) => InstanceState::Running,
+            Some(Settled::Next(Next { stamp, .. })) => committed(stamp),
+            Some(Settled::Ended(Arrived { ended, stamp, .. })) => match ended {
+                Ended::Returned(_) | Ended::Err(_) => committed(stamp),
+                // The run ended at this slot because another instance had failed.
+                Ended::Failed(failure) if failure.at != node.name => InstanceState::Running,
+                Ended::Failed(failure) => {
+                    InstanceState::Failed { at: self.at(stamp), on: on(stamp), failure: failure.clone() }
+                }
+                Ended::Cancelled => InstanceState::Cancelled { at: self.at(stamp) },
+            },
+        }
+    }
+}

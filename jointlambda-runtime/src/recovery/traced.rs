@@ -1,0 +1,132 @@
+//! What a trace says about a run, from the run's rows. A redriven run has several incarnations, and each has
+//! its own trace.
+
+use async_trait::async_trait;
+
+use crate::{
+    backend::Row,
+    codec,
+    error::{Fault, chain},
+    id::{Incarnation, RunId},
+    recovery::report::{self, FoundInstances, InstanceReport},
+    runtime::{Runtime, actor::Actor},
+    time::Timestamp,
+    wire::{
+        envelope::{Arrived, Ended, Failure},
+        record::{END, RunRecord},
+    },
+};
+
+/// The maximum number of instances for one incarnation.
+pub(crate) const MOST: usize = 100_000;
+/// The maximum number of instances that a sweep exports. Each takes about 3 KB of memory.
+const EXPORTED: usize = 20_000;
+
+/// An incarnation of a run: its start or redrive, its instances and its end.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Traced {
+    /// The run id in the key of its row. The first incarnation has the run's own id, and each redrive another
+    /// one.
+    pub run: RunId,
+    /// The incarnation.
+    pub of: Incarnation,
+    /// Set for a redrive: the incarnation that was started first.
+    pub origin: Option<Incarnation>,
+    /// The idempotency key.
+    pub key: String,
+    /// When it was started or redriven, in milliseconds since the epoch.
+    pub started_at: Timestamp,
+    /// When and how it ended, if it has.
+    pub ended: Option<(Timestamp, End)>,
+    /// The instances, in the order of the workflow, branch by branch.
+    pub instances: Vec<InstanceReport>,
+    /// Whether the list is complete. There may be too many instances, or a cloud may not answer.
+    pub is_whole: bool,
+    /// Whether every cloud has answered.
+    pub is_seen: bool,
+}
+
+/// Receives ended runs, for a place outside of the deployment where people look at them.
+#[async_trait]
+pub trait Exporter: Send + Sync {
+    /// Whether the exporter can take a run now. If not, no rows are read for it.
+    fn is_ready(&self) -> bool {
+        true
+    }
+
+    /// Takes a run. It may get the same run again.
+    ///
+    /// # Errors
+    /// The reason why it did not take the run. A later sweep tries again.
+    async fn export(&self, run: &Traced) -> Result<(), String>;
+
+    /// Reads a run from its rows, and exports it. This is a method of the trait, so that a program without an
+    /// exporter does not contain the code that reads runs.
+    #[doc(hidden)]
+    async fn read_and_export(&self, unread: Unread<'_>) -> Result<(), String> {
+        let Unread { runtime, run, row } = unread;
+        let traced = traced(runtime, run, row, EXPORTED).await.map_err(|fault| chain(&fault))?;
+        if !traced.is_seen {
+            return Err("a cloud does not answer".to_owned());
+        }
+        self.export(&traced).await
+    }
+}
+
+/// A run that has ended. The sweep has read only its run row so far.
+#[derive(Debug)]
+pub struct Unread<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) run: &'r RunId,
+    pub(crate) row: &'r Row,
+}
+
+/// How a run ended, without the value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum End {
+    /// With a value.
+    Returned,
+    /// With an `Err`.
+    Err,
+    /// The platform gave up on one of its calls, or the run passed its deadline.
+    Failed(Failure),
+    /// It was cancelled.
+    Cancelled,
+}
+
+impl From<Ended> for End {
+    fn from(ended: Ended) -> Self {
+        match ended {
+            Ended::Returned(_) => End::Returned,
+            Ended::Err(_) => End::Err,
+            Ended::Failed(failure) => End::Failed(failure),
+            Ended::Cancelled => End::Cancelled,
+        }
+    }
+}
+
+/// Reads the incarnation with this row, and at most `most` of its instances.
+pub(crate) async fn traced(runtime: &Runtime, run: &RunId, row: &Row, most: usize) -> Result<Traced, Fault> {
+    let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
+    let end = row.slots.get(&END).map(|end| codec::unpack_row::<Arrived>(end, "the end of a run"));
+    let started_at = record.term.started_at;
+    let ended =
+        end.transpose()?.map(|end| (started_at.saturating_add(end.stamp.at_ms), End::from(end.ended)));
+    let actor = Actor::client_or_sweep(run.clone(), record.term);
+    let returned = matches!(ended, Some((_, End::Returned | End::Err)));
+    let FoundInstances { instances, is_cut, unseen } =
+        report::instances(runtime, &actor, &record, returned, most).await?;
+    Ok(Traced {
+        run: run.clone(),
+        of: actor.of,
+        origin: record.term.origin,
+        key: record.key,
+        started_at,
+        ended,
+        instances,
+        is_whole: !is_cut && unseen.is_empty(),
+        is_seen: unseen.is_empty(),
+    })
+}

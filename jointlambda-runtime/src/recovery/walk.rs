@@ -1,0 +1,301 @@
+//! The visitor that repairs or stops an open run. It goes from the root to the first undecided instances, and
+//! finds each row by a name that is derived from what is committed. It scans nothing.
+
+mod fork;
+mod loops;
+mod skip_turns;
+mod waits;
+
+use std::sync::Mutex;
+
+use tokio::time::Instant;
+
+pub(crate) use waits::Waits;
+
+use crate::{
+    codec,
+    commit::{
+        Decider, Next, Settled,
+        cursor::{At, FanOut, Follows, Position, Visit, Visitor},
+        join::ArrivalResult,
+    },
+    definition::{FunctionDef, NodeDef},
+    error::Fault,
+    recovery::{
+        traversal::{Limits, Traversal},
+        walk::loops::Loops,
+    },
+    runtime::{Runtime, actor::Actor, clocks::APART_MS},
+    send::sender::OpenCall,
+    store::instance::Instance,
+    time::Timestamp,
+    timer::retry::{self, Phase},
+    wire::{
+        envelope::{Arrived, Call, Ended, Frame, Stamp},
+        record::RunRecord,
+    },
+};
+
+/// How many calls a walk collects before they are sent and it continues. This limits its memory.
+const MAX_FOUND: usize = 10_000;
+/// How many parts of a run one walk reads, about one row each. It leaves the rest to the next walk. Each walk
+/// begins with other branches, so that all have their turn.
+const MAX_LOOKED_AT: usize = 200_000;
+/// How many parts of a run one walk stops. No later walk stops the rest: that ends at the run's deadline.
+const MAX_STOPPED: usize = 1_000_000;
+
+/// The purpose of a walk.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Purpose {
+    /// Find the open calls, and fire the fan-ins that are full.
+    Resume {
+        /// Set to find only calls that are due to be sent again. `None` for all.
+        look: Option<LookTimes>,
+    },
+    /// Find a call that was due to be sent again, for a message. This changes nothing.
+    Find { now: Timestamp },
+    /// Decide everything that is open as cancelled, so that nothing follows it. This also visits branches
+    /// that no fan-in waits for, because nothing may be left running.
+    Stop,
+}
+
+/// The time of a sweep's look at a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LookTimes {
+    pub(crate) now: Timestamp,
+    /// The time of the previous look.
+    pub(crate) before: Option<Timestamp>,
+}
+
+/// What a walk knows about a position.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Mark {
+    /// Whether its branch has ended. Then the walk only looks for late calls in it.
+    is_over: bool,
+    /// Whether this walk committed it, so that no other copy dispatches it.
+    is_unsent: bool,
+}
+
+/// The result of a visit: calls to send again, and the positions to visit next.
+type Found = Visit<Mark, Vec<OpenCall>>;
+
+/// A walk through one run.
+pub(crate) struct RepairVisitor<'a> {
+    runtime: &'a Runtime,
+    decider: Decider<'a>,
+    actor: &'a Actor,
+    purpose: Purpose,
+    /// When the walk must end.
+    until: Option<Instant>,
+    loops: Loops,
+    /// A call that is younger than this, in milliseconds, cannot be due to be sent again.
+    least_ms: u64,
+    waits: Mutex<Waits>,
+}
+
+impl Visitor for RepairVisitor<'_> {
+    type Mark = Mark;
+    type Found = Vec<OpenCall>;
+    type Fault = Fault;
+
+    async fn call(&self, at: At, call: Call, found: &mut Found) -> Result<(), Fault> {
+        if self.is_too_young(found) {
+            return Ok(());
+        }
+        let (_, function) = self.runtime.callee(call.node)?;
+        let At { frames, objects, since } = at;
+        let instance = Instance::new(self.actor, frames, call.node, call.turns.clone(), objects);
+        match (self.decider.settled(&instance).await?, self.purpose) {
+            (Some(settled), _) => {
+                let (instance, settled) = self.skip_decided_turns(instance, settled, found).await?;
+                self.go_on(instance, settled, found).await
+            }
+            (None, Purpose::Resume { .. } | Purpose::Find { .. }) => {
+                self.note(|waits| waits.is_busy = true);
+                let is_unsent = found.mark.is_unsent;
+                let is_lost = is_unsent || self.is_due(function, since);
+                if is_lost && !self.has_retry_row(&instance, function).await? {
+                    let frames = instance.frames;
+                    found.found.push(OpenCall { frames, call, objects, since, is_unsent });
+                }
+                Ok(())
+            }
+            (None, Purpose::Stop) => self.cancel(instance, found).await,
+        }
+    }
+
+    async fn fan_out(&self, at: At, fan_out: FanOut, found: &mut Found) -> Result<(), Fault> {
+        if self.is_too_young(found) {
+            return Ok(());
+        }
+        self.fork(at, fan_out, found).await
+    }
+
+    async fn end(&self, at: At, ended: Ended, found: &mut Found) -> Result<(), Fault> {
+        if found.mark.is_over || self.is_too_young(found) {
+            return Ok(());
+        }
+        let arrived = Arrived::of(ended, at.objects, self.runtime.stamp(self.actor));
+        self.arrive(at.frames, arrived, found).await
+    }
+}
+
+impl<'a> RepairVisitor<'a> {
+    pub(crate) fn new(
+        runtime: &'a Runtime,
+        actor: &'a Actor,
+        purpose: Purpose,
+        until: Option<Instant>,
+    ) -> Self {
+        let loops = Loops::of(runtime.definition);
+        let (decider, least_ms) = (Decider::of(runtime), runtime.least_repeat_ms());
+        RepairVisitor { runtime, decider, actor, purpose, until, loops, least_ms, waits: Mutex::default() }
+    }
+
+    /// Begins at the root of the run.
+    pub(crate) async fn begin(&self, record: &RunRecord) -> Traversal<'a, Mark> {
+        Traversal::from(self.root(record).await)
+    }
+
+    async fn root(&self, record: &RunRecord) -> Result<Position<Mark>, Fault> {
+        let bytes = self.decider.values.fetch(&self.actor.of, &record.first).await?;
+        let continuation = codec::unpack_row(&bytes, "a run row")?;
+        let at = At { frames: Vec::new(), objects: record.objects, since: self.actor.term.started_at };
+        Ok(Position { at, continuation, mark: Mark::default() })
+    }
+
+    /// Follows what is committed, and returns calls to send again. If there are very many, it returns some of
+    /// them, and continues at the next call. An empty list means that the walk has ended.
+    pub(crate) async fn next_open_calls(&self, traversal: &mut Traversal<'a, Mark>) -> Vec<OpenCall> {
+        let (found, looked_at) = match self.purpose {
+            Purpose::Resume { .. } => (MAX_FOUND, MAX_LOOKED_AT),
+            Purpose::Find { .. } => (1, MAX_LOOKED_AT),
+            Purpose::Stop => (MAX_FOUND, MAX_STOPPED),
+        };
+        traversal.go_on(self, &Limits { found, looked_at, until: self.until, wide: &self.runtime.wide }).await
+    }
+
+    /// Whether a position is so young that nothing committed there or after it can be due to be sent again.
+    fn is_too_young(&self, found: &Found) -> bool {
+        let is_young = match self.purpose {
+            Purpose::Resume { look: Some(look) } => {
+                !found.mark.is_unsent && look.now.saturating_sub(found.since) < self.least_ms
+            }
+            Purpose::Resume { look: None } | Purpose::Find { .. } | Purpose::Stop => false,
+        };
+        if is_young {
+            // The walk does not know what is open there.
+            self.note(|waits| waits.is_busy = true);
+        }
+        is_young
+    }
+
+    /// Whether to send an undecided call again that was dispatched at `since`.
+    fn is_due(&self, function: &FunctionDef, since: Timestamp) -> bool {
+        match self.purpose {
+            Purpose::Resume { look: Some(look) } => {
+                self.runtime.repeats(function).is_due(since, look.before, look.now)
+            }
+            Purpose::Find { now } => self.runtime.repeats(function).is_due(since, None, now),
+            Purpose::Resume { look: None } | Purpose::Stop => true,
+        }
+    }
+
+    /// Whether an open call has its own row, which sends it again when its time has come.
+    async fn has_retry_row(&self, instance: &Instance, function: &FunctionDef) -> Result<bool, Fault> {
+        let Purpose::Resume { look } = self.purpose else { return Ok(false) };
+        Ok(match retry::phase(self.runtime, instance, function).await? {
+            Some(Phase::Waits) => true,
+            // A client that starts a run again does not know whether the call that was sent is lost.
+            Some(Phase::UnderWay) => look.is_some(),
+            None => false,
+        })
+    }
+
+    async fn arrive(&self, frames: Vec<Frame>, arrived: Arrived, found: &mut Found) -> Result<(), Fault> {
+        let full = match self.purpose {
+            Purpose::Find { .. } => return Ok(()),
+            // Nothing starts in the place of a stopped branch.
+            Purpose::Stop => self.decider.arrive(self.actor, &frames, arrived).await?,
+            Purpose::Resume { .. } => {
+                let ArrivalResult { full, next } =
+                    self.decider.arrive_and_start(self.actor, &frames, arrived).await?;
+                let mark = Mark { is_over: false, is_unsent: true };
+                found.positions.extend(next.map(|(at, continuation)| Position { at, continuation, mark }));
+                full
+            }
+        };
+        match full {
+            Some(full) => self.fire(full, found).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Decides an instance as cancelled. If it is already decided, continues from there.
+    async fn cancel(&self, instance: Instance, found: &mut Found) -> Result<(), Fault> {
+        let is_tail = self.runtime.node(instance.node)?.tail;
+        if is_tail && instance.frames.is_empty() {
+            // This is the end of the run, which comes after everything else has been stopped.
+            return Ok(());
+        }
+        let settled = if is_tail {
+            // The arrival is the commit.
+            let stamp = self.runtime.stamp(self.actor);
+            Settled::Ended(Arrived::of(Ended::Cancelled, instance.objects, stamp))
+        } else {
+            self.decider.commit_end(&instance, Ended::Cancelled).await?
+        };
+        self.go_on(instance, settled, found).await
+    }
+
+    async fn go_on(&self, instance: Instance, settled: Settled, found: &mut Found) -> Result<(), Fault> {
+        // If this makes a fan-in due, every walk that sees this decides it.
+        if let Settled::Ended(arrived @ Arrived { ended: Ended::Cancelled, .. }) = settled {
+            return match self.purpose {
+                Purpose::Stop if self.is_tail(&instance) => {
+                    self.arrive(instance.frames, arrived, found).await
+                }
+                _ => Ok(()),
+            };
+        }
+        let is_over = found.mark.is_over;
+        match Follows::after(instance.frames, settled) {
+            Follows::Next(frames, Next { continuation, objects, stamp }) => {
+                let since = self.committed_at(&stamp, found.since);
+                let is_unsent = found.mark.is_unsent || stamp.event == self.actor.event;
+                let (at, mark) = (At { frames, objects, since }, Mark { is_over, is_unsent });
+                found.positions.push(Position { at, continuation, mark });
+                Ok(())
+            }
+            Follows::Arrival(..) | Follows::Failure(_) if is_over => Ok(()),
+            Follows::Arrival(frames, arrived) => self.arrive(frames, arrived, found).await,
+            Follows::Failure(Arrived { ended, objects, .. }) => match self.purpose {
+                Purpose::Resume { .. } => self.decider.cleaner.end(self.actor, ended, objects).await,
+                Purpose::Stop | Purpose::Find { .. } => Ok(()),
+            },
+            Follows::Nothing => Ok(()),
+        }
+    }
+
+    /// When something was committed that follows what was committed at `before`. The time may come from
+    /// another table than the home's. A time in the future would keep the call from being sent again.
+    fn committed_at(&self, stamp: &Stamp, before: Timestamp) -> Timestamp {
+        let at = self.actor.term.started_at.saturating_add(stamp.at_ms);
+        match self.purpose {
+            Purpose::Resume { look: Some(_) } | Purpose::Find { .. } if self.is_in_future(at) => before,
+            _ => at,
+        }
+    }
+
+    /// Whether a time is further in the future than the tables' clocks may differ.
+    fn is_in_future(&self, at: Timestamp) -> bool {
+        let home = self.runtime.clouds.get(usize::from(self.runtime.definition.home));
+        home.is_some_and(|home| at > home.table.now().saturating_add(APART_MS))
+    }
+
+    /// Whether the outcome of an instance ends its branch.
+    fn is_tail(&self, instance: &Instance) -> bool {
+        let node: Option<&NodeDef> = self.runtime.definition.node(instance.node);
+        !instance.frames.is_empty() && node.is_some_and(|node| node.tail)
+    }
+}

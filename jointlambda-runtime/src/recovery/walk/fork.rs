@@ -1,0 +1,204 @@
+//! Fan-outs: finds their open branches, and fires full fan-ins.
+
+use super::{Found, LookTimes, Mark, Purpose, RepairVisitor};
+use crate::{
+    commit::{
+        Next, Settled,
+        cursor::{At, FanOut, Position},
+        first_ok,
+    },
+    definition::NodeDef,
+    error::Fault,
+    flow::at_most::{self, Started},
+    recovery::traversal::note,
+    store::instance::{Full, Instance},
+    time::Timestamp,
+    wire::envelope::{Arrived, Ended, EventId, Frame, Stamp},
+};
+
+impl RepairVisitor<'_> {
+    pub(super) async fn fork(&self, around: At, fan_out: FanOut, found: &mut Found) -> Result<(), Fault> {
+        let first = fan_out.frame.first;
+        let node = self.runtime.node(fan_out.frame.join)?;
+        let instance = fan_out.fan_in(self.actor, &around);
+        let mut is_decided = false;
+        if let Some(settled) = self.decider.settled(&instance).await? {
+            // If the fan-in ends its branch or the run, its slot may show how one part ended, while other
+            // parts are still under way. After a wait for answers, nothing is under way.
+            let may_be_late = first.is_some() && fan_out.frame.wait.is_none();
+            let is_loose = may_be_late || self.loops.branches(instance.node) || ended_without_value(&settled);
+            // There may also have been waits in its branches.
+            if self.runtime.has_waits() {
+                self.note_woken(&settled, around.since);
+            }
+            let (instance, settled) = self.skip_decided_turns(instance.clone(), settled, found).await?;
+            self.go_on(instance, settled, found).await?;
+            if !is_loose || !self.stops_everything() {
+                return Ok(());
+            }
+            is_decided = true;
+        }
+        if fan_out.frame.wait.is_some() && !self.stops_everything() {
+            return self.wait(around, fan_out, found).await;
+        }
+        if !is_decided && self.follows_bare(&instance, node, found).await? {
+            return Ok(());
+        }
+        if fan_out.branches.is_empty() {
+            if is_decided {
+                return Ok(());
+            }
+            let at_ms = around.since.saturating_sub(self.actor.term.started_at);
+            // No copy made the fan-in full, and neither did this walk.
+            let now = || Stamp { at_ms, event: EventId::NONE, ..self.runtime.stamp(self.actor) };
+            return self.fire(Full::of(instance, fan_out.frame, Vec::new(), now), found).await;
+        }
+        let frame = fan_out.frame.clone();
+        let arrived = self.decider.arrived(&self.actor.of, &around.frames, &frame).await?;
+        found.looked_at += arrived.len().div_ceil(frame.width() as usize);
+        // A fan-in that is due waits for no branch.
+        let is_due = first_ok::is_due(first, &arrived);
+        let waits = first.is_none() || self.stops_everything() || !is_due;
+        let mut done = Ok(());
+        // The walk continues from the branches as they were read, and does not fill the rows above them.
+        // Otherwise a copy that finds a slot there filled by a sweep would take itself for a repetition, and
+        // fire too.
+        let full = (is_due && !is_decided).then(|| self.decider.full_of(instance, &frame, &arrived));
+        // Branches that wait for their turn must be stopped, too, because a copy may be about to start them.
+        let limit = frame.limit.as_ref().filter(|_| !self.stops_everything());
+        let started = at_most::started(&fan_out.branches, limit, frame.width(), &arrived);
+        let mut open = Vec::new();
+        for (((mut at, mut continuation), arrived), started) in
+            fan_out.branches(&around).zip(arrived).zip(started)
+        {
+            match started {
+                Started::AtOnce => {}
+                Started::After(stamp) => {
+                    at.since = self.committed_at(&stamp, around.since);
+                    continuation.begin_times(at.since, self.actor.term.deadline);
+                }
+                Started::NotYet => continue,
+            }
+            match arrived {
+                None if waits => {
+                    // Any failure inside such a branch fills the branch's slot.
+                    let ends = first.is_some() && self.stops_everything();
+                    if ends {
+                        let (ended, stamp) = (Ended::Cancelled, self.runtime.stamp(self.actor));
+                        let arrived = Arrived::of(ended, at.objects, stamp);
+                        note(&mut done, self.arrive(at.frames.clone(), arrived, found).await);
+                    }
+                    let is_over = found.mark.is_over || is_decided || ends;
+                    let mark = Mark { is_over, is_unsent: found.mark.is_unsent };
+                    open.push(Position { at, continuation, mark });
+                }
+                // A branch that may fail does so while other parts of it are still under way.
+                Some(Arrived { ended, .. }) if self.stops_in(&ended, &frame) => {
+                    open.push(Position { at, continuation, mark: Mark { is_over: true, is_unsent: false } });
+                }
+                None | Some(_) => {}
+            }
+        }
+        // Begin with another branch each time, because the last ones may be more than one look can handle.
+        if open.len() > 1 {
+            let first = fastrand::usize(..open.len());
+            open.rotate_left(first);
+        }
+        found.positions.extend(open);
+        if let Some(full) = full {
+            note(&mut done, self.fire(full, found).await);
+        }
+        done
+    }
+
+    fn stops_everything(&self) -> bool {
+        matches!(self.purpose, Purpose::Stop)
+    }
+
+    /// Whether something may still be open in a branch with this end, and has to be stopped.
+    fn stops_in(&self, ended: &Ended, frame: &Frame) -> bool {
+        let ends_early = frame.first.is_some() && matches!(ended, Ended::Failed(_) | Ended::Cancelled);
+        self.stops_everything() && (ends_early || self.loops.branches(frame.join))
+    }
+
+    /// Continues from the call after a fan-in without a row of its own, if that call is decided. Then the
+    /// branches need not be read.
+    async fn follows_bare(&self, join: &Instance, node: &NodeDef, found: &mut Found) -> Result<bool, Fault> {
+        if self.stops_everything() {
+            return Ok(false);
+        }
+        let Some(next) = self.decider.bare_next(node) else { return Ok(false) };
+        let Instance { frames, turns, objects, .. } = join;
+        let instance = Instance::new(self.actor, frames.clone(), next, turns.clone(), *objects);
+        let Some(settled) = self.decider.settled(&instance).await? else { return Ok(false) };
+        if self.runtime.has_waits() {
+            self.note_woken(&settled, found.since);
+        }
+        let (instance, settled) = self.skip_decided_turns(instance, settled, found).await?;
+        self.go_on(instance, settled, found).await?;
+        Ok(true)
+    }
+
+    /// Handles a full fan-in: continues from it, or cancels it.
+    pub(super) async fn fire(&self, full: Full, found: &mut Found) -> Result<(), Fault> {
+        let fired = match self.purpose {
+            Purpose::Resume { look } => {
+                self.note(|waits| waits.is_busy = true);
+                // If this walk made the last arrival, no other copy fires the fan-in.
+                let is_own = found.mark.is_unsent || full.last.event == self.actor.event;
+                if look.is_some_and(|look| !is_own && !self.should_fire(&full, look, found.since)) {
+                    return Ok(());
+                }
+                let (join, node) = (full.join.clone(), self.runtime.node(full.join.node)?);
+                match self.decider.fan_in(full).await {
+                    // Only the branch is broken for good, and not the run.
+                    Err(fault) if fault.is_of_the_code() && first_ok::innermost(&join.frames).is_some() => {
+                        let (ended, stamp) = (
+                            Ended::Failed(join.failure(node, fault.to_string(), 1)),
+                            self.runtime.stamp(self.actor),
+                        );
+                        let arrived = Arrived::of(ended, join.objects, stamp);
+                        Some((join, Settled::Ended(arrived)))
+                    }
+                    fired => fired?,
+                }
+            }
+            Purpose::Find { .. } => {
+                self.decider.undecided_fan_in(&full).await?.map(|settled| (full.join, settled))
+            }
+            Purpose::Stop => match self.decider.undecided_fan_in(&full).await {
+                // Nothing is decided between such a fan-in and the call that follows it.
+                Ok(Some(settled)) => Some((full.join, settled)),
+                Err(fault) if !fault.is_of_the_code() => return Err(fault),
+                Ok(None) | Err(_) => {
+                    return Box::pin(self.cancel(full.join, found)).await;
+                }
+            },
+        };
+        match fired {
+            Some((join, settled)) => Box::pin(self.go_on(join, settled, found)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a look fires a full fan-in. If it has only just become full, the copy that made it full fires
+    /// it. A fan-in without a row of its own is fired only to send again what follows it.
+    fn should_fire(&self, full: &Full, look: LookTimes, before: Timestamp) -> bool {
+        let since = self.committed_at(&full.last, before);
+        if look.now.saturating_sub(since) < self.least_ms {
+            return false;
+        }
+        let definition = self.runtime.definition;
+        let node = definition.node(full.join.node);
+        let next = node.and_then(|node| self.decider.bare_next(node)).and_then(|next| definition.node(next));
+        next.and_then(|next| definition.function_of(next)).is_none_or(|function| self.is_due(function, since))
+    }
+}
+
+/// Whether this is an end without a value, of a branch or a run.
+fn ended_without_value(settled: &Settled) -> bool {
+    match settled {
+        Settled::Ended(Arrived { ended, .. }) => matches!(ended, Ended::Failed(_) | Ended::Cancelled),
+        Settled::Next(Next { .. }) | Settled::Gone => false,
+    }
+}

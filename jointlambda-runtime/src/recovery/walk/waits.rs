@@ -1,0 +1,118 @@
+//! Waits in a walk. A wait is not open work: it has its own row in the run index. A walk creates a missing
+//! row, and continues from a wait that is over if nothing else has.
+
+use std::sync::PoisonError;
+
+use super::{Found, Purpose, RepairVisitor};
+use crate::{
+    commit::{
+        Settled,
+        cursor::{At, FanOut, Position},
+        wait::{Gates, Waiting},
+    },
+    definition::NodeIndex,
+    error::Fault,
+    id::RowKey,
+    time::Timestamp,
+    timer::wait::Waker,
+    wire::envelope::{Arrived, Continuation, path},
+};
+
+/// What a walk has found about the waits of a run. This decides when a sweep next looks at the run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Waits {
+    /// Whether anything other than a wait is open.
+    pub(crate) is_busy: bool,
+    /// The earliest end of the open waits.
+    pub(crate) until: Option<Timestamp>,
+    /// The rows of open waits that an answer may end earlier, each with the number of its filled slots.
+    pub(crate) asked: Vec<(RowKey, usize)>,
+    /// When the run last continued from a wait.
+    pub(crate) woken: Option<Timestamp>,
+    /// An open wait for answers, with its path, for a message.
+    pub(crate) open: Option<(NodeIndex, Vec<u32>)>,
+}
+
+impl RepairVisitor<'_> {
+    /// What the walk has found about waits so far.
+    pub(crate) fn waits(&self) -> Waits {
+        self.waits.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn note(&self, note: impl FnOnce(&mut Waits)) {
+        note(&mut self.waits.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    /// Records that the run has continued from a wait, because this was decided. The wait was committed at
+    /// `before`.
+    pub(super) fn note_woken(&self, settled: &Settled, before: Timestamp) {
+        if let Some(stamp) = settled.stamp() {
+            let at = self.committed_at(stamp, before);
+            self.note(|waits| waits.woken = waits.woken.max(Some(at)));
+        }
+    }
+
+    /// Looks after a wait from which the run has not continued.
+    pub(super) async fn wait(&self, around: At, fan_out: FanOut, found: &mut Found) -> Result<(), Fault> {
+        let waiting = Waiting::of(self.runtime, self.actor, &around, &fan_out.frame);
+        let Purpose::Resume { look } = self.purpose else {
+            if waiting.wait().ticket.is_some() {
+                let place = path(&waiting.frames, &waiting.frame.turns);
+                self.note(|waits| waits.open = Some((waiting.frame.join, place)));
+            }
+            let none = vec![None; fan_out.branches.len()];
+            self.visit_open_branches(&around, fan_out, none, found);
+            return Ok(());
+        };
+        let (gates, key) = (Gates::of(self.runtime), waiting.row(self.runtime.definition).1);
+        let mut row = gates.read(&waiting).await?;
+        if row.body.is_none() || waiting.may_have_early_answers() {
+            // The copy that had to create the row, or to take over earlier answers, has crashed.
+            gates.open(self.actor, &waiting).await?;
+            row = gates.read(&waiting).await?;
+        }
+        let (arrived, filled) = (waiting.arrived(&row)?, row.slots.len());
+        let now = look.map_or_else(|| self.runtime.now(), |look| look.now);
+        // The copy or client that makes the wait due also continues from it. It has a minute for that.
+        let patience = if look.is_some() { self.runtime.pause(0) } else { 0 };
+        let is_due = waiting.is_due(&arrived);
+        let over_since = waiting.over_since(&arrived).map(|since| {
+            // A clock that is ahead would leave no time for this.
+            if is_due && self.is_in_future(since) { around.since } else { since }
+        });
+        match over_since.filter(|since| is_due || *since <= now) {
+            None => self.note(|waits| {
+                let ends_at = waiting.ends_at();
+                waits.until = Some(waits.until.map_or(ends_at, |until| until.min(ends_at)));
+                if waiting.wait().ticket.is_some() {
+                    waits.asked.push((key, filled));
+                }
+            }),
+            Some(since) => {
+                self.note(|waits| waits.is_busy = true);
+                if now.saturating_sub(since) >= patience && Waker::of(self.runtime).wake(&key, row).await? {
+                    self.note(|waits| waits.woken = Some(now));
+                    return Ok(());
+                }
+            }
+        }
+        self.visit_open_branches(&around, fan_out, arrived, found);
+        Ok(())
+    }
+
+    /// Visits the branches that have not arrived, for a wait for a call. Answers come by themselves.
+    fn visit_open_branches(
+        &self,
+        around: &At,
+        fan_out: FanOut,
+        arrived: Vec<Option<Arrived>>,
+        found: &mut Found,
+    ) {
+        let branches = fan_out.branches(around).zip(arrived);
+        let open = branches.filter(|((_, continuation), arrived)| {
+            arrived.is_none() && !matches!(continuation, Continuation::Answer)
+        });
+        let mark = found.mark;
+        found.positions.extend(open.map(|((at, continuation), _)| Position { at, continuation, mark }));
+    }
+}

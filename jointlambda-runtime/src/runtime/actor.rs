@@ -1,0 +1,109 @@
+//! Who acts for a run: a copy of an event, a client or a sweep.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use tokio::time::Instant;
+
+use crate::{
+    definition::CloudIndex,
+    id::{Incarnation, RunId},
+    wire::envelope::{CloudSet, Envelope, EventId, Term},
+};
+
+/// A copy of an event, a client or a sweep that acts for a run.
+#[derive(Clone, Debug)]
+pub(crate) struct Actor {
+    pub(crate) run: RunId,
+    pub(crate) term: Term,
+    /// The run and its term. All names derive from it.
+    pub(crate) of: Incarnation,
+    /// The event of the copy. Clients and sweeps get an event id of their own.
+    pub(crate) event: EventId,
+    /// Which delivery of the event this is.
+    pub(crate) attempt: u32,
+    /// Whether the actor continues from any committed outcome. A copy continues only from an outcome that its
+    /// own event committed.
+    pub(crate) continues_any_outcome: bool,
+    /// Whether the event belongs to a branch that its fan-in may not wait for.
+    pub(crate) may_be_late: bool,
+    /// When the actor began.
+    began: Instant,
+    /// When the actor must have ended. `None` for a client, which has no time limit.
+    pub(crate) ends: Option<Instant>,
+    /// The clouds where the actor has stored objects.
+    stored: Arc<AtomicU64>,
+}
+
+impl Actor {
+    /// A copy of an event.
+    pub(crate) fn copy(envelope: &Envelope, attempt: u32) -> Self {
+        Actor {
+            event: envelope.event,
+            attempt,
+            may_be_late: envelope.may_be_late(),
+            ..Actor::from_wait(envelope.run.clone(), envelope.term)
+        }
+    }
+
+    /// A client or a sweep that continues a run from a wait. Others may do the same at the same time, so only
+    /// the one that commits what follows also starts it. It has no time to wait itself.
+    pub(crate) fn from_wait(run: RunId, term: Term) -> Self {
+        Actor {
+            continues_any_outcome: false,
+            ends: Some(Instant::now()),
+            ..Actor::client_or_sweep(run, term)
+        }
+    }
+
+    /// The same actor, with this much time from now on.
+    pub(crate) fn with_time(self, time: Duration) -> Self {
+        Actor { ends: Some(Instant::now() + time), ..self }
+    }
+
+    /// The same actor as it begins a further call. Each call's duration is recorded separately.
+    pub(crate) fn next_call(&self) -> Self {
+        Actor { began: Instant::now(), ..self.clone() }
+    }
+
+    /// Whether the actor has this much time left.
+    pub(crate) fn has_time(&self, time: Duration) -> bool {
+        self.ends.is_none_or(|ends| Instant::now() + time <= ends)
+    }
+
+    /// A client or a sweep. No platform delivers it again.
+    pub(crate) fn client_or_sweep(run: RunId, term: Term) -> Self {
+        Actor {
+            of: Incarnation::of(&run, term.started_at),
+            run,
+            term,
+            event: EventId::fresh(),
+            attempt: 1,
+            continues_any_outcome: true,
+            may_be_late: false,
+            began: Instant::now(),
+            ends: None,
+            stored: Arc::default(),
+        }
+    }
+
+    /// How long the actor has been at work, in milliseconds.
+    pub(crate) fn took_ms(&self) -> u64 {
+        self.began.elapsed().as_millis() as u64
+    }
+
+    /// Notes that the actor stores an object on a cloud.
+    pub(crate) fn note_object(&self, on: CloudIndex) {
+        self.stored.fetch_or(CloudSet::of(on).bits(), Relaxed);
+    }
+
+    /// The clouds where the actor has stored objects.
+    pub(crate) fn stored(&self) -> CloudSet {
+        CloudSet::from_bits(self.stored.load(Relaxed))
+    }
+}

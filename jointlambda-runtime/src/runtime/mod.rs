@@ -1,0 +1,438 @@
+//! A deployment, as one function sees it: the workflow's tables and code, and the clouds.
+
+pub(crate) mod actor;
+pub(crate) mod batch_loads;
+pub(crate) mod circuit_breaker;
+pub(crate) mod clocks;
+pub mod pace;
+pub(crate) mod process;
+pub(crate) mod resend_policy;
+
+use std::{fmt, ops::Deref, sync::Arc, time::Duration};
+
+use tokio::sync::Mutex;
+
+use crate::{
+    backend::{Backend, Band, Check, IndexPart, Table},
+    definition::{
+        BatchDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex,
+        fusion_plan::{Fusion, Processes},
+    },
+    error::Fault,
+    id::DeploymentId,
+    lang::machine::{Code, Workflow},
+    runtime::{batch_loads::BatchLoads, circuit_breaker::CircuitBreaker, pace::Pace, resend_policy::Repeats},
+    time::Timestamp,
+    wire::{
+        envelope::{Arrived, CloudSet, Term},
+        keys::{Keys, TAG},
+    },
+};
+use jointlambda_providers::Prices;
+
+/// The settings of a deployment.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// How long rows stay after they are written. They always stay until the run's deadline has passed and
+    /// everything that still runs then has ended. Later events are dropped unread. So no event of a run
+    /// outlives the rows that make it harmless.
+    pub retention: Duration,
+    /// How long after the start of a run a sweep first looks at it, if it has not ended. After that, sweeps
+    /// look at it each time its age has grown by a quarter, and at least once an hour. If a run only waits
+    /// for a time or for answers, they look once a day. After a wait, the age is counted from zero again.
+    ///
+    /// If one delivery of a call takes no longer than this time, the call is first sent again when it has
+    /// been open this long. A longer call is not sent again while its platform may still deliver its event:
+    /// that is the time of all deliveries and the pauses between them. Each repetition waits twice as long as
+    /// the one before it.
+    pub check_after: Duration,
+    /// How long after its start an open run fails.
+    pub deadline: Duration,
+    /// The secrets that sign envelopes and tickets.
+    pub keys: Keys,
+    /// Whether a function's process also runs the next call, if both functions allow it.
+    pub fusion: Fusion,
+    /// The workflow with the placement of this deployment, if that differs from the workflow's own.
+    pub(crate) placed: Option<&'static Definition>,
+    /// Simulated times that are added to the real times of functions.
+    pub(crate) pace: Option<Pace>,
+    /// Whether ended runs stay in the run index until a sweep has exported them.
+    pub(crate) is_exported: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options {
+            retention: Duration::from_secs(8 * 24 * 3600),
+            check_after: Duration::from_secs(60),
+            deadline: Duration::from_secs(7 * 24 * 3600),
+            keys: Keys::default(),
+            fusion: Fusion::default(),
+            placed: None,
+            pace: None,
+            is_exported: false,
+        }
+    }
+}
+
+impl Options {
+    /// Sets [`retention`](Self::retention).
+    #[must_use]
+    pub fn retention(self, retention: Duration) -> Self {
+        Options { retention, ..self }
+    }
+
+    /// Sets [`check_after`](Self::check_after).
+    #[must_use]
+    pub fn check_after(self, check_after: Duration) -> Self {
+        Options { check_after, ..self }
+    }
+
+    /// Sets [`deadline`](Self::deadline).
+    #[must_use]
+    pub fn deadline(self, deadline: Duration) -> Self {
+        Options { deadline, ..self }
+    }
+
+    /// Sets [`keys`](Self::keys).
+    #[must_use]
+    pub fn keys(self, keys: Keys) -> Self {
+        Options { keys, ..self }
+    }
+
+    /// Sets [`fusion`](Self::fusion).
+    #[must_use]
+    pub fn fusion(self, fusion: Fusion) -> Self {
+        Options { fusion, ..self }
+    }
+
+    /// Makes sweeps export each run once, after it has ended: see [`Runtime::sweep_and_export`]. All
+    /// functions and clients of a deployment need the same setting. It costs one read for each call, and two
+    /// writes for each run.
+    #[must_use]
+    pub fn exported(self) -> Self {
+        Options { is_exported: true, ..self }
+    }
+
+    /// Uses a definition with another placement, which [`Definition::placed`] made from the workflow's own.
+    #[must_use]
+    pub fn placed(self, definition: &'static Definition) -> Self {
+        Options { placed: Some(definition), ..self }
+    }
+
+    /// The workflow `W` as this deployment has it.
+    pub fn definition_of<W: Workflow>(&self) -> &'static Definition {
+        self.placed.unwrap_or_else(W::definition)
+    }
+
+    /// The same for a simulation, where functions take as long as `pace` says.
+    #[must_use]
+    pub fn pace(self, pace: Pace) -> Self {
+        Options { pace: Some(pace), ..self }
+    }
+}
+
+/// A workflow and the clouds where it is deployed. A clone is cheap: each call has one.
+#[derive(Clone)]
+pub struct Runtime(Arc<Parts>);
+
+impl fmt::Debug for Runtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (workflow, here) = (self.definition.name, self.here);
+        f.debug_struct("Runtime").field("workflow", &workflow).field("here", &here).finish_non_exhaustive()
+    }
+}
+
+impl Deref for Runtime {
+    type Target = Parts;
+
+    fn deref(&self) -> &Parts {
+        &self.0
+    }
+}
+
+/// The parts that all clones of a [`Runtime`] share.
+#[derive(Clone)]
+pub struct Parts {
+    pub(crate) definition: &'static Definition,
+    pub(crate) code: &'static Code,
+    pub(crate) clouds: Arc<[Backend]>,
+    pub(crate) options: Options,
+    /// Which clouds take invocations.
+    pub(crate) circuit_breaker: Arc<CircuitBreaker>,
+    /// The cloud where this code runs. It is only recorded, and no outcome depends on it.
+    pub(crate) here: CloudIndex,
+    /// The deployment to which this runtime belongs.
+    pub(crate) deployment: DeploymentId,
+    /// An estimate of how many calls gather at a time.
+    pub(crate) batch_loads: Arc<BatchLoads>,
+    /// A lock, so that only one walk at a time goes through a very wide run.
+    pub(crate) wide: Arc<Mutex<()>>,
+    /// All copies that began before this time have ended.
+    pub(crate) ended_before: Timestamp,
+    /// Which functions a process may run.
+    pub(crate) processes: Arc<Processes<'static>>,
+}
+
+/// How long a row stays at least after the deadline of its run, in addition to the longest execution and the
+/// time until the next sweep. It is more than clocks differ and a sweep takes.
+const CLOCKS_DIFFER: Duration = Duration::from_secs(3600);
+/// The longest time that an option can set: 300 years. Tables can still store the sum of several such times.
+pub(crate) const LONGEST: Duration = Duration::from_secs(300 * 365 * 24 * 3600);
+/// The longest time between two looks of sweeps at a run.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
+/// How many parts of a run one look may read. A larger run is looked at less often.
+const PARTS: u64 = 4_096;
+/// How long sweeps look at a run before older ones.
+const YOUNG_FOR: Duration = Duration::from_secs(8 * 60);
+
+impl Runtime {
+    /// The workflow `W` on `clouds`, which are in the order of the definition.
+    ///
+    /// # Panics
+    /// If the number of clouds differs from the definition's, or is over 64, or if the options have the
+    /// definition of another workflow.
+    pub fn new<W: Workflow>(clouds: impl Into<Arc<[Backend]>>, options: Options) -> Self {
+        let definition = options.definition_of::<W>();
+        assert_eq!(definition.name, W::definition().name, "the definition is made of the workflow's own");
+        let clouds = clouds.into();
+        assert_eq!(clouds.len(), definition.clouds.len(), "one backend per cloud of the workflow");
+        assert!(clouds.len() <= CloudSet::MOST, "a workflow has at most {} clouds", CloudSet::MOST);
+        let circuit_breaker = Arc::new(CircuitBreaker::of(clouds.len()));
+        let tables = clouds.iter().map(|cloud| &*cloud.place);
+        let deployment = DeploymentId::of(definition.name, definition.hash, tables);
+        let (code, here, wide) = (W::code(), definition.home, Arc::default());
+        let batch_loads = Arc::new(BatchLoads::of(definition));
+        let processes = Arc::new(Processes::of(definition, |cloud| canonical_cloud(&clouds, cloud)));
+        Runtime(Arc::new(Parts {
+            definition,
+            code,
+            clouds,
+            options,
+            circuit_breaker,
+            here,
+            deployment,
+            batch_loads,
+            wide,
+            ended_before: 0,
+            processes,
+        }))
+    }
+
+    /// States that all copies that began before `time` have ended. This is so on embedded clouds, which run
+    /// in one process: the process before it is gone.
+    #[must_use]
+    pub fn ended_before(self, time: Timestamp) -> Self {
+        Runtime(Arc::new(Parts { ended_before: time, ..Parts::clone(&self) }))
+    }
+
+    /// Sets the cloud where this code runs. Outcomes that are decided here are recorded with it. The default
+    /// is the home cloud.
+    #[must_use]
+    pub fn on(self, cloud: impl Into<CloudIndex>) -> Self {
+        Runtime(Arc::new(Parts { here: cloud.into(), ..Parts::clone(&self) }))
+    }
+
+    /// The cloud where this code runs.
+    pub fn here(&self) -> &Backend {
+        &self.clouds[usize::from(self.here)]
+    }
+
+    /// The workflow.
+    pub fn definition(&self) -> &'static Definition {
+        self.definition
+    }
+
+    /// The deployment to which this runtime belongs.
+    pub fn deployment(&self) -> DeploymentId {
+        self.deployment
+    }
+
+    /// A node of the workflow.
+    pub(crate) fn node(&self, index: NodeIndex) -> Result<&'static NodeDef, Fault> {
+        self.definition.node(index).ok_or_else(|| Fault::Poison(format!("there is no node {index}")))
+    }
+
+    /// A call site, and the function that is called there.
+    pub(crate) fn callee(&self, call: NodeIndex) -> Result<(&'static NodeDef, &'static FunctionDef), Fault> {
+        let node = self.node(call)?;
+        Ok((node, self.called_at(node)?.1))
+    }
+
+    /// The function that is called at a node.
+    pub(crate) fn called_at(&self, node: &NodeDef) -> Result<(FunctionIndex, &'static FunctionDef), Fault> {
+        let index = self.definition.function_index(node);
+        let function = index.map(|index| (index, &self.definition.functions[usize::from(index)]));
+        function.ok_or_else(|| Fault::Poison(format!("`{}` is no call", node.name)))
+    }
+
+    /// A batch function, with its batch settings.
+    pub(crate) fn batch_function(
+        &self,
+        function: FunctionIndex,
+    ) -> Result<(&'static FunctionDef, &'static BatchDef), Fault> {
+        let def = self.definition.functions.get(usize::from(function));
+        def.and_then(|def| Some((def, def.batch.as_ref()?)))
+            .ok_or_else(|| Fault::Poison(format!("function {function} gathers no batches")))
+    }
+
+    /// The backend of a cloud.
+    pub(crate) fn cloud(&self, index: CloudIndex) -> Result<&Backend, Fault> {
+        self.clouds.get(usize::from(index)).ok_or_else(|| Fault::Poison(format!("there is no cloud {index}")))
+    }
+
+    /// What rows, invocations and objects cost on a cloud. On embedded clouds, these are the prices of the
+    /// real provider.
+    pub(crate) fn prices(&self, cloud: CloudIndex) -> &'static Prices {
+        self.clouds[usize::from(cloud)].provider.prices()
+    }
+
+    /// The clouds where `function` may run, its own first. If several clouds are the same in this deployment,
+    /// only one of them is listed, so that no caller tries the same place twice.
+    pub(crate) fn placements(&self, function: &FunctionDef) -> Vec<CloudIndex> {
+        let mut all: Vec<_> = function.placements().map(|cloud| self.canonical_cloud(cloud)).collect();
+        let mut seen = CloudSet::NONE;
+        all.retain(|cloud| {
+            let is_new = !seen.contains(*cloud);
+            seen |= CloudSet::of(*cloud);
+            is_new
+        });
+        all
+    }
+
+    /// The largest envelope that every cloud of `function` accepts.
+    pub(crate) fn envelope_limit(&self, function: &FunctionDef) -> usize {
+        let limit =
+            |cloud| self.clouds[usize::from(cloud)].provider.limits().async_payload_bytes.saturating_sub(TAG);
+        function.placements().map(limit).min().unwrap_or(0)
+    }
+
+    /// The first cloud that is the same as this one: itself, in most deployments.
+    pub(crate) fn canonical_cloud(&self, cloud: CloudIndex) -> CloudIndex {
+        canonical_cloud(&self.clouds, cloud)
+    }
+
+    /// How long a delivery to a function may take on the platform where this runs, as it is deployed: in
+    /// whole seconds. `None` if the workflow has no such function.
+    pub fn delivery_time(&self, function: &str) -> Option<Duration> {
+        let index = self.definition.functions.iter().position(|def| def.name == function)?;
+        let longest_ms = match self.options.fusion {
+            Fusion::On => u64::from(self.here().provider.limits().timeout_s) * 1_000,
+            Fusion::Off => 0,
+        };
+        let needs = self.processes.needs(index.into(), longest_ms)?;
+        Some(Duration::from_secs(needs.delivery_ms.div_ceil(1_000)))
+    }
+
+    /// The clouds that may hold objects of these branches. A branch that is still under way may store objects
+    /// on any cloud.
+    pub(crate) fn objects_of(&self, arrived: &[Option<Arrived>]) -> CloudSet {
+        let anywhere: CloudSet = (0..self.clouds.len()).map(CloudIndex::from).collect();
+        let of = |one: &Option<Arrived>| one.as_ref().map_or(anywhere, |arrived| arrived.objects);
+        arrived.iter().fold(CloudSet::NONE, |all, one| all | of(one))
+    }
+
+    /// When to send open calls of `function` again.
+    pub(crate) fn repeats(&self, function: &FunctionDef) -> Repeats {
+        let check_after = millis(self.options.check_after);
+        Repeats::of(function, check_after, self.options.fusion, |cloud| {
+            self.clouds[usize::from(cloud)].provider
+        })
+    }
+
+    /// The shortest time after which an open call of any function is sent again, in milliseconds.
+    pub(crate) fn least_repeat_ms(&self) -> u64 {
+        let all = self.definition.functions.iter().map(|function| self.repeats(function).first_ms);
+        all.min().unwrap_or(0)
+    }
+
+    /// The part of the run index for a run of this age.
+    pub(crate) fn part_of(&self, age_ms: u64) -> IndexPart {
+        let is_young = age_ms < YOUNG_FOR.as_millis() as u64;
+        IndexPart { deployment: self.deployment, band: if is_young { Band::Young } else { Band::Old } }
+    }
+
+    /// The part of the run index for waits.
+    pub(crate) fn part_of_waits(&self) -> IndexPart {
+        IndexPart { deployment: self.deployment, band: Band::Waits }
+    }
+
+    /// The part of the run index where runs are that have ended, and wait to be exported.
+    pub(crate) fn part_of_ended(&self) -> IndexPart {
+        IndexPart { deployment: self.deployment, band: Band::Ended }
+    }
+
+    /// Whether runs of this workflow may wait for a time, for answers, or to try a call again.
+    pub(crate) fn has_waits(&self) -> bool {
+        let mut nodes = (0..self.definition.nodes.len()).map(NodeIndex::from);
+        nodes.any(|node| self.definition.wait_of(node).is_some())
+            || self.definition.functions.iter().any(FunctionDef::is_tried_again)
+    }
+
+    /// The next check of a run that a sweep looks at now.
+    pub(crate) fn next_check(&self, term: &Term, now: Timestamp) -> Check {
+        self.check_at(term, now, now.saturating_add(self.pause(now.saturating_sub(term.started_at))))
+    }
+
+    /// The entry in the run index for a run whose next check is at `next`.
+    pub(crate) fn check_at(&self, term: &Term, now: Timestamp, next: Timestamp) -> Check {
+        // At the latest at the deadline. After the deadline, soon.
+        let last = if term.deadline > now { term.deadline } else { now.saturating_add(self.pause(0)) };
+        let at = next.min(last);
+        Check { part: self.part_of(at.saturating_sub(term.started_at)), at }
+    }
+
+    /// How soon to look at a run that has just continued from a wait, in milliseconds. This is a minute,
+    /// unless the run has very many parts. If waits end in such a run all the time, looking at it would
+    /// otherwise cost more than the run itself.
+    pub(crate) fn soon_ms(&self, parts: u64) -> u64 {
+        self.pause(0).saturating_mul(1 + parts / PARTS)
+    }
+
+    /// How long after a look at a run the next one follows, in milliseconds. The pause grows with the age of
+    /// the run, so that all looks together cost no more than a few walks through the whole run.
+    pub(crate) fn pause(&self, age_ms: u64) -> u64 {
+        let first = millis(self.options.check_after);
+        (age_ms / 4).clamp(first, first.max(LONGEST_PAUSE.as_millis() as u64))
+    }
+
+    /// The start and the deadline of a run that starts now.
+    pub(crate) fn term_from(&self, now: Timestamp) -> Term {
+        Term { started_at: now, deadline: now.saturating_add(millis(self.options.deadline)), origin: None }
+    }
+
+    /// When a row that is written now may disappear, for a run of this term.
+    pub(crate) fn expires_at(&self, table: &dyn Table, term: &Term) -> Timestamp {
+        let last = term.deadline.saturating_add(self.afterwards());
+        last.max(table.now().saturating_add(millis(self.options.retention)))
+    }
+
+    /// How long after the deadline of a run its rows may still be needed, in milliseconds: by a function that
+    /// still runs, and by the sweep that fails the run.
+    pub(crate) fn afterwards(&self) -> u64 {
+        let longest = self.definition.functions.iter().map(FunctionDef::delivery_ms).max();
+        longest.unwrap_or(0).saturating_add(self.pause(0)).saturating_add(CLOCKS_DIFFER.as_millis() as u64)
+    }
+
+    /// The term of a run that begins now and ends before its rows, which are kept until `kept_until`, expire.
+    /// `None` if that leaves no time for a sweep.
+    pub(crate) fn term_within(&self, now: Timestamp, kept_until: Timestamp) -> Option<Term> {
+        let term = self.term_from(now);
+        let latest = kept_until.saturating_sub(self.afterwards());
+        (latest >= now.saturating_add(self.pause(0)))
+            .then_some(Term { deadline: term.deadline.min(latest), ..term })
+    }
+}
+
+/// The first cloud that is the same as this one.
+fn canonical_cloud(clouds: &[Backend], cloud: CloudIndex) -> CloudIndex {
+    let own = &clouds[usize::from(cloud)].functions;
+    let same = clouds.iter().position(|other| Arc::ptr_eq(&other.functions, own));
+    same.map_or(cloud, CloudIndex::from)
+}
+
+/// An option in milliseconds, up to [`LONGEST`].
+fn millis(option: Duration) -> u64 {
+    option.min(LONGEST).as_millis() as u64
+}

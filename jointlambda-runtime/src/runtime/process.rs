@@ -1,0 +1,41 @@
+//! Which further calls a copy's process runs, see `dispatch/fused.rs`.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::{
+    definition::{FunctionIndex, fusion_plan::Fusion},
+    runtime::Runtime,
+    wire::envelope::Call,
+};
+
+/// The process of a copy.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Process {
+    /// The function for which the process was started.
+    pub(crate) first: FunctionIndex,
+    /// When the execution ends.
+    pub(crate) end: Instant,
+}
+
+impl Process {
+    /// How much time of the execution is left.
+    pub(crate) fn remaining(self) -> Duration {
+        self.end.saturating_duration_since(Instant::now())
+    }
+
+    /// Whether this process can run a call now.
+    pub(crate) fn takes(self, runtime: &Runtime, call: &Call) -> bool {
+        let Ok((next, function)) = runtime.node(call.node).and_then(|node| runtime.called_at(node)) else {
+            return false;
+        };
+        // An event would go to the function's first cloud.
+        let is_here = runtime.canonical_cloud(runtime.here) == runtime.canonical_cloud(function.on);
+        runtime.options.fusion == Fusion::On
+            && is_here
+            && runtime.processes.may_run(self.first, next)
+            && Duration::from_millis(function.delivery_ms()) <= self.remaining()
+            && call.check(runtime.definition).is_ok()
+    }
+}

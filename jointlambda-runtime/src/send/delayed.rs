@@ -1,0 +1,86 @@
+//! Waits that end within about a second of their time. The platform of the home cloud delivers an event to
+//! its sweeper at that time. The workflow's functions are not used for this, because they may need much
+//! memory or a GPU.
+//!
+//! The event may be refused, be lost, or come twice. Nothing depends on it: a sweep also continues from the
+//! wait, up to a minute later.
+
+use std::time::Duration;
+
+use crate::{
+    backend::{Invoked, SWEEPER},
+    backoff,
+    error::Fault,
+    id::RowKey,
+    runtime::{Runtime, actor::Actor},
+    send::sender::Sender,
+    time::Timestamp,
+    wire::envelope::{CloudSet, Task, Wait, Wake},
+};
+
+/// The longest time by which an event may come too early for its function to wait. Platforms count delays in
+/// whole seconds, and the clocks of tables differ.
+const EARLY: Duration = Duration::from_secs(10);
+
+/// Returns the time at which a sweep first looks at a wait that ends at `ends_at`. Platforms delay events by an hour at
+/// most, so for a longer precise wait a sweep looks that much earlier, and sends the event.
+pub(crate) fn first_look(runtime: &Runtime, wait: &Wait, ends_at: Timestamp) -> Timestamp {
+    let is_far = wait.precise && delay(runtime, ends_at).is_none();
+    if is_far { ends_at.saturating_sub(longest(runtime).as_millis() as u64) } else { ends_at }
+}
+
+/// Asks the platform for an event at the end of a wait, if the wait is precise and ends soon enough.
+pub(crate) async fn send(runtime: &Runtime, actor: &Actor, gate: &RowKey, wait: &Wait) {
+    let Some(until) = wait.until.filter(|_| wait.precise) else { return };
+    let Some(delay) = delay(runtime, until) else { return };
+    let task = Task::Wake(Wake { gate: gate.clone(), until });
+    let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
+    let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
+    let home = &runtime.clouds[usize::from(runtime.definition.home)];
+    let why = match home.functions.wake_after(wire, delay).await {
+        Invoked::Accepted => return,
+        Invoked::Throttled => "it throttles".to_owned(),
+        Invoked::Unavailable(why) | Invoked::Rejected(why) | Invoked::Denied(why) | Invoked::Unknown(why) => {
+            why
+        }
+    };
+    tracing::warn!(cloud = %home.name, why, "a precise wait may end up to a minute late: its event was not accepted");
+}
+
+/// Waits until a time has come according to all reachable tables, if that is soon. Returns whether it has
+/// come.
+pub(crate) async fn wait_until(runtime: &Runtime, until: Timestamp) -> Result<bool, Fault> {
+    runtime.learn_time(&*runtime.cloud(runtime.definition.home)?.table).await?;
+    runtime.ask_all_times().await;
+    let left = left(runtime, until);
+    if left > EARLY {
+        // Another event would not help: it would also come at once.
+        let early_s = left.as_secs();
+        tracing::warn!(
+            early_s,
+            "the platform did not delay an event: a precise wait may end up to a minute late"
+        );
+        return Ok(false);
+    }
+    backoff::pause(left).await;
+    Ok(true)
+}
+
+/// Returns the delay of an event that must come at `until`, or `None` if the home cloud's platform has no delay that
+/// long.
+fn delay(runtime: &Runtime, until: Timestamp) -> Option<Duration> {
+    let (left, longest) = (left(runtime, until), longest(runtime));
+    (left <= longest + EARLY).then(|| left.min(longest))
+}
+
+/// Returns the time left until `until`, by the table clock that is most behind.
+fn left(runtime: &Runtime, until: Timestamp) -> Duration {
+    let now = runtime.earliest().unwrap_or_else(|| runtime.now());
+    Duration::from_millis(until.saturating_sub(now))
+}
+
+/// The longest time by which the home cloud delays events.
+fn longest(runtime: &Runtime) -> Duration {
+    let home = &runtime.clouds[usize::from(runtime.definition.home)];
+    Duration::from_secs(u64::from(home.provider.limits().longest_delay_s))
+}

@@ -1,0 +1,6 @@
+//! Sends events to functions: directly, together with a row, through a batch, or after a delay.
+
+pub(crate) mod batch;
+pub(crate) mod delayed;
+pub(crate) mod outbox;
+pub(crate) mod sender;

@@ -1,0 +1,126 @@
+//! How many branches arrive in one row, and how many of them one invocation brings.
+//!
+//! An update is billed by the size of the whole row. If a row grows beyond one write unit, each further
+//! arrival costs more. An additional row costs one arrival and one read. So several rows are cheaper once a
+//! single row would be larger than two units.
+
+use std::{collections::BTreeSet, iter};
+
+use super::Values;
+use crate::{
+    definition::NodeIndex,
+    error::Fault,
+    store::instance::join_home,
+    wire::continuation::{Continuation, Fork},
+};
+use jointlambda_providers::{Prices, bounds::SLOTS};
+
+/// The size of a slot whose branch returns a number, in a run of up to a minute, in bytes.
+const SLOT: usize = 36;
+/// How many bytes the slot needs in addition for each call, if the branch is a line of several calls.
+const INSIDE: usize = 8;
+/// The size of a join row without its slots, in bytes: its key, counters and times.
+const ROW: usize = 80;
+
+impl Values<'_> {
+    /// Decides in which rows the branches of a fan-out arrive. A fan-in that waits for the first `Ok`
+    /// branches, for a time or for answers has a single row, which counts them.
+    pub(super) fn lay_out(self, fork: &mut Fork) -> Result<(), Fault> {
+        if fork.first.is_some() || fork.wait.is_some() {
+            (fork.width, fork.chunk) = (None, None);
+            return Ok(());
+        }
+        let home = join_home(self.runtime.definition, fork.join);
+        let most = self.runtime.cloud(home)?.provider.limits().slots_per_write;
+        let calls: BTreeSet<_> = fork.branches.iter().filter_map(called).collect();
+        let chunk = fork.chunk.map(|chunk| chunk.min(most)).filter(|&chunk| chunk > 1);
+        fork.chunk = chunk.filter(|_| !calls.iter().any(|&call| self.waits_long(call)));
+        let slot = SLOT + calls.iter().map(|&call| self.told_of_line(call)).max().unwrap_or(0);
+        fork.width = width(self.runtime.prices(home), fork.branches.len(), fork.chunk.unwrap_or(1), slot);
+        Ok(())
+    }
+
+    /// Whether the backoff of a call may be as long as its timeout. Such a call waits for a sweep, and its
+    /// event is done. If its chunk were delivered again for other calls, the call would be retried too early.
+    fn waits_long(self, call: NodeIndex) -> bool {
+        let definition = self.runtime.definition;
+        let line = definition.node(call).map(|node| definition.line_of(node)).unwrap_or_default();
+        let nodes = iter::once(call).chain(line).filter_map(|node| definition.node(node));
+        let mut functions = nodes.filter_map(|node| definition.function_of(node));
+        functions
+            .any(|function| function.is_tried_again() && function.retry.backoff_ms >= function.timeout_ms)
+    }
+
+    /// How many bytes the slot of a branch needs to describe a line of calls, if the branch begins with this
+    /// call and ends with its line.
+    fn told_of_line(self, call: NodeIndex) -> usize {
+        let definition = self.runtime.definition;
+        let last = definition.node(call).filter(|node| node.tail && !node.line.is_empty());
+        last.map_or(0, |node| (1 + definition.line_of(node).len()) * INSIDE)
+    }
+}
+
+/// The call that a branch begins with, if it begins with a call.
+fn called(branch: &Continuation) -> Option<NodeIndex> {
+    match branch {
+        Continuation::Call(call) => Some(call.node),
+        _ => None,
+    }
+}
+
+/// How many of so many branches arrive in one row, where `chunk` of them do so at once and each returns a number; `None` where
+/// all do.
+pub(crate) fn leaf_width(prices: &Prices, branches: usize, chunk: u32) -> Option<u32> {
+    width(prices, branches, chunk.max(1), SLOT)
+}
+
+/// How many of `branches` branches arrive in one row, if `chunk` of them arrive at once and a slot has `slot`
+/// bytes. `None` if all do.
+fn width(prices: &Prices, branches: usize, chunk: u32, slot: usize) -> Option<u32> {
+    let slots = |units: usize| (units * prices.write_unit_bytes).saturating_sub(ROW) / slot;
+    if branches <= slots(2).min(SLOTS as usize) {
+        return None;
+    }
+    let chunk = chunk as usize;
+    // Branches that arrive together must be in one row.
+    let most = (slots(1).min(SLOTS as usize) / chunk * chunk).max(chunk);
+    let rows = branches.div_ceil(most);
+    Some(branches.div_ceil(rows).next_multiple_of(chunk) as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use jointlambda_providers::Provider;
+
+    #[test]
+    fn rows_are_as_wide_as_a_write_unit_once_one_is_larger_than_two() {
+        let aws = |branches| width(Provider::AWS.prices(), branches, 1, SLOT);
+        assert_eq!([0, 1, 32, 54].map(aws), [None; 4]);
+        assert_eq!([55, 128, 1_000, 100_000].map(aws), [Some(19), Some(26), Some(26), Some(26)]);
+        // A write unit of TableStore has 4 KB.
+        let aliyun = |branches| width(Provider::ALIYUN.prices(), branches, 1, SLOT);
+        assert_eq!([128, 129, 1_000].map(aliyun), [None, Some(65), Some(100)]);
+        // Slots that describe three calls each.
+        let of_lines = |branches| width(Provider::AWS.prices(), branches, 1, SLOT + 3 * INSIDE);
+        assert_eq!([32, 33, 100].map(of_lines), [None, Some(11), Some(15)]);
+    }
+
+    #[test]
+    fn what_arrives_at_once_is_in_one_row() {
+        for provider in [Provider::AWS, Provider::ALIYUN] {
+            for chunk in 1..=provider.limits().slots_per_write {
+                for branches in [1, 50, 55, 100, 128, 129, 1_000, 12_345] {
+                    let Some(width) = width(provider.prices(), branches, chunk, SLOT) else {
+                        assert!(branches <= SLOTS as usize);
+                        continue;
+                    };
+                    assert!(
+                        width % chunk == 0 && (1..=SLOTS).contains(&width),
+                        "{branches}: {width}, {chunk}"
+                    );
+                }
+            }
+        }
+    }
+}

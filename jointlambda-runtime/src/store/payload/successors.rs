@@ -1,0 +1,75 @@
+//! Stores the continuations of branches that wait for their turn, for the copies that start them: see
+//! `flow/at_most.rs`.
+
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use jointlambda_providers::bounds::SLOTS;
+
+use super::{SHARED_INLINE, Values, named, row_bound};
+use crate::{
+    codec,
+    error::Fault,
+    flow::at_most,
+    runtime::actor::Actor,
+    store::instance::join_home,
+    wire::envelope::{CloudSet, Continuation, Fork, Limit, Place, Stored, Value},
+};
+
+/// The maximum number of parts for one fan-out. Each of its branches carries references to all of them.
+const MOST_PARTS: usize = 64;
+/// The maximum number of bytes that a limit adds to a frame.
+pub(super) const LONGEST: usize = MOST_PARTS * Value::STORED_LEN;
+
+impl Values<'_> {
+    /// Stores the continuations of branches that start only when others have ended. All other values must
+    /// already be in the form in which they travel. Adds the clouds used to `objects`.
+    pub(super) async fn store_successors(
+        self,
+        actor: &Actor,
+        continuation: &mut Continuation,
+        objects: &mut CloudSet,
+    ) -> Result<(), Fault> {
+        let mut parts = Vec::new();
+        // A branch may begin with a fan-out that has its own limit.
+        continuation.visit_inner_first(&mut |fork| self.line_up(fork, &mut parts))?;
+        for (_, name) in &parts {
+            if name.place == Place::Object {
+                *objects |= CloudSet::of(name.cloud);
+            }
+        }
+        let store = |(bytes, name): (Bytes, Stored)| self.store(actor, bytes, name.cloud, name.place);
+        let storing: Vec<_> = parts.into_iter().map(store).collect();
+        try_join_all(storing).await.map(drop)
+    }
+
+    /// Records in a fan-out which branch each arrival starts. Adds the parts to store to `stored`.
+    fn line_up(self, fork: &mut Fork, stored: &mut Vec<(Bytes, Stored)>) -> Result<(), Fault> {
+        let Some(at_once) = fork.limit.as_ref().map(|limit| limit.at_once) else { return Ok(()) };
+        let width = fork.width.unwrap_or(SLOTS);
+        let Some(all) = at_most::successors(&fork.branches, at_once, width) else {
+            fork.limit = None;
+            return Ok(());
+        };
+        // It is read where branches end. Most of them end on the home cloud of the fan-in.
+        let home = join_home(self.runtime.definition, fork.join);
+        let prices = self.runtime.prices(home);
+        // Each start reads one part. A part smaller than one read unit would cost the same.
+        let some = &all[..all.len().min(MOST_PARTS)];
+        let about = codec::pack(&some).len() * all.len() / some.len();
+        let count = (about / prices.read_unit_bytes).clamp(1, MOST_PARTS);
+        let mut rest = Vec::with_capacity(count);
+        for part in at_most::cut(&all, count) {
+            let bytes = codec::pack(&part);
+            if count == 1 && bytes.len() <= SHARED_INLINE {
+                rest.push(Value::Inline(bytes));
+                continue;
+            }
+            let place = if bytes.len() <= row_bound(prices) { Place::Row } else { Place::Object };
+            let name = named(&bytes, home, place)?;
+            rest.push(Value::Stored(name));
+            stored.push((bytes, name));
+        }
+        fork.limit = Some(Limit { at_once, rest });
+        Ok(())
+    }
+}

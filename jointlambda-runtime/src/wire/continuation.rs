@@ -1,0 +1,432 @@
+//! What follows a committed outcome: a call, branches that end in a fan-in, or an end. Also the ways to visit
+//! its parts, which need no row.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec,
+    definition::{NodeIndex, VarIndex},
+    id::TicketId,
+    time::Timestamp,
+    wire::{outcome::Failure, value::Value},
+};
+
+/// What follows a committed outcome, relative to the frames around it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Continuation {
+    /// Call a function.
+    #[serde(rename = "c")]
+    Call(Call),
+    /// Start branches that end in one fan-in.
+    #[serde(rename = "f")]
+    Fork(Fork),
+    /// End the innermost branch, or the run, with a value.
+    #[serde(rename = "r")]
+    Return(Value),
+    /// End the innermost branch with an `Err`. Its fan-in waits for the first `Ok` branches.
+    #[serde(rename = "e")]
+    Err(Value),
+    /// End the run as failed, because its first glue failed.
+    #[serde(rename = "x")]
+    Failed(Failure),
+    /// End the innermost branch with an answer from outside, when it comes.
+    #[serde(rename = "a")]
+    Answer,
+}
+
+/// A call of a function at a node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Call {
+    /// The call site.
+    pub node: NodeIndex,
+    /// The counters of the loops around the call, since the innermost fan-out.
+    pub turns: Vec<u32>,
+    /// The arguments, as one encoded tuple.
+    pub args: Value,
+    /// The variables that a later node still needs.
+    pub vars: Vars,
+    /// Set for a call that gathers in batches: the row where it looks for room first. It is committed with
+    /// the call, so that every copy that dispatches the call looks in the same rows.
+    pub gathers: Option<u32>,
+}
+
+/// A fan-out.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Fork {
+    /// The fan-in where its branches end.
+    pub join: NodeIndex,
+    /// The counters of the loops around the fan-out, since the innermost fan-out.
+    pub turns: Vec<u32>,
+    /// The variables that the branches, or the code after the fan-in, still need.
+    pub vars: Vars,
+    /// What each branch begins with.
+    pub branches: Vec<Continuation>,
+    /// How many `Ok` branches end the fan-in, if it does not wait for all.
+    pub first: Option<u32>,
+    /// Set if the fan-in waits for a time, or for answers from outside.
+    pub wait: Option<Wait>,
+    /// Set if only some of the branches may be under way at once.
+    pub limit: Option<Limit>,
+    /// How many branches arrive in one row, if that is fewer than a row can hold: see `payload/leaves.rs`.
+    pub width: Option<u32>,
+    /// How many branches one invocation brings at most, if it brings several.
+    pub chunk: Option<u32>,
+}
+
+/// What a fan-in waits for besides its branches. Its join row is then in the run index of the home cloud,
+/// with everything that is needed to continue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Wait {
+    /// When the fan-in continues, whatever has arrived by then.
+    pub until: Option<Timestamp>,
+    /// The ticket id. It names the join row, where answers from outside arrive.
+    pub ticket: Option<TicketId>,
+    /// Whether the fan-in continues within about a second of that time, by an event that the platform delays.
+    pub precise: bool,
+    /// How long the fan-in waits for a call, in milliseconds. The call's failure names it. 0 for other waits.
+    pub lasts_ms: u64,
+}
+
+/// The limit on how many branches of a fan-out are under way at once. A branch that calls nothing is never
+/// under way.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Limit {
+    /// The limit. This many branches start at once, and each arrival starts one more.
+    pub at_once: u32,
+    /// For each arrival, the branch that it starts, with that branch's continuation: an encoded list, cut
+    /// into parts of equal size. See `flow/at_most.rs`.
+    pub rest: Vec<Value>,
+}
+
+/// Encoded variables, by the index that the macros gave them.
+pub type Vars = Vec<(VarIndex, Value)>;
+
+/// A part of a continuation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Part<'c> {
+    Call(&'c Call),
+    /// A fan-out. Its branches are visited after it.
+    FanOut(&'c Fork),
+    End {
+        is_err: bool,
+    },
+    Failure,
+    /// The branch waits for an answer from outside.
+    Answer,
+}
+
+/// A part of a continuation whose values can be changed.
+#[derive(Debug)]
+pub(crate) enum PartMut<'c> {
+    Call(&'c mut Call),
+    /// A fan-out. Its branches are visited after it.
+    FanOut {
+        vars: &'c mut Vars,
+        /// The first call of each branch that has one.
+        first_calls: Vec<NodeIndex>,
+    },
+    End(&'c mut Value),
+}
+
+impl From<Fork> for Continuation {
+    fn from(fork: Fork) -> Self {
+        Continuation::Fork(fork)
+    }
+}
+
+impl Continuation {
+    /// The calls that it starts at once, and the fan-out that they are branches of. `None` if it starts anything else.
+    pub(crate) fn calls(&self) -> Option<(Vec<&Call>, Option<&Fork>)> {
+        match self {
+            Continuation::Call(call) => Some((vec![call], None)),
+            Continuation::Fork(fork)
+                if fork.wait.is_none() && fork.limit.is_none() && fork.chunk.is_none() =>
+            {
+                let calls = fork.branches.iter().map(|branch| match branch {
+                    Continuation::Call(call) => Some(call),
+                    _ => None,
+                });
+                Some((calls.collect::<Option<_>>()?, Some(fork)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Visits the parts, outermost first, each with the fan-outs of this continuation around it.
+    ///
+    /// # Errors
+    /// The first error of the visitor, which ends the visit.
+    pub(crate) fn visit<'c, E>(
+        &'c self,
+        visitor: &mut impl FnMut(&[&'c Fork], Part<'c>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        fn visit<'c, E>(
+            part: &'c Continuation,
+            around: &mut Vec<&'c Fork>,
+            visitor: &mut impl FnMut(&[&'c Fork], Part<'c>) -> Result<(), E>,
+        ) -> Result<(), E> {
+            match part {
+                Continuation::Call(call) => visitor(around, Part::Call(call)),
+                Continuation::Return(_) => visitor(around, Part::End { is_err: false }),
+                Continuation::Err(_) => visitor(around, Part::End { is_err: true }),
+                Continuation::Failed(_) => visitor(around, Part::Failure),
+                Continuation::Answer => visitor(around, Part::Answer),
+                Continuation::Fork(fork) => {
+                    visitor(around, Part::FanOut(fork))?;
+                    around.push(fork);
+                    let visited = fork.branches.iter().try_for_each(|branch| visit(branch, around, visitor));
+                    around.pop();
+                    visited
+                }
+            }
+        }
+        visit(self, &mut Vec::new(), visitor)
+    }
+
+    /// Visits the parts, outermost first, each with the number of fan-outs of this continuation around it.
+    pub(crate) fn visit_mut<'c>(&'c mut self, visitor: &mut impl FnMut(usize, PartMut<'c>)) {
+        fn visit<'c>(part: &'c mut Continuation, depth: usize, visitor: &mut impl FnMut(usize, PartMut<'c>)) {
+            match part {
+                Continuation::Call(call) => visitor(depth, PartMut::Call(call)),
+                Continuation::Return(value) | Continuation::Err(value) => visitor(depth, PartMut::End(value)),
+                Continuation::Failed(_) | Continuation::Answer => {}
+                Continuation::Fork(Fork { vars, branches, .. }) => {
+                    let first_calls = branches.iter().filter_map(Continuation::first_call);
+                    let first_calls = first_calls.map(|call| call.node).collect();
+                    visitor(depth, PartMut::FanOut { vars, first_calls });
+                    branches.iter_mut().for_each(|branch| visit(branch, depth + 1, visitor));
+                }
+            }
+        }
+        visit(self, 0, visitor);
+    }
+
+    /// Visits the fan-outs, outermost first, each with the branch indexes and loop counters down to it.
+    /// `path` holds those around this continuation.
+    pub(crate) fn visit_fan_outs(&mut self, path: &[u32], visitor: &mut impl FnMut(&[u32], &mut Fork)) {
+        let Continuation::Fork(fork) = self else { return };
+        let mut path = [path, &fork.turns].concat();
+        visitor(&path, fork);
+        for (index, branch) in (0..).zip(&mut fork.branches) {
+            path.push(index);
+            branch.visit_fan_outs(&path, visitor);
+            path.pop();
+        }
+    }
+
+    /// Starts the time limit of every call with `within` at `since`. No limit ends after the deadline of the
+    /// run.
+    pub(crate) fn begin_times(&mut self, since: Timestamp, deadline: Timestamp) {
+        self.visit_fan_outs(&[], &mut |_, fork| {
+            if let Some(wait) = fork.wait.as_mut().filter(|wait| wait.lasts_ms > 0) {
+                wait.until = Some(since.saturating_add(wait.lasts_ms).min(deadline));
+            }
+        });
+    }
+
+    /// Visits the fan-outs, innermost first.
+    ///
+    /// # Errors
+    /// The first error of the visitor, which ends the visit.
+    pub(crate) fn visit_inner_first<E>(
+        &mut self,
+        visitor: &mut impl FnMut(&mut Fork) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Continuation::Fork(fork) = self else { return Ok(()) };
+        fork.branches.iter_mut().try_for_each(|branch| branch.visit_inner_first(visitor))?;
+        visitor(fork)
+    }
+
+    /// Whether a branch with this continuation ends at once, because it calls nothing.
+    pub(crate) fn is_end(&self) -> bool {
+        matches!(self, Continuation::Return(_) | Continuation::Err(_) | Continuation::Failed(_))
+    }
+
+    /// Whether a fan-out in it starts only some of its branches at once.
+    pub(crate) fn is_limited(&self) -> bool {
+        let found = self.visit(&mut |_, part| match part {
+            Part::FanOut(Fork { limit: Some(_), .. }) => Err(()),
+            _ => Ok(()),
+        });
+        found.is_err()
+    }
+
+    /// The first call that it starts, if it starts any.
+    pub(crate) fn first_call(&self) -> Option<&Call> {
+        match self {
+            Continuation::Call(call) => Some(call),
+            Continuation::Fork(fork) => fork.branches.iter().find_map(Continuation::first_call),
+            Continuation::Return(_)
+            | Continuation::Err(_)
+            | Continuation::Failed(_)
+            | Continuation::Answer => None,
+        }
+    }
+
+    /// Whether the continuation begins with a wait, or with branches that include one.
+    pub(crate) fn waits(&self) -> bool {
+        let Continuation::Fork(fork) = self else { return false };
+        fork.wait.is_some() || fork.branches.iter().any(Continuation::waits)
+    }
+
+    /// How many calls, and branches without a call, the continuation starts at once.
+    pub(crate) fn width(&self) -> usize {
+        match self {
+            Continuation::Fork(Fork { branches, limit, chunk, .. }) => {
+                let at_once = limit.as_ref().map_or(usize::MAX, |limit| limit.at_once as usize);
+                let ends = branches.iter().filter(|branch| branch.is_end()).count();
+                let sizes = branches.iter().zip(sizes(branches, 0, *chunk));
+                let others = sizes.filter(|(branch, _)| !branch.is_end()).take(at_once);
+                (ends + others.map(|(_, size)| size).sum::<usize>()).max(1)
+            }
+            _ => 1,
+        }
+    }
+
+    /// How many bytes the continuation passes on, including values that are stored elsewhere.
+    pub(crate) fn bytes(&self) -> u64 {
+        fn stored(part: &Continuation) -> u64 {
+            let of = |value: &Value| if value.bytes().is_some() { 0 } else { value.len() };
+            let all = |vars: &Vars| vars.iter().map(|(_, value)| of(value)).sum::<u64>();
+            match part {
+                Continuation::Call(call) => of(&call.args) + all(&call.vars),
+                Continuation::Return(value) | Continuation::Err(value) => of(value),
+                Continuation::Fork(fork) => all(&fork.vars) + fork.branches.iter().map(stored).sum::<u64>(),
+                Continuation::Failed(_) | Continuation::Answer => 0,
+            }
+        }
+        codec::pack(self).len() as u64 + stored(self)
+    }
+
+    /// All values in it.
+    pub(crate) fn values_mut(&mut self) -> Vec<&mut Value> {
+        let mut values = Vec::new();
+        self.visit_mut(&mut |_, part| match part {
+            PartMut::Call(Call { args, vars, .. }) => {
+                values.push(args);
+                values.extend(vars.iter_mut().map(|(_, value)| value));
+            }
+            PartMut::FanOut { vars, .. } => values.extend(vars.iter_mut().map(|(_, value)| value)),
+            PartMut::End(value) => values.push(value),
+        });
+        values
+    }
+}
+
+/// How many calls, and branches without a call, each of these branches starts at once. The first branch has
+/// the index `first`. If one invocation brings several calls, only the first of them counts.
+pub(crate) fn sizes(
+    branches: &[Continuation],
+    first: u32,
+    chunk: Option<u32>,
+) -> impl Iterator<Item = usize> {
+    let mut counted = None;
+    (first..).zip(branches).map(move |(index, branch)| {
+        let chunk = chunk.filter(|_| matches!(branch, Continuation::Call(_)));
+        let Some(chunk) = chunk.map(|chunk| index / chunk.max(1)) else { return branch.width() };
+        usize::from(counted.replace(chunk) != Some(chunk))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use bytes::Bytes;
+
+    use super::*;
+
+    fn value(text: &'static str) -> Value {
+        Value::Inline(Bytes::from_static(text.as_bytes()))
+    }
+
+    fn call(node: u16) -> Continuation {
+        let (args, vars) = (value("args"), vec![(VarIndex(0), value("var"))]);
+        Continuation::Call(Call { node: NodeIndex(node), turns: vec![], args, vars, gathers: None })
+    }
+
+    fn fork(join: u16, turns: &[u32], branches: Vec<Continuation>) -> Continuation {
+        let vars = vec![(VarIndex(1), value("shared"))];
+        Fork { join: NodeIndex(join), turns: turns.to_vec(), vars, branches, ..Fork::default() }.into()
+    }
+
+    /// A call, and a fan-out whose branches are an end and a call in a loop.
+    fn nested() -> Continuation {
+        fork(9, &[4], vec![call(1), fork(8, &[5], vec![Continuation::Return(value("end")), call(2)])])
+    }
+
+    #[test]
+    fn each_part_is_visited_once_with_what_is_around_it() {
+        let mut seen = Vec::new();
+        let continuation = nested();
+        let visited: Result<(), Infallible> = continuation.visit(&mut |around, part| {
+            let joins: Vec<_> = around.iter().map(|fork| fork.join.0).collect();
+            seen.push(match part {
+                Part::Call(call) => (joins, format!("call {}", call.node)),
+                Part::FanOut(fork) => (joins, format!("fork {}", fork.join)),
+                Part::End { .. } | Part::Failure | Part::Answer => (joins, "end".to_owned()),
+            });
+            Ok(())
+        });
+        assert_eq!(visited, Ok(()));
+        let expected: [(&[u16], _); 5] =
+            [(&[], "fork 9"), (&[9], "call 1"), (&[9], "fork 8"), (&[9, 8], "end"), (&[9, 8], "call 2")];
+        let expected = expected.map(|(around, part)| (around.to_vec(), part.to_owned()));
+        assert_eq!(seen, expected);
+        let mut count = 0;
+        let stopped = continuation.visit(&mut |_, _| {
+            count += 1;
+            if count == 2 { Err(()) } else { Ok(()) }
+        });
+        assert_eq!((stopped, count), (Err(()), 2));
+    }
+
+    #[test]
+    fn a_fan_out_is_named_by_what_is_around_it() {
+        let mut paths = Vec::new();
+        nested().visit_fan_outs(&[7], &mut |path, fork| paths.push((path.to_vec(), fork.join.0)));
+        assert_eq!(paths, [(vec![7, 4], 9), (vec![7, 4, 1, 5], 8)]);
+    }
+
+    #[test]
+    fn every_value_is_found() {
+        let mut continuation = nested();
+        // Two fan-outs with a variable each, two calls with arguments and a variable, an end.
+        assert_eq!(continuation.values_mut().len(), 2 + 2 * 2 + 1);
+        assert_eq!((continuation.width(), continuation.first_call().map(|call| call.node.0)), (3, Some(1)));
+        assert_eq!(fork(0, &[], vec![]).width(), 1);
+    }
+
+    #[test]
+    fn what_waits_for_its_turn_is_not_started_at_once() {
+        let branches = vec![call(1), Continuation::Return(value("end")), call(1), nested(), call(1)];
+        let limited = |at_once| {
+            let (limit, branches) = (Some(Limit { at_once, rest: Vec::new() }), branches.clone());
+            Continuation::from(Fork { branches, limit, ..Fork::default() })
+        };
+        let widths: Vec<_> = (1..5).map(|at_once| limited(at_once).width()).collect();
+        // The end, and calls; the third is a fan-out of three.
+        assert_eq!(widths, [2, 3, 6, 7]);
+        assert!(limited(1).is_limited() && !nested().is_limited());
+    }
+
+    #[test]
+    fn calls_that_one_invocation_brings_count_once() {
+        let branches = vec![call(1), call(1), Continuation::Return(value("end")), call(1), call(1), nested()];
+        let of = |first| sizes(&branches, first, Some(2)).collect::<Vec<_>>();
+        assert_eq!(of(0), [1, 0, 1, 1, 1, 3]);
+        assert_eq!(of(1), [1, 1, 1, 1, 0, 3]);
+        let together = Fork { branches, chunk: Some(2), ..Fork::default() };
+        assert_eq!(Continuation::from(together).width(), 7);
+    }
+
+    #[test]
+    fn fan_outs_are_visited_from_the_inside_too() {
+        let mut joins = Vec::new();
+        let visited: Result<(), Infallible> = nested().visit_inner_first(&mut |fork| {
+            joins.push(fork.join.0);
+            Ok(())
+        });
+        assert_eq!((visited, joins), (Ok(()), vec![8, 9]));
+    }
+}

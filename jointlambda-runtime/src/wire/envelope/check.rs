@@ -1,0 +1,323 @@
+//! Checks that an envelope or row can come from a definition. Both are untrusted, so every index in them is
+//! checked before it is used.
+
+use super::{
+    Batch, Call, Chunk, Continuation, Envelope, Fork, Frame, Limit, MAX_DEPTH, Task, Vars, Wait, Wake,
+};
+use crate::{
+    definition::{Definition, NodeIndex, NodeKind, WaitKind},
+    id::{Incarnation, RowKey, batch_rows},
+    wire::continuation::Part,
+};
+use jointlambda_providers::bounds::SLOTS;
+
+/// How many nested loops may surround a node, for each fan-out.
+pub(crate) const MAX_LOOPS: usize = 32;
+
+/// How many variables a call or a frame may carry. It is also the limit of a workflow function.
+const MAX_VARS: usize = u16::MAX as usize;
+
+impl Envelope {
+    pub(super) fn check(&self, definition: &Definition) -> Result<(), &'static str> {
+        if self.frames.len() > MAX_DEPTH {
+            return Err("its fan-outs are nested too deep");
+        }
+        for frame in &self.frames {
+            frame.check(definition)?;
+        }
+        match &self.task {
+            Task::Call(call) => call.check(definition),
+            Task::Relay(relay) if relay.frame.first.is_some() => Err("a few branches are not relayed"),
+            Task::Relay(relay) => relay.frame.check(definition),
+            Task::Batch(batch) => batch.check(definition),
+            Task::Chunk(chunk) => chunk.check(definition),
+            Task::Wake(wake) => wake.check(&Incarnation::of(&self.run, self.term.started_at)),
+        }
+    }
+}
+
+impl Wake {
+    fn check(&self, of: &Incarnation) -> Result<(), &'static str> {
+        let is_of_run = self.gate.as_str().starts_with(&RowKey::prefix(of));
+        if is_of_run { Ok(()) } else { Err("it names a wait of another run") }
+    }
+}
+
+impl Batch {
+    fn check(&self, definition: &Definition) -> Result<(), &'static str> {
+        let function = definition.functions.get(usize::from(self.function));
+        if function.is_none_or(|function| function.batch.is_none()) {
+            return Err("it names a function without batches");
+        }
+        if !batch_rows::is_one(self.index) {
+            return Err("a batch index is out of range");
+        }
+        Ok(())
+    }
+}
+
+impl Chunk {
+    fn check(&self, definition: &Definition) -> Result<(), &'static str> {
+        let Chunk { frame, calls } = self;
+        frame.check(definition)?;
+        if frame.chunk.is_none() {
+            return Err("its fan-out starts each branch by itself");
+        }
+        let row = |index: u32| index / frame.width();
+        let are_so = calls.is_sorted_by(|(one, _), (other, _)| one < other)
+            && calls.first().is_some_and(|(first, _)| *first == frame.index)
+            && calls.last().is_some_and(|(last, _)| *last < frame.of && row(*last) == row(frame.index));
+        if !are_so {
+            return Err("its branches do not arrive in one row");
+        }
+        if calls.iter().any(|(_, call)| call.node != calls[0].1.node) {
+            return Err("its calls are of several call sites");
+        }
+        calls.iter().try_for_each(|(_, call)| call.check(definition))
+    }
+}
+
+impl Frame {
+    fn check(&self, definition: &Definition) -> Result<(), &'static str> {
+        if self.index >= self.of {
+            return Err("a branch index is out of range");
+        }
+        self.check_fan_in(definition)
+    }
+
+    /// Whether the frame can belong to a wait in `definition`, with these fan-outs around it.
+    pub(crate) fn check_wait(&self, around: &[Frame], definition: &Definition) -> Result<(), &'static str> {
+        if around.len() >= MAX_DEPTH {
+            return Err("its fan-outs are nested too deep");
+        }
+        around.iter().try_for_each(|frame| frame.check(definition))?;
+        if self.wait.is_none() {
+            return Err("it waits for nothing");
+        }
+        self.check_fan_in(definition)
+    }
+
+    fn check_fan_in(&self, definition: &Definition) -> Result<(), &'static str> {
+        let Frame { first, wait, limit, width, chunk, .. } = self;
+        let gate = Gate { first: *first, wait: *wait, limit: limit.as_ref(), width: *width, chunk: *chunk };
+        check_fan_out(definition, self.join, &self.turns, self.of as usize, &self.vars, gate)
+    }
+}
+
+/// When a fan-in is due, and how its branches start and arrive.
+#[derive(Clone, Copy)]
+struct Gate<'g> {
+    first: Option<u32>,
+    wait: Option<Wait>,
+    limit: Option<&'g Limit>,
+    width: Option<u32>,
+    chunk: Option<u32>,
+}
+
+impl Gate<'_> {
+    /// Whether a fan-in with this definition and number of branches can wait like this.
+    fn check(self, first: Option<&str>, wait: Option<WaitKind>, of: usize) -> Result<(), &'static str> {
+        let waits_for_answers = wait == Some(WaitKind::Answers);
+        if self.first.is_some() != (first.is_some() || waits_for_answers) {
+            return Err("its fan-in waits for other branches");
+        }
+        let Some(Wait { until, ticket, precise, .. }) = self.wait else {
+            return if wait.is_none() { self.check_limit(of) } else { Err("its fan-in waits for nothing") };
+        };
+        let is_so = match wait {
+            Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
+            Some(WaitKind::Call) => of == 1 && until.is_some(),
+            Some(WaitKind::Answers) => true,
+            None => false,
+        };
+        let is_so = is_so && precise == (wait == Some(WaitKind::PreciseTime));
+        if !is_so || ticket.is_some() != waits_for_answers || self.limit.is_some() {
+            return Err("its fan-in waits for something else");
+        }
+        Ok(())
+    }
+
+    /// Whether this many branches can arrive in such rows.
+    fn check_rows(self, of: usize) -> Result<(), &'static str> {
+        let (width, chunk) = (self.width.unwrap_or(SLOTS), self.chunk.unwrap_or(1));
+        let has_one_row = self.first.is_some() || self.wait.is_some();
+        if has_one_row && (self.width.is_some() || self.chunk.is_some()) {
+            return Err("its fan-in has several rows, and counts in one");
+        }
+        if !(1..=SLOTS).contains(&width) || !(1..=SLOTS).contains(&chunk) {
+            return Err("its rows have a number of slots that is out of range");
+        }
+        if self.chunk.is_some() && (self.limit.is_some() || of > width as usize && width % chunk != 0) {
+            return Err("it starts its branches in a way that no workflow does");
+        }
+        Ok(())
+    }
+
+    fn check_limit(self, of: usize) -> Result<(), &'static str> {
+        match self.limit {
+            Some(Limit { at_once, rest }) if *at_once == 0 || rest.len() > of || self.first.is_some() => {
+                Err("it starts its branches in a way that no workflow does")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn check_fan_out(
+    definition: &Definition,
+    join: NodeIndex,
+    turns: &[u32],
+    of: usize,
+    vars: &Vars,
+    gate: Gate<'_>,
+) -> Result<(), &'static str> {
+    let node = definition.node(join).ok_or("it names an unknown fan-in")?;
+    let NodeKind::Join { first: waits_for_first, wait, .. } = node.kind else {
+        return Err("it names a call where a fan-in belongs");
+    };
+    gate.check(waits_for_first, wait, of)?;
+    gate.check_rows(of)?;
+    let first = gate.first;
+    if first.is_some_and(|first| first as usize > of || of > SLOTS as usize || (first == 0) != (of == 0)) {
+        return Err("its fan-in waits for a number of branches that is out of range");
+    }
+    if of > definition.max_branches as usize {
+        return Err("it has too many branches");
+    }
+    check_turns(turns, definition)?;
+    check_vars(vars)
+}
+
+impl Continuation {
+    /// Whether the continuation can come from `definition`, inside `depth` fan-outs. `is_counted` says
+    /// whether the innermost fan-in distinguishes `Ok` from `Err`.
+    pub(crate) fn check(
+        &self,
+        definition: &Definition,
+        depth: usize,
+        is_counted: bool,
+    ) -> Result<(), &'static str> {
+        self.visit(&mut |around, part| match part {
+            Part::Call(call) => call.check(definition),
+            Part::End { is_err } => {
+                // An `Err` can only end the run, or a branch whose fan-in counts `Ok` branches.
+                let may_err = around.last().map_or(is_counted || depth == 0, |fork| fork.first.is_some());
+                if is_err && !may_err { Err("it ends in an `Err` that nobody counts") } else { Ok(()) }
+            }
+            Part::Failure if depth + around.len() > 0 => Err("a branch begins with its failure"),
+            Part::Failure => Ok(()),
+            Part::Answer => {
+                let is_asked = |fork: &&&Fork| fork.wait.is_some_and(|wait| wait.ticket.is_some());
+                let is_asked = around.last().filter(is_asked).is_some();
+                if is_asked { Ok(()) } else { Err("an answer is waited for that has no ticket") }
+            }
+            Part::FanOut(_) if depth + around.len() >= MAX_DEPTH => Err("its fan-outs are nested too deep"),
+            Part::FanOut(Fork { join, turns, vars, branches, first, wait, limit, width, chunk }) => {
+                let (limit, width, chunk) = (limit.as_ref(), *width, *chunk);
+                let gate = Gate { first: *first, wait: *wait, limit, width, chunk };
+                check_fan_out(definition, *join, turns, branches.len(), vars, gate)
+            }
+        })
+    }
+}
+
+impl Call {
+    /// Whether the call can come from `definition`.
+    pub(crate) fn check(&self, definition: &Definition) -> Result<(), &'static str> {
+        let node = definition.node(self.node).ok_or("it names an unknown call site")?;
+        if !matches!(node.kind, NodeKind::Call { .. }) {
+            return Err("it names a fan-in where a call belongs");
+        }
+        if self.gathers.is_some_and(|row| !batch_rows::is_one(row)) {
+            return Err("a batch index is out of range");
+        }
+        check_turns(&self.turns, definition)?;
+        check_vars(&self.vars)
+    }
+}
+
+/// Variables must be in order, which also rules out duplicates.
+fn check_vars(vars: &Vars) -> Result<(), &'static str> {
+    if vars.len() > MAX_VARS || !vars.is_sorted_by(|(one, _), (other, _)| one < other) {
+        return Err("its variables are not in order");
+    }
+    Ok(())
+}
+
+/// A loop's condition is evaluated once more than the loop turns. A call in the condition has that counter.
+fn check_turns(turns: &[u32], definition: &Definition) -> Result<(), &'static str> {
+    if turns.len() > MAX_LOOPS || turns.iter().any(|&turn| turn > definition.max_turns) {
+        return Err("a loop counter is out of range");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        definition::{CloudIndex, FunctionIndex, NodeDef, StateIndex},
+        wire::envelope::Value,
+    };
+
+    const fn node(kind: NodeKind) -> NodeDef {
+        NodeDef {
+            name: "",
+            kind,
+            resume: StateIndex(0),
+            tail: false,
+            pure: false,
+            next: &[],
+            line: &[],
+            source_line: 0,
+        }
+    }
+
+    const CALL: NodeKind = NodeKind::Call { function: FunctionIndex(0), caught: false };
+    const NODES: &[NodeDef] = &[
+        node(NodeKind::Join { home: CloudIndex(0), branches: None, first: None, wait: None }),
+        node(CALL),
+        node(CALL),
+    ];
+
+    fn call(node: u16) -> Call {
+        let args = Value::Inline(bytes::Bytes::new());
+        Call { node: NodeIndex(node), turns: vec![], args, vars: vec![], gathers: None }
+    }
+
+    /// A chunk of a fan-out with 100 branches, which arrive in rows of 24.
+    fn chunk(calls: &[(u32, u16)]) -> Chunk {
+        let index = calls.first().map_or(0, |(index, _)| *index);
+        let frame = Frame { index, of: 100, width: Some(24), chunk: Some(8), ..Frame::default() };
+        Chunk { frame, calls: calls.iter().map(|&(index, node)| (index, call(node))).collect() }
+    }
+
+    #[test]
+    fn the_calls_of_a_chunk_are_of_one_site_and_arrive_in_one_row() {
+        let definition = Definition { nodes: NODES, ..Definition::EMPTY };
+        let is_one = |chunk: &Chunk| chunk.check(&definition).is_ok();
+        assert!(is_one(&chunk(&[(16, 1), (17, 1), (23, 1)])) && is_one(&chunk(&[(99, 2)])));
+        let none: &[(u32, u16)] = &[];
+        for calls in [
+            none,
+            &[(23, 1), (24, 1)],
+            &[(17, 1), (16, 1)],
+            &[(16, 1), (16, 1)],
+            &[(99, 1), (100, 1)],
+            &[(16, 1), (17, 2)],
+            &[(16, 0)],
+            &[(16, 3)],
+        ] {
+            assert!(!is_one(&chunk(calls)), "{calls:?}");
+        }
+        let sound = chunk(&[(16, 1), (17, 1)]);
+        for frame in [
+            Frame { chunk: None, ..sound.frame.clone() },
+            Frame { width: Some(20), ..sound.frame.clone() },
+            Frame { width: Some(0), ..sound.frame.clone() },
+            Frame { first: Some(1), ..sound.frame.clone() },
+        ] {
+            assert!(!is_one(&Chunk { frame: frame.clone(), ..sound.clone() }), "{frame:?}");
+        }
+    }
+}

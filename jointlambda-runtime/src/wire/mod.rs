@@ -1,0 +1,13 @@
+//! The formats of envelopes, rows and tickets. Changing their bytes strands the runs that are in flight.
+
+pub(crate) mod continuation;
+pub mod envelope;
+pub mod keys;
+pub(crate) mod outcome;
+pub(crate) mod record;
+pub(crate) mod row;
+pub(crate) mod stamp;
+pub(crate) mod summary;
+pub(crate) mod ticket;
+pub mod trace_id;
+pub(crate) mod value;

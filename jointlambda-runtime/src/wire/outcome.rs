@@ -1,0 +1,129 @@
+//! How an instance, a branch or a run ended.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+use crate::{
+    definition::CloudSet,
+    id::ObjectsOf,
+    wire::{
+        stamp::{Inside, Stamp},
+        value::Value,
+    },
+};
+
+/// The end of an instance, a branch or a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Ended {
+    /// It ended with a value, which may be an `Err` of the user's.
+    #[serde(rename = "r")]
+    Returned(Value),
+    /// It ended with an `Err`, and its fan-in waits for the first `Ok` branches.
+    #[serde(rename = "e")]
+    Err(Value),
+    /// It has no outcome: the platform gave up.
+    #[serde(rename = "f")]
+    Failed(Failure),
+    /// It has no outcome: the run was cancelled.
+    #[serde(rename = "x")]
+    Cancelled,
+}
+
+/// Why a run failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Failure {
+    /// The name of the function or node that failed.
+    pub at: String,
+    /// The branch indexes and loop counters around the node, outermost first.
+    pub path: Vec<u32>,
+    /// The error of the last attempt.
+    pub cause: String,
+    /// The number of attempts.
+    pub attempts: u32,
+}
+
+impl Failure {
+    /// The maximum length of a stored cause, in bytes. A failure must fit into every row.
+    const LONGEST_CAUSE: usize = 4096;
+
+    /// A failure at a node or function. A cause that is too long is cut.
+    pub fn new(at: impl Into<String>, path: Vec<u32>, cause: String, attempts: u32) -> Self {
+        let mut failure = Failure { at: at.into(), path, cause, attempts };
+        failure.cut(Self::LONGEST_CAUSE);
+        failure
+    }
+
+    /// Cuts the cause to `longest` bytes.
+    pub(crate) fn cut(&mut self, longest: usize) {
+        if self.cause.len() > longest {
+            self.cause.truncate(self.cause.floor_char_boundary(longest));
+            self.cause.push('…');
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.at)?;
+        if !self.path.is_empty() {
+            write!(f, "{:?}", self.path)?;
+        }
+        write!(
+            f,
+            " failed after {} attempt{}: {}",
+            self.attempts,
+            if self.attempts == 1 { "" } else { "s" },
+            self.cause
+        )
+    }
+}
+
+/// The content of a slot of a join row, or of the end of a run row.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Arrived {
+    /// How the branch or run ended.
+    pub ended: Ended,
+    /// The clouds that hold objects of the run, as far as the branch knows.
+    pub objects: CloudSet,
+    /// The stamp of the copy that made the arrival.
+    pub stamp: Stamp,
+    /// The calls that ran as one instance, if there were several. An empty list takes no room.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub line: Vec<Inside>,
+}
+
+impl Arrived {
+    /// An arrival without a line of calls.
+    pub(crate) fn of(ended: Ended, objects: CloudSet, stamp: Stamp) -> Self {
+        Arrived { ended, objects, stamp, line: Vec::new() }
+    }
+
+    /// The size of its value, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        match &self.ended {
+            Ended::Returned(value) | Ended::Err(value) => value.len(),
+            Ended::Failed(_) | Ended::Cancelled => 0,
+        }
+    }
+
+    /// Which objects of a run with this end are no longer needed. For a cancelled run these include a result,
+    /// which a copy may have stored before the cancellation.
+    pub(crate) fn leaves(&self) -> ObjectsOf {
+        match self.ended {
+            Ended::Cancelled => ObjectsOf::Run,
+            Ended::Returned(_) | Ended::Err(_) | Ended::Failed(_) => ObjectsOf::Work,
+        }
+    }
+
+    /// The clouds with objects that are no longer needed after this end. The client or sweep that cancels a
+    /// run does not know where its objects are, so this is all clouds. The objects of a run that failed or
+    /// returned an `Err` are kept for a redrive, and expire.
+    pub(crate) fn objects_left(&self) -> CloudSet {
+        match self.ended {
+            Ended::Returned(_) => self.objects,
+            Ended::Cancelled => CloudSet::ALL,
+            Ended::Failed(_) | Ended::Err(_) => CloudSet::NONE,
+        }
+    }
+}
