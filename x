@@ -20,7 +20,7 @@ usage: ./x COMMAND [ARGUMENT…]
   bench           measures the runtime on embedded clouds
   docs            opens the documentation of the language
 
-`package` takes the options of `cargo package`, `cloud` and `verify` those of `cargo test`, `fuzz` those of libFuzzer,
+`package` takes the options of `cargo publish`, `cloud` and `verify` those of `cargo test`, `fuzz` those of libFuzzer,
 and `bench` those of the benchmark.
 END
 }
@@ -50,9 +50,7 @@ print(*(name for name in features if name != "default"))')
 }
 
 package() {
-    local crates=() one
-    for one in $(tests/published); do crates+=(-p "$one"); done
-    cargo package --no-verify --locked "${crates[@]}" "$@"
+    cargo publish --workspace --dry-run --no-verify --locked "$@"
 }
 
 cloud() {

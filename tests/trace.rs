@@ -383,7 +383,7 @@ fn the_settings_say_what_a_collector_gets_of_errors() {
     for (line, is_told) in [("", true), ("errors = \"text\"\n", true), ("errors = \"kind\"\n", false)] {
         let (address, requests) = collector::listen("200 OK", "{}");
         let settings = format!("[telemetry]\nsweeper = \"{address}\"\n{line}");
-        let collector = jointlambda_remote::exporter::of_settings(Shop::definition(), &settings).unwrap();
+        let collector = jointlambda_deploy::exporter::of_settings(Shop::definition(), &settings).unwrap();
         threads.block_on(collector.unwrap().export(&looks.last().unwrap()[0])).unwrap();
         let body = requests.recv().unwrap().body;
         // The function wrote a value into its panic.
@@ -400,7 +400,7 @@ fn a_collector_is_sent_runs_until_it_fails() {
         let traced = clouds.client().traced(&clouds.client().run_id("k")).await.unwrap();
         let collector = |address: &str| {
             let settings = format!("[telemetry]\nsweeper = \"{address}\"\n");
-            jointlambda_remote::exporter::of_settings(Wide::definition(), &settings).unwrap().unwrap()
+            jointlambda_deploy::exporter::of_settings(Wide::definition(), &settings).unwrap().unwrap()
         };
         let (address, requests) = collector::listen("200 OK", "{}");
         collector(&address).export(&traced[0]).await.unwrap();

@@ -10,7 +10,7 @@ use aliyun_wire::{
 use reqwest::Method;
 
 use super::client::{Request, host};
-use jointlambda_remote::table_clock::local_ms;
+use jointlambda_deploy::table_clock::local_ms;
 
 /// A request before it is signed. Every request is a POST.
 pub(super) struct Call<'c> {

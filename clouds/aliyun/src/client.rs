@@ -14,9 +14,11 @@ use std::{
 use aliyun_wire::AccessKey;
 use reqwest::{Method, StatusCode, redirect::Policy};
 
-use jointlambda_deploy::{CloudSettings, SettingsError, check_variable};
+use jointlambda_deploy::{
+    CloudSettings, SettingsError, check_variable,
+    timeouts::{CONNECT, IDLE},
+};
 use jointlambda_providers::Provider;
-use jointlambda_remote::timeouts::{CONNECT, IDLE};
 use jointlambda_runtime::error::chain;
 
 /// The longest answer, in bytes. The services return rows in parts of 4 MB, and a row is no larger than one

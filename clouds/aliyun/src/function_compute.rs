@@ -13,9 +13,8 @@ use super::{
     client::{Answer, Client, NoAnswer, Request},
     error::{OfFunction, Refusal, of_function},
 };
-use jointlambda_deploy::{Names, SWEEPER};
+use jointlambda_deploy::{Names, SWEEPER, event::to_text, timeouts};
 use jointlambda_providers::Provider;
-use jointlambda_remote::{event::to_text, timeouts};
 use jointlambda_runtime::backend::{self, Invoked};
 
 const VERSION: &str = "2023-03-30";

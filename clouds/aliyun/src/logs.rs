@@ -18,9 +18,9 @@ use super::{
 use jointlambda_deploy::{
     CloudSettings, Names, check_variable,
     logs::{Lines, Wanted},
+    table_clock::local_ms,
 };
 use jointlambda_providers::{Provider, deployed::LOG_STORE};
-use jointlambda_remote::table_clock::local_ms;
 use jointlambda_runtime::{
     backend::StoreError,
     backoff::{self, Backoff},

@@ -18,7 +18,7 @@ use super::{
     client::{ANSWER, Answer, Client, NoAnswer, Request, host, is_of_provider},
     error::{OfObjects, ServiceError, of_objects},
 };
-use jointlambda_remote::{table_clock::local_ms, timeouts::OBJECT_REQUEST};
+use jointlambda_deploy::{table_clock::local_ms, timeouts::OBJECT_REQUEST};
 use jointlambda_runtime::{
     backend::{self, StoreError},
     id::{Incarnation, ObjectKey, ObjectsOf},

@@ -13,8 +13,7 @@ use super::{
     client::{self, NoAnswer},
     error::{Refusal, of_secret},
 };
-use jointlambda_deploy::SettingsError;
-use jointlambda_remote::secret;
+use jointlambda_deploy::{SettingsError, secret};
 
 const VERSION: &str = "2016-01-20";
 /// The permissions that a function's role needs. KMS checks the second one if the secret is encrypted with a

@@ -30,12 +30,12 @@ use super::{
     connection::{Connection, Progress},
     secret,
 };
-use jointlambda_deploy::{self as deployment, Platform};
-use jointlambda_providers::Provider;
-use jointlambda_remote::{
+use jointlambda_deploy::{
+    self as deployment, Platform,
     callbacks::{Callbacks, HEADERS, LONGEST},
     handler::{Done, Function, Unhandled},
 };
+use jointlambda_providers::Provider;
 use jointlambda_runtime::{backend::Handler, error::message_of, machine::Workflow, runtime::Runtime};
 
 /// The variables with the port to listen on, in order of priority.

@@ -40,8 +40,8 @@ use self::{
     wire::{Refused, Test, unclear},
 };
 use super::client::Client;
+use jointlambda_deploy::{batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_providers::{Provider, deployed::INDEX_SUFFIX};
-use jointlambda_remote::{batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, RUN_SLOTS, Row, StoreError,

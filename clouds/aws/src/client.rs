@@ -33,12 +33,12 @@ use opendal_http_transport_reqwest::ReqwestTransport;
 use reqwest::redirect::Policy;
 
 use super::renewal::Keys;
-use jointlambda_deploy::{CloudSettings, Endpoints, SettingsError, check_variable};
-use jointlambda_providers::Provider;
-use jointlambda_remote::{
+use jointlambda_deploy::{
+    CloudSettings, Endpoints, SettingsError, check_variable,
     table_clock::{Precision, Sent, TableClock},
     timeouts::{CONNECT, IDLE, OBJECT_REQUEST, REQUEST},
 };
+use jointlambda_providers::Provider;
 
 /// Turns on endpoints with certified encryption.
 const FIPS: &str = "AWS_USE_FIPS_ENDPOINT";

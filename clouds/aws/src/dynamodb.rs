@@ -33,9 +33,8 @@ use futures_util::future::try_join_all;
 pub use self::item::is_row;
 use self::item::{blob, expiry, integer, names, number, row_of, shard, small, text};
 use super::{client::Clients, error};
-use jointlambda_deploy::CloudSettings;
+use jointlambda_deploy::{CloudSettings, batch_get, detached, poll_backoff::PollBackoff};
 use jointlambda_providers::{Provider, deployed::INDEX};
-use jointlambda_remote::{batch_get, detached, poll_backoff::PollBackoff};
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Created, IndexPart, Look, NewRow, NewRun, Page, RUN_SLOTS, Row, StoreError,

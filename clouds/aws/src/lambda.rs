@@ -13,9 +13,8 @@ use super::{
     },
     queue::Queue,
 };
-use jointlambda_deploy::{Names, SWEEPER};
+use jointlambda_deploy::{Names, SWEEPER, event::to_text, timeouts};
 use jointlambda_providers::Provider;
-use jointlambda_remote::{event::to_text, timeouts};
 use jointlambda_runtime::backend::{self, Invoked};
 
 /// The functions of one region.

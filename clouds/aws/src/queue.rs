@@ -12,7 +12,7 @@ use super::{
     error::{RequestError, advice, clock, is_of_the_clock, is_throttle, line, with_its_words, without_right},
     request::{Request, client},
 };
-use jointlambda_remote::event::to_text;
+use jointlambda_deploy::event::to_text;
 use jointlambda_runtime::backend::Invoked;
 
 /// The SQS queue of a deployment.

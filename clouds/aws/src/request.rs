@@ -12,7 +12,7 @@ use reqwest::{Response, redirect::Policy};
 use serde_json::Value;
 
 use super::error::{RequestError, is_refused, of_answer};
-use jointlambda_remote::timeouts::{CONNECT, IDLE};
+use jointlambda_deploy::timeouts::{CONNECT, IDLE};
 use jointlambda_runtime::error::chain;
 
 /// The timeout of a request.

@@ -11,8 +11,7 @@ use super::{
     client::Clients,
     error::{advice, clock, is_of_the_clock, is_throttle, line, without_right},
 };
-use jointlambda_deploy::CloudSettings;
-use jointlambda_remote::timeouts::OBJECT_REQUEST;
+use jointlambda_deploy::{CloudSettings, timeouts::OBJECT_REQUEST};
 use jointlambda_runtime::{
     backend::{self, StoreError},
     id::{Incarnation, ObjectKey, ObjectsOf},

@@ -2,8 +2,7 @@
 
 use serde_json::json;
 
-use jointlambda_deploy::SettingsError;
-use jointlambda_remote::secret;
+use jointlambda_deploy::{SettingsError, secret};
 
 use super::{
     client::{check_endpoints, endpoint_of_environment, is_on, service_endpoint},

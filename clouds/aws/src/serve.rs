@@ -10,9 +10,11 @@ use std::{
 use lambda_runtime::{Diagnostic, LambdaEvent, service_fn};
 use serde_json::{Value, json, value::RawValue};
 
-use jointlambda_deploy::{self as deployment, Platform};
+use jointlambda_deploy::{
+    self as deployment, Platform,
+    handler::{Function, Unhandled},
+};
 use jointlambda_providers::{Provider, deployed::ON_LAMBDA};
-use jointlambda_remote::handler::{Function, Unhandled};
 use jointlambda_runtime::{backend::Handler, machine::Workflow, runtime::Runtime};
 
 use super::{secret, url};

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use jointlambda_remote::{
+use jointlambda_deploy::{
     callbacks::{Callbacks, HEADERS},
     event::from_text,
 };

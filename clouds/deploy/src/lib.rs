@@ -1,13 +1,29 @@
 //! The deployment of a workflow: the names of its functions, and where its clouds keep rows and objects.
 //! Clients read it from `jointlambda.toml`, deployed functions from their environment. It holds no secrets;
 //! each provider has its own variables for those.
+//!
+//! The public modules are what all backends for real clouds share: how a deployed function handles an event
+//! or a signal, timeouts, batch gets, the time of a table, and variables from a secret store.
 
+pub mod batch_get;
+pub mod callbacks;
+#[cfg(feature = "telemetry")]
+mod collector;
 mod database;
+pub mod dead_letter;
+pub mod detached;
 mod error;
+pub mod event;
+pub mod exporter;
+pub mod handler;
 mod log;
 pub mod logs;
 mod names;
 mod options;
+pub mod poll_backoff;
+pub mod secret;
+pub mod table_clock;
+pub mod timeouts;
 
 use std::{env, process::ExitCode, sync::Arc, time::Duration};
 

@@ -58,9 +58,9 @@ pub use self::{
 use jointlambda_deploy::{
     CloudSettings, Names, Platform, SettingsError,
     logs::{Lines, Wanted},
+    table_clock::TableClock,
 };
 use jointlambda_providers::Provider;
-use jointlambda_remote::table_clock::TableClock;
 use jointlambda_runtime::backend::Backend;
 
 /// The functions with which a program uses a server.

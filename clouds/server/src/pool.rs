@@ -18,7 +18,7 @@ use tokio_postgres::{
 };
 
 use crate::{address::Address, error::StatementError, tls::Tls};
-use jointlambda_remote::{
+use jointlambda_deploy::{
     detached,
     table_clock::{Precision, Sent, TableClock},
 };

@@ -14,9 +14,8 @@ use tokio_postgres::Row as Stored;
 
 use crate::pool::{Blob, Pool, values};
 use arrivals::Arrivals;
-use jointlambda_deploy::Names;
+use jointlambda_deploy::{Names, batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_providers::Provider;
-use jointlambda_remote::{batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent, StoreError,

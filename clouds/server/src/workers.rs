@@ -25,12 +25,13 @@ use crate::{
     Connected,
     schema::{self, DatabaseError},
 };
-use jointlambda_deploy::{self as deployment, CloudSettings, Mistake, Names, SWEEPER, SettingsError};
+use jointlambda_deploy::{
+    self as deployment, CloudSettings, Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks, exporter,
+};
 use jointlambda_providers::{
     Provider,
     deployed::{SWEEPER_MEMORY_MB, objects_kept},
 };
-use jointlambda_remote::{callbacks::Callbacks, exporter};
 use jointlambda_runtime::{
     Fusion,
     backend::{Backend, Handler, StoreError},

@@ -9,8 +9,7 @@ use std::{
 
 use futures_util::{StreamExt as _, stream};
 use jointlambda::{Client, Options, RunId, Workflow, prelude::Ticket};
-use jointlambda_deploy::{CloudSettings, Names, SWEEPER, deployment_of};
-use jointlambda_remote::event::to_text;
+use jointlambda_deploy::{CloudSettings, Names, SWEEPER, deployment_of, event::to_text};
 use jointlambda_runtime::{
     backend::Backend,
     definition::{Definition, FunctionIndex, NodeIndex, NodeKind},

@@ -17,7 +17,7 @@ pub fn folder_of(program: &str) -> &Path {
 }
 
 /// The sources of every program with a workflow.
-const SOURCES: [&str; 13] = [
+const SOURCES: [&str; 12] = [
     "src",
     "jointlambda-macros/src",
     "jointlambda-runtime/src",
@@ -26,11 +26,10 @@ const SOURCES: [&str; 13] = [
     "clouds/aws/src",
     "clouds/deploy/src",
     "clouds/local/src",
-    "clouds/providers/src",
-    "clouds/remote/src",
+    "base/providers/src",
     "tools/cli/src",
     "tools/graph/src",
-    "tools/text/src",
+    "base/text/src",
 ];
 
 /// A compiled program with a workflow. It must be newer than its sources. `own` is the source folder of its
@@ -84,7 +83,7 @@ pub fn build(compiled: &Path, (package, own): (&str, &str), name: &str, out: &Pa
     let mut command = Command::new(made_of(
         compiled,
         "cargo-jointlambda",
-        &["tools/cargo-jointlambda/src", "tools/text/src", "clouds/providers/src"],
+        &["tools/cargo-jointlambda/src", "base/text/src", "base/providers/src"],
     ));
     for (variable, _) in std::env::vars().filter(|(variable, _)| variable.starts_with("CARGO_")) {
         if variable != "CARGO_HOME" {

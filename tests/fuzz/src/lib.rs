@@ -67,7 +67,7 @@ fn row(bytes: &[u8]) -> bool {
 
 /// An event from a platform, and an event that a platform has given up.
 fn event(bytes: &[u8]) -> bool {
-    use jointlambda_remote::{
+    use jointlambda_deploy::{
         dead_letter::read_given_up,
         event::{from_text, read_wake},
     };

@@ -6,8 +6,8 @@ use std::{
 };
 
 use jointlambda::{Client, Embedded, Options, prelude::*};
+use jointlambda_deploy::callbacks::Callbacks;
 use jointlambda_local::LocalClouds;
-use jointlambda_remote::callbacks::Callbacks;
 use jointlambda_runtime::Runtime;
 
 /// The answer that the workflow waits for.

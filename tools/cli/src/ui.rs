@@ -25,6 +25,7 @@ use super::{
     show::{Layout, Show, Shown},
 };
 use jointlambda_local::{Config, STORE_FILE, Storage, embedded::Embedded};
+use jointlambda_page::web::{Access, Action, Matches, Refused, Runs, Told};
 use jointlambda_runtime::{
     client::{Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
@@ -32,7 +33,6 @@ use jointlambda_runtime::{
     machine::Workflow,
     runtime::Options,
 };
-use jointlambda_web::{Access, Action, Matches, Refused, Runs, Told};
 
 /// Longer results are not shown, in bytes.
 const LONGEST_VALUE: usize = 64 * 1024;
@@ -89,7 +89,7 @@ pub(super) fn ui<W: Workflow>(
         }
     });
     let ready = |address: &str| drop(print(&format!("{address}\n")));
-    let served = runtime.block_on(jointlambda_web::serve(desk, args.port, access, ready));
+    let served = runtime.block_on(jointlambda_page::web::serve(desk, args.port, access, ready));
     let Err(error) = served;
     Err(Trouble::new(format!("failed to serve port {}: {error}", args.port))
         .hint("choose another `--port`; 0 takes any that is free"))

@@ -1,4 +1,4 @@
-//! Shows a run as an HTML page. All functions are pure: they turn a report into text.
+//! Shows a run as an HTML page. All functions outside `web` are pure: they turn a report into text.
 //!
 //! [`file()`] makes one file that works without a server, fonts or requests, so it can go into a bug report.
 //! A server puts [`body`] into its own [`document`].
@@ -13,6 +13,8 @@ mod header;
 mod source;
 mod still;
 mod timeline;
+#[cfg(feature = "web")]
+pub mod web;
 
 use jointlambda_runtime::{backend::Timestamp, client::RunReport, definition::Definition, id::RunId};
 use maud::{Markup, html};

@@ -18,8 +18,8 @@ use super::{
     RANGE, SHARDS, Table, VERSION, signed,
     wire::{Refused, Test},
 };
+use jointlambda_deploy::batch_get;
 use jointlambda_providers::Provider;
-use jointlambda_remote::batch_get;
 use jointlambda_runtime::{
     backend::{Check, IndexPart, Look, StoreError, Timestamp},
     error::chain,

@@ -21,7 +21,7 @@ use crate::{
     client::{ANSWER, Answer, NoAnswer, Request},
     error::{OfTable, ServiceError, of_table},
 };
-use jointlambda_remote::{
+use jointlambda_deploy::{
     detached,
     table_clock::{Precision, Sent, local_ms},
     timeouts::REQUEST,

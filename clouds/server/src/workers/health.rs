@@ -15,7 +15,7 @@ use hyper::{
 use hyper_util::rt::{TokioIo, TokioTimer};
 
 use super::queue_worker::Pulse;
-use jointlambda_remote::callbacks::{Callbacks, HEADERS, LONGEST};
+use jointlambda_deploy::callbacks::{Callbacks, HEADERS, LONGEST};
 
 /// Workers count as healthy for this long after the queue last answered.
 const WELL_FOR: Duration = Duration::from_secs(10);

@@ -24,8 +24,7 @@ use crate::{
     pool::Pool,
     queue::{Event, Queue, Verdict},
 };
-use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
-use jointlambda_remote::callbacks::Callbacks;
+use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S, callbacks::Callbacks};
 use jointlambda_runtime::{
     Exporter, backend::Handler, backoff::Backoff, current::functions_left, error::chain, runtime::Runtime,
 };

@@ -7,7 +7,13 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use jointlambda_deploy::{self as deployment, CALLBACKS, Mistake, Names, Platform, SWEEPER, SettingsError};
+use crate::{
+    self as deployment, CALLBACKS, Mistake, Names, Platform, SWEEPER, SettingsError,
+    callbacks::Callbacks,
+    dead_letter::{self, Record, deployed, given_up},
+    event::{from_text, read_wake},
+    exporter,
+};
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::{
     Exporter,
@@ -15,13 +21,6 @@ use jointlambda_runtime::{
     error::{Cause, Fault, GivenUp, chain},
     machine::Workflow,
     runtime::Runtime,
-};
-
-use crate::{
-    callbacks::Callbacks,
-    dead_letter::{self, Record, deployed, given_up},
-    event::{from_text, read_wake},
-    exporter,
 };
 
 /// The part of an execution's time that is reserved to commit a failure and report it.

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, env, os::unix::process::CommandExt as _, process::Command, time::Duration};
 
-use jointlambda_deploy::{Mistake, SECRET, SettingsError};
+use crate::{Mistake, SECRET, SettingsError};
 use jointlambda_runtime::backoff::Backoff;
 
 /// How often to ask the service. A process that starts without its secret is useless for its whole life. On

@@ -19,7 +19,7 @@ use axum::{
 use serde::Deserialize;
 use subtle::ConstantTimeEq as _;
 
-use crate::{App, Refusal};
+use crate::web::{App, Refusal};
 
 /// The content security policy of the pages.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jointlambda_deploy::{SettingsError, Telemetry, check_variable, telemetry, telemetry_of_environment};
+use crate::{SettingsError, Telemetry, check_variable, telemetry, telemetry_of_environment};
 use jointlambda_providers::deployed::TRACES;
 use jointlambda_runtime::{Exporter, definition::Definition};
 

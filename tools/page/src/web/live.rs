@@ -12,7 +12,7 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use futures_util::{Stream, StreamExt as _, stream};
 use maud::Markup;
 
-use crate::Refused;
+use crate::web::Refused;
 
 /// The wait after a change.
 const SHORTEST: Duration = Duration::from_millis(700);

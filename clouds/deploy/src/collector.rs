@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use reqwest::{Client, header::CONTENT_TYPE, redirect::Policy};
 use tokio::time::Instant;
 
-use jointlambda_deploy::{ErrorTexts, Mistake, SettingsError};
+use crate::{ErrorTexts, Mistake, SettingsError};
 use jointlambda_runtime::{Exporter, Traced, definition::Definition, error::chain};
 use jointlambda_trace::{Errors, HEADERS, Options, headers, requests, spans};
 

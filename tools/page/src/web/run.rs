@@ -2,21 +2,22 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::{
+    Run, body,
+    web::{
+        Access, App, Refusal, Told, home,
+        live::{Now, news, state},
+        page as framed,
+    },
+};
 use axum::{
     extract::{Query, State},
     response::{Html, IntoResponse},
 };
-use jointlambda_page::{Run, body};
 use jointlambda_runtime::{backend::Timestamp, client::Status};
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
-
-use crate::{
-    Access, App, Refusal, Told, home,
-    live::{Now, news, state},
-    page as framed,
-};
 
 /// The run that a request is for. A key can contain any character, so it is not part of the path.
 #[derive(Deserialize)]

@@ -10,7 +10,7 @@ use jointlambda_text::figures::count;
 use maud::html;
 use serde::Deserialize;
 
-use crate::{
+use crate::web::{
     Action, App, Refusal, home, page,
     run::{Of, address},
 };

@@ -13,6 +13,7 @@ mod safety;
 
 use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc};
 
+use crate::{Assets, SCRIPT, STYLE, document};
 use async_trait::async_trait;
 use axum::{
     Router,
@@ -21,7 +22,6 @@ use axum::{
     response::{Html, IntoResponse, Response},
     routing::get,
 };
-use jointlambda_page::{Assets, SCRIPT, STYLE, document};
 use jointlambda_runtime::{
     client::{RunList, RunReport, RunSummary, Which},
     definition::Definition,

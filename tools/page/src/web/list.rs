@@ -2,12 +2,20 @@
 
 use std::{sync::Arc, time::Duration};
 
+use crate::{
+    badge, stands_still, time,
+    web::{
+        App, Refusal, Refused,
+        live::{Now, news, state},
+        page as framed,
+        run::{address, now},
+    },
+};
 use axum::{
     extract::{Query, State},
     response::{Html, IntoResponse},
 };
 use futures_util::{StreamExt as _, stream};
-use jointlambda_page::{badge, stands_still, time};
 use jointlambda_runtime::{
     backend::Timestamp,
     client::{RunList, RunSummary, Status, Which},
@@ -16,13 +24,6 @@ use jointlambda_text::figures;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    App, Refusal, Refused,
-    live::{Now, news, state},
-    page as framed,
-    run::{address, now},
-};
 
 /// How many runs a page has.
 const MOST: usize = 100;
@@ -164,7 +165,7 @@ async fn find(app: &App, filter: &Filter) -> Result<Found, Refused> {
     }
     let looks: Vec<_> = list.runs.iter().map(|run| app.runs.run(&run.key)).collect();
     let reports: Vec<_> = stream::iter(looks).buffered(AT_ONCE).collect().await;
-    let of = |told: &Result<crate::Told, Refused>| {
+    let of = |told: &Result<crate::web::Told, Refused>| {
         stands_still(app.runs.definition(), &told.as_ref().ok()?.report, now())
     };
     let mut still: Vec<_> = reports.iter().map(of).collect();
