@@ -1,10 +1,9 @@
-//! Requests to a collector. Plain HTTP needs a small client alone. HTTPS takes the feature `https`, with the client that
-//! programs for clouds have anyway. Neither follows a redirect: it would take the trace and the key in the headers
-//! elsewhere.
+//! Requests to a collector. HTTPS takes the feature `https`. No redirect is followed: it would take the trace and
+//! the key in the headers elsewhere.
 
 use std::{env, time::Duration};
 
-use ureq::http::StatusCode;
+use ureq::{Agent, config::ConfigBuilder, http::StatusCode, typestate::AgentScope};
 
 use super::exit::Trouble;
 use jointlambda_providers::deployed::ALLOW_HTTP;
@@ -17,16 +16,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
 pub(super) struct Collector<'u> {
     url: &'u str,
     headers: Vec<(String, String)>,
-    client: Client,
-}
-
-enum Client {
-    Plain(ureq::Agent),
-    #[cfg(feature = "https")]
-    Encrypted {
-        threads: tokio::runtime::Runtime,
-        client: reqwest::Client,
-    },
+    agent: Agent,
 }
 
 impl<'u> Collector<'u> {
@@ -38,37 +28,21 @@ impl<'u> Collector<'u> {
             let hint = format!("write one; {ALLOW_HTTP}=true lets traces go through a network of your own");
             return Err(Trouble::new(what).hint(hint));
         }
-        let client = if url.starts_with("https:") { encrypted(url)? } else { plain() };
-        Ok(Collector { url, headers, client })
+        let config = Agent::config_builder().timeout_global(Some(ANSWERED_WITHIN));
+        let config = config.max_redirects(0).http_status_as_error(false);
+        let config = if url.starts_with("https:") { with_tls(config, url)? } else { config };
+        Ok(Collector { url, headers, agent: config.build().into() })
     }
 
-    /// Sends a request; gives the status of the answer, and its text.
+    /// Sends a request. Returns the status and the text of the response.
     pub(super) fn post(&self, body: String) -> Result<(StatusCode, String), Trouble> {
-        match &self.client {
-            Client::Plain(agent) => {
-                let request = agent.post(self.url).header("content-type", "application/json");
-                let request =
-                    self.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
-                let mut answer = request.send(body).map_err(|error| {
-                    failed(self.url, &error.to_string()).hint("does it listen there for OTLP by HTTP?")
-                })?;
-                Ok((answer.status(), answer.body_mut().read_to_string().unwrap_or_default()))
-            }
-            #[cfg(feature = "https")]
-            Client::Encrypted { threads, client } => {
-                let request = client.post(self.url).header("content-type", "application/json").body(body);
-                let request =
-                    self.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
-                let answered = threads.block_on(async {
-                    let answer = request.send().await?;
-                    Ok((answer.status(), answer.text().await.unwrap_or_default()))
-                });
-                answered.map_err(|error: reqwest::Error| {
-                    let why = jointlambda_runtime::error::chain(&error.without_url());
-                    failed(self.url, &why).hint("does it listen there for OTLP by HTTPS?")
-                })
-            }
-        }
+        let request = self.agent.post(self.url).header("content-type", "application/json");
+        let request = self.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
+        let mut answer = request.send(body).map_err(|error| {
+            let scheme = if self.url.starts_with("https:") { "HTTPS" } else { "HTTP" };
+            failed(self.url, &error.to_string()).hint(format!("does it listen there for OTLP by {scheme}?"))
+        })?;
+        Ok((answer.status(), answer.body_mut().read_to_string().unwrap_or_default()))
     }
 }
 
@@ -76,23 +50,18 @@ fn failed(url: &str, why: &str) -> Trouble {
     Trouble::new(format!("the collector at {url} did not take the trace: {why}"))
 }
 
-fn plain() -> Client {
-    let config = ureq::Agent::config_builder().timeout_global(Some(ANSWERED_WITHIN));
-    Client::Plain(config.max_redirects(0).http_status_as_error(false).build().into())
-}
-
+/// Uses the system's root certificates, and the cryptography that the clouds' backends link anyway.
 #[cfg(feature = "https")]
-fn encrypted(url: &str) -> Result<Client, Trouble> {
-    let client = reqwest::Client::builder()
-        .timeout(ANSWERED_WITHIN)
-        .redirect(reqwest::redirect::Policy::none())
-        .build();
-    let client = client.map_err(|error| failed(url, &jointlambda_runtime::error::chain(&error)))?;
-    Ok(Client::Encrypted { threads: super::run::runtime()?, client })
+fn with_tls(config: ConfigBuilder<AgentScope>, _: &str) -> Result<ConfigBuilder<AgentScope>, Trouble> {
+    use ureq::tls::{RootCerts, TlsConfig};
+
+    let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier);
+    let tls = tls.unversioned_rustls_crypto_provider(rustls::crypto::aws_lc_rs::default_provider().into());
+    Ok(config.tls_config(tls.build()))
 }
 
 #[cfg(not(feature = "https"))]
-fn encrypted(url: &str) -> Result<Client, Trouble> {
+fn with_tls(_: ConfigBuilder<AgentScope>, url: &str) -> Result<ConfigBuilder<AgentScope>, Trouble> {
     Err(failed(url, "this program speaks plain HTTP alone").hint(
         "build it with the feature `telemetry` of jointlambda, or print the trace with `--format otlp` and have \
          `curl` send it",
