@@ -62,11 +62,11 @@ pub(crate) fn is_past(until: Option<Instant>) -> bool {
 
 tokio::task_local! {
     /// Until when store requests are retried, however often they have failed.
-    static RETRY_UNTIL: Instant;
+    static RETRY_UNTIL: Option<Instant>;
 }
 
-/// Retries store requests until `until`. For values that cannot be computed again.
-pub(crate) async fn retry_until<F: Future>(until: Instant, requests: F) -> F::Output {
+/// Retries store requests until `until`, if there is such a time. For values that cannot be computed again.
+pub(crate) async fn retry_until<F: Future>(until: Option<Instant>, requests: F) -> F::Output {
     RETRY_UNTIL.scope(until, requests).await
 }
 
@@ -76,7 +76,7 @@ pub async fn store<T, F>(mut request: impl FnMut() -> F) -> Result<T, StoreError
 where
     F: Future<Output = Result<T, StoreError>>,
 {
-    let is_patient = || RETRY_UNTIL.try_with(|until| Instant::now() < *until).unwrap_or(false);
+    let is_patient = || RETRY_UNTIL.try_get().ok().flatten().is_some_and(|until| Instant::now() < until);
     let mut attempt = 1;
     loop {
         match request().await {

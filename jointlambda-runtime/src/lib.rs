@@ -55,7 +55,7 @@ pub use lang::private;
 pub use lang::{
     current, machine,
     machine::{Travel, Workflow},
-    plain, state, wait,
+    plain, state, untyped, wait,
     wait::{Answer, Answers, TimedOut},
 };
 pub use recovery::{

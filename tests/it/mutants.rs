@@ -285,7 +285,7 @@ impl TableLayer for Broken {
             let filled = row.slots.len() as u32;
             return Ok(Arrived { fresh, closed: false, row: Some(row), ..Arrived::closed(filled) });
         }
-        let (of, is_ok, inc) = (arrival.of, arrival.ok, arrival.inc);
+        let (of, is_ok, inc) = (arrival.of, arrival.ok, arrival.incarnation());
         let mut arrived = self.table.arrive(&self.known(key), arrival).await?;
         catch_up().await;
         if self.rule == Rule::CounterForSlots && Self::is_join(key) {

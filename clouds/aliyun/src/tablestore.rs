@@ -44,8 +44,8 @@ use jointlambda_deploy::{batch_get, detached, poll_backoff::PollBackoff, table_c
 use jointlambda_providers::{Provider, deployed::INDEX_SUFFIX};
 use jointlambda_runtime::{
     backend::{
-        self, Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, RUN_SLOTS, Row, StoreError,
-        Timestamp, rule::Counters,
+        self, Arrival, ArrivalMode, Arrived, Created, IndexPart, Look, NewRow, Page, RUN_SLOTS, Row,
+        StoreError, Timestamp, rule::Counters,
     },
     id::{RowKey, RunId},
 };
@@ -258,11 +258,11 @@ impl backend::Table for Table {
         if arrival.of <= 1 {
             cells.push(Cell::delete("check_at"));
         }
-        if arrival.only_open {
+        if arrival.mode == ArrivalMode::IfOpen {
             tests.push(Test::Missing("body".to_owned()));
             tests.push(Test::Below("filled".to_owned(), i64::from(arrival.of)));
         }
-        if let Some(inc) = arrival.inc {
+        if let Some(inc) = arrival.incarnation() {
             tests.push(Test::Has("inc".to_owned(), signed(inc)));
         }
         let changed = self.update(key, cells, Test::All(tests)).await?;
@@ -274,7 +274,7 @@ impl backend::Table for Table {
             Some(Value::Integer(inc)) => u64::try_from(*inc).ok(),
             _ => None,
         };
-        if !fresh && arrival.inc.is_some() && inc() != arrival.inc {
+        if !fresh && arrival.incarnation().is_some() && inc() != arrival.incarnation() {
             return Ok(Arrived::gone());
         }
         let [filled, ok, indexed] = COUNTERS.map(|counter| small(wire.get(counter)));
@@ -285,7 +285,7 @@ impl backend::Table for Table {
         let row = if fresh { None } else { Some(row_of(wire)?) };
         let is_filled = |row: &Row| arrival.slots().any(|(slot, _)| row.slots.contains_key(&slot));
         if row.as_ref().is_some_and(|row| !is_filled(row)) {
-            if arrival.only_open {
+            if arrival.mode == ArrivalMode::IfOpen {
                 return Ok(Arrived::closed(filled));
             }
             return Err(unclear("the slot is neither free nor filled"));

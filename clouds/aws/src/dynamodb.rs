@@ -37,8 +37,8 @@ use jointlambda_deploy::{CloudSettings, batch_get, detached, poll_backoff::PollB
 use jointlambda_providers::{Provider, deployed::INDEX};
 use jointlambda_runtime::{
     backend::{
-        self, Arrival, Arrived, Created, IndexPart, Look, NewRow, NewRun, Page, RUN_SLOTS, Row, StoreError,
-        Timestamp, rule::Counters,
+        self, Arrival, ArrivalMode, Arrived, Created, IndexPart, Look, NewRow, NewRun, Page, RUN_SLOTS, Row,
+        StoreError, Timestamp, rule::Counters,
     },
     id::{RowKey, RunId},
 };
@@ -298,7 +298,7 @@ impl backend::Table for Table {
             values.insert(format!(":{slot}"), blob(value));
         }
         let mut condition = condition.join(" AND ");
-        if arrival.numbered {
+        if arrival.mode == ArrivalMode::Numbered {
             expression.push_str(&format!(", #{its_number} = if_not_exists(#ok, :zero) + :one"));
         }
         // An arrival that fills the only slot of a row completes it.
@@ -313,16 +313,16 @@ impl backend::Table for Table {
             (":count".to_owned(), number(count)),
             (":ok".to_owned(), number(if arrival.ok { count } else { 0 })),
         ]);
-        if arrival.numbered {
+        if arrival.mode == ArrivalMode::Numbered {
             values.extend([(":zero".to_owned(), number(0)), (":one".to_owned(), number(1))]);
         }
-        if arrival.only_open {
+        if arrival.mode == ArrivalMode::IfOpen {
             values.insert(":of".to_owned(), number(arrival.of.into()));
             condition.push_str(
                 " AND attribute_not_exists(#body) AND (attribute_not_exists(#filled) OR #filled < :of)",
             );
         }
-        if let Some(inc) = arrival.inc {
+        if let Some(inc) = arrival.incarnation() {
             values.insert(":inc".to_owned(), number(inc));
             condition.push_str(" AND #inc = :inc");
         }
@@ -331,12 +331,12 @@ impl backend::Table for Table {
             Updated::Is(item) => (item, true),
             Updated::Was(item) => (item, false),
         };
-        if arrival.inc.is_some() && integer(&item, "inc")? != arrival.inc {
+        if arrival.incarnation().is_some() && integer(&item, "inc")? != arrival.incarnation() {
             return Ok(Arrived::gone());
         }
         let (filled, ok) = (small(&item, "filled")?, small(&item, "ok")?);
         if !fresh && !slots.iter().any(|(slot, _)| item.contains_key(slot)) {
-            if arrival.only_open {
+            if arrival.mode == ArrivalMode::IfOpen {
                 return Ok(Arrived::closed(filled));
             }
             return Err(StoreError::Unknown("the slot is neither free nor filled".to_owned()));
@@ -344,7 +344,7 @@ impl backend::Table for Table {
         if filled >= arrival.of && item.contains_key("check_at") {
             self.leave_index(key, bytes).await?;
         }
-        let numbered = integer(&item, &its_number)?.filter(|_| arrival.numbered);
+        let numbered = integer(&item, &its_number)?.filter(|_| arrival.mode == ArrivalMode::Numbered);
         let numbered = numbered.and_then(|number| u32::try_from(number).ok());
         let row = arrival.rule().is_due(Counters { filled, ok }).then(|| row_of(item)).transpose()?;
         let row = row.map(|row| Row { check_at: row.check_at.filter(|_| filled < arrival.of), ..row });

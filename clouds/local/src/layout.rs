@@ -23,8 +23,8 @@ use super::{
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Timestamp,
-        rule::Counters,
+        Arrival, ArrivalMode, Arrived, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError,
+        Timestamp, rule::Counters,
     },
     id::{Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
 };
@@ -191,7 +191,7 @@ impl<'txn> CloudTables<'txn> {
         } else {
             None
         };
-        let number = Some(number).filter(|number| *number != 0 && arrival.numbered);
+        let number = Some(number).filter(|number| *number != 0 && arrival.mode == ArrivalMode::Numbered);
         let (filled, ok) = (head.filled, head.ok);
         let answer = Arrived { fresh: !taken, closed: false, gone: false, filled, ok, number, row };
         Ok(Outcome { answer, row_bytes: head.bytes, changed, indexed })

@@ -52,7 +52,7 @@ enum Ask {
     Create(RowKey, NewRow),
     Get(RowKey),
     GetMany(Vec<RowKey>),
-    Arrive(RowKey, Arrival),
+    Arrive(RowKey, #[serde(with = "arrival")] Arrival),
     Due(IndexPart, Timestamp, usize),
     Postpone(RowKey, Look),
     Runs(Option<RowKey>, usize),
@@ -61,6 +61,31 @@ enum Ask {
     Put(ObjectKey, Bytes),
     GetObject(ObjectKey, usize),
     DeleteRun(Incarnation, ObjectsOf),
+}
+
+/// An [`Arrival`] in a message. The other process may be of another release.
+mod arrival {
+    use bytes::Bytes;
+    use jointlambda_runtime::backend::{Arrival, ArrivalMode};
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(arrival: &Arrival, to: S) -> Result<S::Ok, S::Error> {
+        let Arrival { slot, of, ok, first, value, more, expires_at, mode } = arrival;
+        let (if_open, numbered) = (*mode == ArrivalMode::IfOpen, *mode == ArrivalMode::Numbered);
+        (slot, of, ok, first, value, more, expires_at, if_open, arrival.incarnation(), numbered).serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Arrival, D::Error> {
+        let (slot, of, ok, first, value, more, expires_at, if_open, inc, numbered) =
+            <(_, _, _, _, Bytes, _, _, bool, Option<_>, bool)>::deserialize(from)?;
+        let mode = match inc {
+            Some(started_at) => ArrivalMode::IfIncarnation(started_at),
+            None if if_open => ArrivalMode::IfOpen,
+            None if numbered => ArrivalMode::Numbered,
+            None => ArrivalMode::Always,
+        };
+        Ok(Arrival { slot, of, ok, first, value, more, expires_at, mode })
+    }
 }
 
 /// Serves the socket until it is dropped.

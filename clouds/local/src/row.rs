@@ -5,7 +5,7 @@
 
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
-    backend::{Arrival, Check, Look, NewRow, StoreError, Timestamp},
+    backend::{Arrival, ArrivalMode, Check, Look, NewRow, StoreError, Timestamp},
     id::RowKey,
 };
 
@@ -123,14 +123,14 @@ pub(super) fn arrive(
     slot_taken: bool,
     arrival: &Arrival,
 ) -> Result<Arriving, StoreError> {
-    if arrival.inc.is_some() && found.is_none_or(|head| head.inc != arrival.inc) {
+    if arrival.incarnation().is_some() && found.is_none_or(|head| head.inc != arrival.incarnation()) {
         return Ok(Arriving::Gone);
     }
     let mut head = match found {
         Some(head) => *head,
         None => Head { expires_at: arrival.expires_at, ..Head::empty(key) },
     };
-    if !slot_taken && arrival.only_open && (head.has_body || head.filled >= arrival.of) {
+    if !slot_taken && arrival.mode == ArrivalMode::IfOpen && (head.has_body || head.filled >= arrival.of) {
         return Ok(Arriving::Closed);
     }
     if !slot_taken {
@@ -153,7 +153,7 @@ pub(super) fn arrive(
 /// Whether a store of this provider keeps an arrival's number with its slot. DynamoDB's update computes the
 /// number in the same step; TableStore's cannot.
 pub(super) fn keeps_number(provider: Provider, arrival: &Arrival) -> bool {
-    arrival.numbered && provider.row().numbers_arrivals
+    arrival.mode == ArrivalMode::Numbered && provider.row().numbers_arrivals
 }
 
 /// Whether an arrival that completes a row gets the whole row as its answer. DynamoDB's update returns it

@@ -15,8 +15,8 @@ use super::{
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Band, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Timestamp,
-        rule::Counters,
+        Arrival, ArrivalMode, Arrived, Band, Check, Created, IndexPart, Look, NewRow, Page, Row, StoreError,
+        Timestamp, rule::Counters,
     },
     id::{Incarnation, RowKey, RunId},
 };
@@ -175,7 +175,8 @@ impl MemoryTable {
         let Head { filled, ok, .. } = stored.head;
         let is_enough = arrival.rule().is_due(Counters { filled, ok });
         let row = (is_enough && row::returned_when_enough(self.provider)).then(|| stored.to_row());
-        let number = stored.numbers.get(&arrival.slot).copied().filter(|_| arrival.numbered);
+        let number =
+            stored.numbers.get(&arrival.slot).copied().filter(|_| arrival.mode == ArrivalMode::Numbered);
         Outcome {
             answer: Arrived { fresh, closed: false, gone: false, filled, ok, number, row },
             row_bytes: stored.head.bytes,

@@ -6,7 +6,8 @@ use async_trait::async_trait;
 use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Backend, Created, IndexPart, Look, NewRow, Page, Row, StoreError, Table, Timestamp,
+        Arrival, ArrivalMode, Arrived, Backend, Created, IndexPart, Look, NewRow, Page, Row, StoreError,
+        Table, Timestamp,
     },
     id::{RowKey, RunId},
 };
@@ -75,9 +76,9 @@ impl Table for Faulty {
         }
         let again = arrival.clone();
         if self.fault == Fault::NoRowIsClosed {
-            arrival.only_open = false;
+            arrival.mode = ArrivalMode::Always;
         }
-        if self.fault == Fault::ClosedRowsForgetWhoIsIn && arrival.only_open {
+        if self.fault == Fault::ClosedRowsForgetWhoIsIn && arrival.mode == ArrivalMode::IfOpen {
             let row = self.table.get(key).await?.unwrap_or_default();
             let filled = row.slots.len() as u32;
             if row.body.is_some() || filled >= arrival.of {

@@ -2,60 +2,12 @@
 
 use thiserror::Error;
 
-use super::{MAX_KEY_BYTES, MAX_REDRIVES, Status};
+use super::{MAX_REDRIVES, Status};
 use crate::{
     error::Fault,
     id::{DeploymentId, RunId},
     wire::{envelope::Failure, ticket::NoTicket},
 };
-
-/// The reason why a run was not started.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum StartError {
-    /// The key names a run with another input.
-    #[error(
-        "the key `{key}` already names a run with another input: use the same input to resume it, or another key"
-    )]
-    OtherInput {
-        /// The key.
-        key: String,
-    },
-    /// The key names a run of another deployment of the workflow: another version, or other tables.
-    #[error(
-        "the key `{key}` names a run of another deployment of the workflow ({theirs}, this one is {ours}): use another key"
-    )]
-    OtherDeployment {
-        /// The key.
-        key: String,
-        /// The deployment of the run.
-        theirs: DeploymentId,
-        /// The deployment of this client.
-        ours: DeploymentId,
-    },
-    /// The key is empty or too long.
-    #[error("an idempotency key has 1 to {MAX_KEY_BYTES} bytes, not {bytes}")]
-    BadKey {
-        /// The length of the key.
-        bytes: usize,
-    },
-    /// The clock of this machine is wrong by more than 5 minutes. Sooner or later services refuse its
-    /// signatures, and the times that it prints would mislead.
-    #[error(
-        "the clock of this machine says {local}, and the table `{cloud}` says {theirs}: set the clock (for example with `timedatectl set-ntp true`)"
-    )]
-    Clock {
-        /// The cloud whose table gave the time.
-        cloud: String,
-        /// This machine's time.
-        local: String,
-        /// The table's time.
-        theirs: String,
-    },
-    /// The stores or functions failed. It is safe to start again with the same key and input.
-    #[error(transparent)]
-    Fault(#[from] Fault),
-}
 
 /// The run belongs to another deployment of the workflow, and this one cannot judge it.
 #[derive(Debug, Error)]

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Client, RunError};
 use crate::{
-    backend::{Band, IndexPart},
-    backoff,
-    error::{Fault, StoreError},
+    backend::Band,
+    error::StoreError,
     id::{Digest, Incarnation, ObjectKey, RowKey, RunId},
     lang::machine::Workflow,
+    store::{payload::Values, rows::Rows, timers::Timers},
 };
 
 /// Whether a cloud's stores answer a client.
@@ -31,13 +31,16 @@ impl<W: Workflow> Client<W> {
     /// Checks the stores of each cloud by reading a row and an object that do not exist.
     pub async fn answers(&self) -> Vec<Answers> {
         let nothing = Incarnation::of(&RunId::derive("", "nothing"), 0);
-        let row = RowKey::prefix(&nothing) + "0";
+        let row = RowKey::from_stored(RowKey::prefix(&nothing) + "0");
         let object = ObjectKey::new(&nothing, &Digest::of(&[]));
         let mut all = Vec::new();
-        for (def, cloud) in self.runtime.definition.clouds.iter().zip(&*self.runtime.clouds) {
-            let table = cloud.table.get(&RowKey::from_stored(row.clone())).await.map(drop);
-            let objects = cloud.objects.get(&object, 0).await.map(drop);
-            all.push(Answers { cloud: def.name, table, objects, ahead_ms: cloud.table.ahead_ms() });
+        for (index, (def, cloud)) in
+            self.runtime.definition.clouds.iter().zip(&*self.runtime.clouds).enumerate()
+        {
+            let rows = Rows::of(&self.runtime, &*cloud.table);
+            let table = rows.probe(&row).await;
+            let objects = Values::of(&self.runtime).probe(index.into(), &object).await;
+            all.push(Answers { cloud: def.name, table, objects, ahead_ms: rows.ahead_ms() });
         }
         all
     }
@@ -53,13 +56,11 @@ impl<W: Workflow> Client<W> {
     /// # Errors
     /// [`RunError::Fault`] if the stores failed.
     pub async fn unswept_for(&self) -> Result<Option<Duration>, RunError> {
-        let table = self.table()?;
-        let now = table.now();
+        let now = self.rows().now();
         let mut longest = None;
         for band in [Band::Waits, Band::Young, Band::Old] {
-            let part = IndexPart { deployment: self.runtime.deployment, band };
-            for key in backoff::store(|| table.due(part, now, 1)).await.map_err(Fault::from)? {
-                let row = backoff::store(|| table.get(&key)).await.map_err(Fault::from)?;
+            for key in Timers::of(&self.runtime).due(band, now, 1).await? {
+                let row = self.rows().get(&key).await?;
                 let due = row.and_then(|row| row.check_at).map(|due| now.saturating_sub(due));
                 longest = longest.max(due);
             }

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backend::{Band, IndexPart, Page, Row},
-    backoff,
+    backend::{Band, Page, Row},
     client::{Client, RunError, Status, ended, record_of, status_of},
     error::Fault,
     id::{RowKey, RunId},
     lang::machine::Workflow,
+    store::timers::Timers,
     time::Timestamp,
     wire::record::{END, REDRIVEN, RunRecord},
 };
@@ -95,7 +95,7 @@ impl<W: Workflow> Client<W> {
         most: usize,
         matches: impl Fn(&RunSummary) -> bool + Send + Sync,
     ) -> Result<RunList, RunError> {
-        let (most, table) = (most.clamp(1, MAX_LISTED), self.table()?);
+        let most = most.clamp(1, MAX_LISTED);
         let mut list = RunList::default();
         let open = match which {
             Which::Open => self.open(MAX_LISTED + 1).await?,
@@ -109,7 +109,7 @@ impl<W: Workflow> Client<W> {
         loop {
             let page = match from_index.take() {
                 Some(keys) => Page { keys, next: None },
-                None => backoff::store(|| table.runs(after.as_ref(), PAGE)).await.map_err(Fault::from)?,
+                None => self.rows().runs(after.as_ref(), PAGE).await?,
             };
             for keys in page.keys.chunks(PAGE) {
                 self.read_into(&mut list, which, keys).await?;
@@ -131,18 +131,15 @@ impl<W: Workflow> Client<W> {
 
     /// The keys of the runs of this deployment that have not ended.
     async fn open(&self, most: usize) -> Result<Vec<RowKey>, Fault> {
-        let (table, deployment) = (self.table()?, self.runtime.deployment);
         let mut keys = Vec::new();
         for band in [Band::Young, Band::Old] {
-            let (part, room) = (IndexPart { deployment, band }, most - keys.len());
-            keys.extend(backoff::store(|| table.due(part, Timestamp::MAX, room)).await?);
+            keys.extend(Timers::of(&self.runtime).due(band, Timestamp::MAX, most - keys.len()).await?);
         }
         Ok(keys)
     }
 
     async fn read_into(&self, list: &mut RunList, which: Which, keys: &[RowKey]) -> Result<(), Fault> {
-        let table = self.table()?;
-        for (key, row) in keys.iter().zip(backoff::store(|| table.get_many(keys)).await?) {
+        for (key, row) in keys.iter().zip(self.rows().get_many(keys).await?) {
             // The row may have expired or been purged meanwhile.
             let Some(mut row) = row.filter(|row| row.body.is_some()) else { continue };
             if which == Which::Open && row.slots.contains_key(&END) {

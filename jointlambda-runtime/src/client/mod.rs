@@ -1,6 +1,4 @@
-//! The client: starts a run, reads its result, answers it, reports on it, cancels it and redrives it. The
-//! client acts like a function: it runs the first glue, and commits its continuation in the run row before it
-//! invokes anything.
+//! The client: starts a run, reads its result, signals it, reports on it, cancels it and redrives it.
 
 mod errors;
 mod examine;
@@ -17,50 +15,40 @@ use std::{
     fmt,
     marker::PhantomData,
     sync::{Arc, Mutex},
-    time::{Duration, UNIX_EPOCH},
+    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError, StartError},
+    errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError},
     examine::Answers,
     list::{MAX_LISTED, RunList, RunSummary, Which},
     redrive::MAX_REDRIVES,
     report::{MAX_REPORTED, RunReport},
 };
+pub use crate::dispatch::start::{MAX_KEY_BYTES, StartError};
 use crate::{
-    backend::{Backend, Check, Created, Look, NewRow, NewRun, Row, Sent, Table},
-    backoff, codec,
-    commit::{Next, Settled, execute::glue, finish::Cleaner},
-    definition::{NodeIndex, StateIndex},
-    dispatch,
+    backend::{Backend, Row, Table},
+    codec,
+    commit::finish::Cleaner,
+    dispatch::start,
     error::Fault,
-    flow::{batch_rows::place_in_batches, bounds::check_calls},
-    id::{Digest, Incarnation, ObjectsOf, RowKey, RunId},
-    lang::machine::{Input, Machine, Workflow},
+    id::{Incarnation, RowKey, RunId},
+    lang::{machine::Workflow, untyped::AnyInput},
     recovery::repair::Repair,
     runtime::{Options, Runtime, actor::Actor, clocks::ClocksApart},
-    send::outbox,
     store::{
-        instance::Instance,
-        payload::{Values, row_bound},
-        rows,
+        payload::Values,
+        rows::Rows,
+        timers::{Timer, Timers},
     },
     time::Timestamp,
     wire::{
-        envelope::{Arrived, CloudSet, Continuation, Ended, Failure, Stamp, Value},
+        envelope::{Arrived, Ended, Failure},
         record::{CANCEL, END, RunRecord},
-        summary::Summary,
     },
 };
-
-/// The state of the glue where a run begins.
-const START: StateIndex = StateIndex(0);
-/// The longest idempotency key, in bytes.
-pub const MAX_KEY_BYTES: usize = 256;
-/// How much the clock of a machine that starts a run may be wrong, in milliseconds.
-const MAX_CLOCK_OFF_MS: u64 = 5 * 60 * 1000;
 
 /// Starts runs of the workflow `W` and reads their results.
 pub struct Client<W> {
@@ -157,121 +145,15 @@ impl<W: Workflow> Client<W> {
     /// # Errors
     /// [`StartError::OtherInput`] if the key names a run with another input. Nothing is changed.
     pub async fn start(&self, key: &str, input: W::Input) -> Result<RunId, StartError> {
-        if key.is_empty() || key.len() > MAX_KEY_BYTES {
-            return Err(StartError::BadKey { bytes: key.len() });
-        }
-        let runtime = &self.runtime;
-        let run = self.run_id(key);
+        let (run, runtime) = (self.run_id(key), &self.runtime);
+        start::check_key(key)?;
         if let Some(OtherDeployment { theirs, ours }) = self.find_in_old_tables(&run).await? {
             return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
         }
-        let digest = Digest::of(&codec::canonical(&codec::encode_to_travel(&input, "the input")?));
-        let home = runtime.cloud(runtime.definition.home)?;
-        let row_key = RowKey::run(&run);
-
-        // The start time counts for the whole life of the run. So it comes from the table, not from this
-        // machine.
-        if home.table.known_time().is_none() {
-            runtime.learn_time(&*home.table).await?;
-            runtime.ask_all_times().await;
-        }
-        let actor = Actor::client_or_sweep(run.clone(), runtime.term_from(home.table.now()));
-        let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(Box::new(input)));
-        let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
-            check_calls(runtime.definition, &[], &first)?;
-            Ok(first)
-        });
-        let first = match first {
-            // The run is created, and fails.
-            Err(fault) if fault.is_of_the_code() => Continuation::Failed(at_the_start(&fault)),
-            first => first?,
-        };
-        // Large values are stored before the row is created. So first check whether the row exists.
-        if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home)) {
-            let row = backoff::store(|| home.table.get(&row_key)).await.map_err(Fault::from)?;
-            let is_there = |row: &Row| row.body.is_some() && row.expires_at >= self.runtime.replaced_before();
-            if let Some(row) = row.filter(is_there) {
-                return self.start_again(key, run, digest, row).await;
-            }
-        }
-        runtime.log_clocks_apart();
-        let (ahead_ms, theirs) = (home.table.ahead_ms(), home.table.now());
-        if ahead_ms.unsigned_abs() > MAX_CLOCK_OFF_MS {
-            let time = |ms| httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(ms));
-            let (cloud, local) = (home.name.to_string(), time(theirs.saturating_add_signed(-ahead_ms)));
-            return Err(StartError::Clock { cloud, local, theirs: time(theirs) });
-        }
-        let kept_until = runtime.expires_at(&*home.table, &actor.term);
-        let created = match self.create(&actor, key, digest, first, kept_until).await {
-            // The first continuation cannot be stored.
-            Err(fault) if fault.is_of_the_code() => {
-                let failed = Continuation::Failed(at_the_start(&fault));
-                self.create(&actor, key, digest, failed, kept_until).await
-            }
-            created => created,
-        };
-        match created? {
+        let (digest, input) = AnyInput::of(input).into_parts()?;
+        match start::start(runtime, key, input, digest).await? {
             None => Ok(run),
             Some(row) => self.start_again(key, run, digest, row).await,
-        }
-    }
-
-    /// Creates the row of a run, and then dispatches its first continuation. Returns the existing row, if
-    /// there is one.
-    async fn create(
-        &self,
-        actor: &Actor,
-        key: &str,
-        input: Digest,
-        mut first: Continuation,
-        kept_until: Timestamp,
-    ) -> Result<Option<Row>, Fault> {
-        let (runtime, mut objects) = (&self.runtime, CloudSet::NONE);
-        let home = runtime.cloud(runtime.definition.home)?;
-        place_in_batches(runtime, actor, &[], &mut first);
-        let (values, cleaner) = (Values::of(runtime), Cleaner::of(runtime));
-        values.fit(actor, &[], &mut first, &mut objects).await?;
-        let (inline, stored) = values.body(actor, runtime.definition.home, &first).await?;
-        if stored.is_some() {
-            objects |= CloudSet::of(runtime.definition.home);
-        }
-        let record = RunRecord {
-            deployment: runtime.deployment,
-            key: key.to_owned(),
-            input,
-            term: actor.term,
-            kept_until,
-            objects,
-            summary: stored.is_some().then(|| Summary::of(&first)),
-            first: stored.unwrap_or(Value::Inline(inline)),
-        };
-        let row = NewRow {
-            body: codec::pack_row(&record),
-            check: Some(runtime.next_check(&actor.term, actor.term.started_at)),
-            expires_at: runtime.expires_at(&*home.table, &actor.term),
-            run: Some(NewRun { inc: actor.term.started_at, expired_before: runtime.replaced_before() }),
-        };
-        let around = (actor, &[][..], objects);
-        let with = outbox::events_with_row(runtime, runtime.definition.home, None, around, &first);
-        match rows::create(&*home.table, &RowKey::run(&actor.run), &row, &with).await? {
-            (Created::Exists(row), _) => {
-                // Another start was first, so this start's objects are not needed. But if both starts have
-                // the same time, their objects have the same names: the run may use them, or may have ended.
-                if row.inc != Some(actor.term.started_at) {
-                    cleaner.delete_objects(&actor.of, ObjectsOf::Run, objects).await?;
-                } else if !objects.is_empty() && row.slots.contains_key(&END) {
-                    cleaner.is_over(actor, objects).await?;
-                }
-                Ok(Some(row))
-            }
-            (Created::New, Sent::Yes) => Ok(None),
-            (Created::New, Sent::No) => {
-                let root = Instance::new(actor, Vec::new(), NodeIndex(0), Vec::new(), objects);
-                let stamp = Stamp { at_ms: 0, ..runtime.stamp(actor) };
-                let next = Next { continuation: first, objects, stamp };
-                dispatch::begin(runtime, root, Settled::Next(next)).await?;
-                Ok(None)
-            }
         }
     }
 
@@ -284,7 +166,6 @@ impl<W: Workflow> Client<W> {
     /// [`RunError::Cancelled`] if the run was cancelled.
     pub async fn result(&self, run: &RunId) -> Result<W::Output, RunError> {
         self.check_moved::<RunError>(run).await?;
-        let table = self.table()?;
         loop {
             let (run, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
             match ended(&row)?.map(|end| end.ended) {
@@ -295,7 +176,7 @@ impl<W: Workflow> Client<W> {
                 }
                 Some(Ended::Failed(failure)) => return Err(RunError::Failed(failure)),
                 Some(Ended::Cancelled) => return Err(RunError::Cancelled),
-                None => table.changed(&RowKey::run(&run)).await,
+                None => self.rows().changed(&RowKey::run(&run)).await,
             }
         }
     }
@@ -345,31 +226,21 @@ impl<W: Workflow> Client<W> {
         }
         let record = self.of_this_deployment(record_of(&row)?)?;
         let actor = Actor::client_or_sweep(run.clone(), record.term);
-        let (table, key) = (self.table()?, RowKey::run(&run));
-        let (started_at, looked_at) = (record.term.started_at, row.looked_at);
-        let look = |at: Timestamp| {
-            let next = Check { part: self.runtime.part_of(at.saturating_sub(started_at)), at };
-            Look { next, looked_at: looked_at.unwrap_or(started_at), inc: Some(started_at) }
-        };
+        let (rows, timers, key) = (self.rows(), Timers::of(&self.runtime), RowKey::run(&run));
+        let started_at = record.term.started_at;
+        let check_at =
+            |at| timers.set(&key, Timer::RunCheck { started_at }, at, row.looked_at.unwrap_or(started_at));
         // Sweeps look at a waiting run only once a day. If this client crashes right after it marks the run,
         // a sweep comes within a minute.
-        let soon = table.now().saturating_add(self.runtime.pause(0));
-        let soon = look(row.check_at.map_or(soon, |at| at.min(soon)));
-        backoff::store(|| table.postpone(&key, soon)).await.map_err(Fault::from)?;
-        if !self.mark(&actor, CANCEL, bytes::Bytes::new()).await? {
+        let soon = rows.now().saturating_add(self.runtime.pause(0));
+        check_at(row.check_at.map_or(soon, |at| at.min(soon))).await?;
+        if !rows.mark_run(&actor, CANCEL, bytes::Bytes::new()).await? {
             return Err(RunError::NoSuchRun(run));
         }
         // From now on any sweep finishes the cancellation.
-        let now = look(table.now());
-        backoff::store(|| table.postpone(&key, now)).await.map_err(Fault::from)?;
+        check_at(rows.now()).await?;
         Repair::of(&self.runtime).stop(&actor, &record, None).await?;
         self.status_here(&run).await
-    }
-
-    /// Fills a slot of a run row that does not end the run, so the run stays in the run index. Returns
-    /// whether the run exists.
-    async fn mark(&self, actor: &Actor, slot: u32, value: bytes::Bytes) -> Result<bool, Fault> {
-        Ok(!Cleaner::of(&self.runtime).fill(actor, slot, u32::MAX, value).await?.gone)
     }
 
     /// Returns the record of a run, or an error if the run belongs to another deployment.
@@ -386,37 +257,26 @@ impl<W: Workflow> Client<W> {
         }
     }
 
+    /// The table with the run rows.
+    fn rows(&self) -> Rows<'_> {
+        self.runtime.home_rows()
+    }
+
+    /// The tables of `moved_from`.
+    fn old_rows(&self) -> impl Iterator<Item = Rows<'_>> {
+        self.moved_from.iter().map(|table| Rows::of(&self.runtime, &**table))
+    }
+
     /// The deployment of a run that is in a table of `moved_from`.
     async fn find_in_old_tables(&self, run: &RunId) -> Result<Option<OtherDeployment>, Fault> {
-        let key = RowKey::run(run);
-        for table in &self.moved_from {
-            let row = backoff::store(|| table.get(&key)).await?;
-            // As in the current table: a row without a body is no run, and neither is a row that expired long
-            // ago.
-            let is_there =
-                |row: &Row| row.body.is_some() && row.expires_at >= self.runtime.replaced_before_in(&**table);
-            if let Some(row) = row.filter(is_there) {
+        for rows in self.old_rows() {
+            if let Some(row) = rows.unexpired_run(run).await? {
                 let (theirs, ours) = (record_of(&row)?.deployment, self.runtime.deployment);
                 return Ok(Some(OtherDeployment { theirs, ours }));
             }
         }
         Ok(None)
     }
-
-    fn table(&self) -> Result<&Arc<dyn Table>, Fault> {
-        Ok(&self.runtime.cloud(self.runtime.definition.home)?.table)
-    }
-
-    async fn row(&self, run: &RunId) -> Result<Option<Row>, Fault> {
-        row_in(&**self.table()?, run).await
-    }
-}
-
-/// Reads the row of a run from a table.
-async fn row_in(table: &dyn Table, run: &RunId) -> Result<Option<Row>, Fault> {
-    let key = RowKey::run(run);
-    // A purged run may leave an empty row.
-    Ok(backoff::store(|| table.get(&key)).await?.filter(|row| row.body.is_some()))
 }
 
 impl<W> Clone for Client<W> {
@@ -437,11 +297,6 @@ impl<W> fmt::Debug for Client<W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client").field("workflow", &self.runtime.definition.name).finish_non_exhaustive()
     }
-}
-
-/// The failure of a run whose first glue failed.
-fn at_the_start(fault: &Fault) -> Failure {
-    Failure::new("the start", Vec::new(), fault.to_string(), 1)
 }
 
 fn record_of(row: &Row) -> Result<RunRecord, Fault> {

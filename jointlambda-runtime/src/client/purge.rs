@@ -2,13 +2,12 @@
 
 use super::{Client, PurgeError, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
-    backoff,
-    commit::finish::Cleaner,
     definition::CloudIndex,
     error::Fault,
     id::{Incarnation, ObjectsOf, RunId},
     lang::machine::Workflow,
     runtime::clocks::EVENTS_LEFT_FOR,
+    store::payload::Values,
     time::Timestamp,
     wire::envelope::CloudSet,
 };
@@ -36,7 +35,7 @@ impl<W: Workflow> Client<W> {
         let mut links = Vec::new();
         let mut next = Some(run.clone());
         while let Some(run) = next.take() {
-            let Some(row) = self.row(&run).await? else { break };
+            let Some(row) = self.rows().run(&run).await? else { break };
             let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
             self.of_this_deployment(record_of(&row)?)?;
             let started_at = row.inc.unwrap_or_default();
@@ -68,13 +67,12 @@ impl<W: Workflow> Client<W> {
     async fn purge_one(&self, Link { run, started_at }: &Link) -> Result<(), Fault> {
         let runtime = &self.runtime;
         let of = Incarnation::of(run, *started_at);
-        Cleaner::of(runtime).delete_objects(&of, ObjectsOf::Run, CloudSet::ALL).await?;
+        Values::of(runtime).delete(&of, ObjectsOf::Run, CloudSet::ALL).await?;
         let home = runtime.canonical_cloud(runtime.definition.home);
         let clouds = (0..runtime.clouds.len()).map(CloudIndex::from);
         let others = clouds.filter(|&cloud| runtime.canonical_cloud(cloud) == cloud && cloud != home);
         for cloud in others.chain([home]) {
-            let table = &runtime.cloud(cloud)?.table;
-            backoff::store(|| table.purge(run, *started_at)).await?;
+            runtime.rows(cloud)?.purge(run, *started_at).await?;
         }
         Ok(())
     }

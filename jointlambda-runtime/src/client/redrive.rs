@@ -7,12 +7,14 @@ use crate::{
     backend::Row,
     codec,
     commit::finish::Cleaner,
+    dispatch::start,
     error::{Fault, StoreError},
     flow::bounds::check_calls,
     id::{ObjectsOf, RunId},
     lang::machine::Workflow,
     recovery::{redrive, repair::Repair},
     runtime::actor::Actor,
+    store::payload::Values,
     time::Timestamp,
     wire::{
         envelope::{CloudSet, Continuation, Term},
@@ -56,8 +58,8 @@ impl<W: Workflow> Client<W> {
             return Err(RedriveError::TooOften);
         }
         let record = self.of_this_deployment(record_of(&row)?)?;
-        self.runtime.learn_time(&**self.table()?).await?;
-        let now = self.table()?.now();
+        self.rows().learn_time().await?;
+        let now = self.rows().now();
         let term = self.runtime.term_within(now, record.kept_until).ok_or(RedriveError::TooLate)?;
         // A wait of the first run may last until that run's deadline.
         let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
@@ -90,16 +92,18 @@ impl<W: Workflow> Client<W> {
         // time of the new run, so that all clients that redrive this run use the same names for what they
         // store.
         let link = Link { run: failed.of.redriven(), started_at: term.started_at };
-        if !self.mark(&failed, REDRIVEN, codec::pack_row(&link)).await? {
+        if !self.rows().mark_run(&failed, REDRIVEN, codec::pack_row(&link)).await? {
             return Err(RedriveError::NoSuchRun(run));
         }
-        let linked = Cleaner::of(&self.runtime).run_row(&failed).await?.unwrap_or_default();
+        let linked = self.rows().run_of(&failed).await?.unwrap_or_default();
         let Link { run: next, started_at } = link_of(&linked)?.unwrap_or(link);
         let origin = Some(record.term.origin.unwrap_or(failed.of));
         // A call that is made again has its full time again.
         left.begin_times(started_at, term.deadline);
         let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
-        if let Some(row) = self.create(&again, &record.key, record.input, left, record.kept_until).await? {
+        if let Some(row) =
+            start::create(&self.runtime, &again, &record.key, record.input, left, record.kept_until).await?
+        {
             // The new run may have ended since another client redrove this one.
             if !row.slots.contains_key(&END) && !row.slots.contains_key(&CANCEL) {
                 let record = record_of(&row)?;
@@ -108,7 +112,7 @@ impl<W: Workflow> Client<W> {
             }
         }
         // The new run has taken over what the old one stored.
-        Cleaner::of(&self.runtime).delete_objects(&failed.of, ObjectsOf::Work, CloudSet::ALL).await?;
+        Values::of(&self.runtime).delete(&failed.of, ObjectsOf::Work, CloudSet::ALL).await?;
         Ok(again.run)
     }
 
@@ -129,11 +133,11 @@ impl<W: Workflow> Client<W> {
 
     /// The run that continues `run`, its row, and how often the run was redriven.
     pub(super) async fn latest(&self, run: &RunId) -> Result<Option<(RunId, Row, usize)>, Fault> {
-        let Some(mut row) = self.row(run).await? else { return Ok(None) };
+        let Some(mut row) = self.rows().run(run).await? else { return Ok(None) };
         let (mut run, mut redrives) = (run.clone(), 0);
         while let Some(next) = redriven_as(&row)? {
             // A link without a run: the client that redrove it crashed before it created the run.
-            let Some(there) = self.row(&next).await? else { break };
+            let Some(there) = self.rows().run(&next).await? else { break };
             (run, row, redrives) = (next, there, redrives + 1);
             if redrives > MAX_REDRIVES {
                 return Err(Fault::Bound(format!("{run} has been redriven over {MAX_REDRIVES} times")));

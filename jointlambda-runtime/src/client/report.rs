@@ -61,7 +61,7 @@ impl<W: Workflow> Client<W> {
         let mut run = run.clone();
         let mut redrives = 0;
         loop {
-            let row = self.row(&run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+            let row = self.rows().run(&run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
             let record = self.of_this_deployment(record_of(&row)?)?;
             let actor = Actor::client_or_sweep(run.clone(), record.term);
             let room = MAX_REPORTED.saturating_sub(instances.len()).max(1);
@@ -71,13 +71,13 @@ impl<W: Workflow> Client<W> {
             truncated |= is_cut;
             if !of_run.is_empty() {
                 // If the run has gone meanwhile, with all of its clouds, this read returns the error.
-                self.row(&run).await?;
+                self.rows().run(&run).await?;
             }
             unseen.extend(
                 of_run.into_iter().filter(|one: &UnseenCloud| !unseen.contains(one)).collect::<Vec<_>>(),
             );
             let next = match redriven_as(&row)? {
-                Some(next) if self.row(&next).await?.is_some() => Some(next),
+                Some(next) if self.rows().run(&next).await?.is_some() => Some(next),
                 // A link without a run: the client that redrove it crashed before it created the run.
                 _ => None,
             };

@@ -72,6 +72,6 @@ impl<W: Workflow> Client<W> {
             return Ok(());
         }
         Repair::of(&self.runtime).resume(actor, record, None, None).await?.done?;
-        self.mark(actor, SENT_AGAIN, bytes::Bytes::new()).await.map(drop)
+        self.rows().mark_run(actor, SENT_AGAIN, bytes::Bytes::new()).await.map(drop)
     }
 }

@@ -8,11 +8,11 @@ use std::iter;
 
 use bytes::Bytes;
 
-use super::{Client, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, row_in, status_of};
+use super::{Client, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, status_of};
 use crate::{
-    backend::{Arrival, Band, Check, IndexPart, Look, Row, Table},
-    backoff, codec,
-    commit::wait::{self, Waiting},
+    backend::{Arrival, ArrivalMode, Row},
+    codec,
+    commit::wait::Waiting,
     definition::StateIndex,
     error::{Fault, StoreError, chain},
     id::{Incarnation, RowKey, RunId},
@@ -21,7 +21,11 @@ use crate::{
         machine::{Input, Machine, SHAPES, Step, Travel, Types, Workflow},
     },
     runtime::actor::Actor,
-    store::payload::{ROW_INLINE_MAX, Values},
+    store::{
+        payload::{ROW_INLINE_MAX, Values},
+        rows::Rows,
+        timers::{Timer, Timers},
+    },
     time::Timestamp,
     timer::wait::Waker,
     wire::{
@@ -33,7 +37,7 @@ use crate::{
 
 /// The run that made a ticket, or the run that continues it.
 struct WaitingRun<'c> {
-    table: &'c dyn Table,
+    rows: Rows<'c>,
     run: RunId,
     row: Row,
     /// The runs that lead to this run, in order. The last one is the run itself.
@@ -134,15 +138,15 @@ impl<W: Workflow> Client<W> {
     /// Finds the run that waits for the answer to a ticket.
     async fn asked(&self, claims: &Claims) -> Result<WaitingRun<'_>, SignalError> {
         // Runs of earlier deployments may be in other tables.
-        for table in iter::once(self.table()?).chain(&self.moved_from) {
-            let (table, run) = (&**table, claims.run.clone());
-            let row = row_in(table, &run).await?.filter(|row| row.inc == Some(claims.started_at));
+        for rows in iter::once(self.rows()).chain(self.old_rows()) {
+            let run = claims.run.clone();
+            let row = rows.run(&run).await?.filter(|row| row.inc == Some(claims.started_at));
             let Some(row) = row else { continue };
             let mut asked =
-                WaitingRun { table, chain: vec![Incarnation::of(&run, claims.started_at)], run, row };
+                WaitingRun { rows, chain: vec![Incarnation::of(&run, claims.started_at)], run, row };
             while asked.chain.len() <= MAX_REDRIVES
                 && let Some(next) = redriven_as(&asked.row)?
-                && let Some(row) = row_in(table, &next).await?
+                && let Some(row) = rows.run(&next).await?
             {
                 asked.chain.push(Incarnation::of(&next, row.inc.unwrap_or_default()));
                 (asked.run, asked.row) = (next, row);
@@ -159,9 +163,9 @@ impl<W: Workflow> Client<W> {
         claims: &Claims,
         answer: &Bytes,
     ) -> Result<AnswerResult, SignalError> {
-        let WaitingRun { table, run, row, chain } = asked;
+        let WaitingRun { rows, run, row, chain } = asked;
         let keys: Vec<_> = chain.iter().map(|of| RowKey::ticket(of, claims.id)).collect();
-        let gates = backoff::store(|| table.get_many(&keys)).await.map_err(Fault::from)?;
+        let gates = rows.get_many(&keys).await?;
         let mut is_given = false;
         for (of, gate) in chain.iter().zip(&gates) {
             let Some(gate) = gate else { continue };
@@ -189,28 +193,27 @@ impl<W: Workflow> Client<W> {
         let stamp = self.runtime.stamp(&Actor::client_or_sweep(run.clone(), record.term));
         let ended = Ended::Returned(Value::Inline(answer.clone()));
         let value = codec::pack_row(&Arrived::of(ended, CloudSet::NONE, stamp));
-        // A full row leaves the run index. This row has to stay there until its run has continued, so it
-        // never becomes full.
-        let arrival = Arrival::at(claims.slot, u32::MAX, self.runtime.expires_at(*table, &record.term));
+        // The wait keeps its timer until its run has continued.
+        let arrival = rows.arrival(&record.term, claims.slot, Arrival::NEVER_FULL);
         let arrival = Arrival { ok: true, value, ..arrival };
         let mut gate = gates.last().cloned().flatten().unwrap_or_default();
         let arrived = loop {
             // This comes before the arrival: if this client crashes right after the arrival, a sweep
             // continues the run within a minute.
-            self.announce(*table, &record, key, &gate).await?;
+            self.announce(*rows, &record, key, &gate).await?;
             // If the run has begun to wait in the meantime, no sweep is scheduled yet, so the row refuses
             // this answer.
-            let arrival = Arrival { only_open: gate.body.is_none(), ..arrival.clone() };
-            let arrived = wait::answer(*table, key, &arrival).await.map_err(Fault::from)?;
+            let mode = if gate.body.is_none() { ArrivalMode::IfOpen } else { ArrivalMode::Always };
+            let arrived = rows.arrive(key, &Arrival { mode, ..arrival.clone() }).await?;
             if !arrived.closed {
                 break arrived;
             }
-            gate = backoff::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default();
+            gate = rows.get(key).await?.unwrap_or_default();
         };
         let is_fresh = arrived.fresh;
         let gate = match arrived.row {
             Some(gate) => gate,
-            None => backoff::store(|| table.get(key)).await.map_err(Fault::from)?.unwrap_or_default(),
+            None => rows.get(key).await?.unwrap_or_default(),
         };
         if !is_fresh {
             match self.slot(of, &gate, claims, answer).await? {
@@ -243,14 +246,14 @@ impl<W: Workflow> Client<W> {
     /// Schedules a sweep of the run's deployment for a wait, within a minute.
     async fn announce(
         &self,
-        table: &dyn Table,
+        rows: Rows<'_>,
         record: &RunRecord,
         key: &RowKey,
         gate: &Row,
     ) -> Result<(), Fault> {
         let Some(due_at) = gate.check_at.filter(|_| gate.body.is_some()) else { return Ok(()) };
-        let soon = table.now().saturating_add(self.runtime.pause(0));
-        look_at(table, record, key, due_at.min(soon)).await
+        let soon = rows.now().saturating_add(self.runtime.pause(0));
+        look_at(rows, record, key, due_at.min(soon)).await
     }
 
     /// Reads the slot of an answer in the gate row of a run.
@@ -280,24 +283,22 @@ impl<W: Workflow> Client<W> {
     /// Continues a run whose wait is due. The answer already counts: if this fails, a sweep continues the
     /// run.
     async fn continue_run(&self, asked: &WaitingRun<'_>, record: &RunRecord, key: &RowKey, gate: Row) {
-        let WaitingRun { table, run, .. } = asked;
+        let WaitingRun { rows, run, .. } = asked;
         let gone_on = if self.goes_on && record.deployment == self.runtime.deployment {
             Waker::of(&self.runtime).wake(key, gate).await.map(drop)
         } else {
             // This time is in the past by every clock.
-            look_at(*table, record, key, record.term.started_at).await
+            look_at(*rows, record, key, record.term.started_at).await
         };
         if let Err(fault) = gone_on {
-            tracing::warn!(%run, fault = chain(&fault), "answered, and not gone on with: a sweep does");
+            tracing::warn!(%run, fault = chain(&fault), "signal stored; resuming failed, the sweeper will retry");
         }
     }
 }
 
 /// Schedules a sweep of the run's own deployment for a wait at this time, if the wait is in the run index.
-async fn look_at(table: &dyn Table, record: &RunRecord, key: &RowKey, at: Timestamp) -> Result<(), Fault> {
-    let part = IndexPart { deployment: record.deployment, band: Band::Waits };
-    let look = Look { next: Check { part, at }, looked_at: table.now(), inc: None };
-    Ok(backoff::store(|| table.postpone(key, look)).await?)
+async fn look_at(rows: Rows<'_>, record: &RunRecord, key: &RowKey, at: Timestamp) -> Result<(), Fault> {
+    Timers::of_deployment(rows, record.deployment).set(key, Timer::Wait, at, rows.now()).await
 }
 
 /// The wait that a gate row describes, if this version can read it.

@@ -16,7 +16,7 @@ impl<W: Workflow> Client<W> {
     pub async fn traced(&self, run: &RunId) -> Result<Vec<Traced>, RunError> {
         self.check_moved::<RunError>(run).await?;
         let (mut all, mut run) = (Vec::new(), run.clone());
-        while let Some(row) = self.row(&run).await? {
+        while let Some(row) = self.rows().run(&run).await? {
             self.of_this_deployment(record_of(&row)?)?;
             all.push(traced::traced(&self.runtime, &run, &row, traced::MOST).await?);
             match redriven_as(&row)? {

@@ -3,13 +3,12 @@
 use bytes::Bytes;
 
 use crate::{
-    backend::{self, Arrival, Row},
-    backoff, codec,
-    definition::CloudIndex,
+    backend::Row,
+    codec,
     error::Fault,
-    id::{Incarnation, ObjectsOf, RowKey},
+    id::ObjectsOf,
     runtime::{Runtime, actor::Actor},
-    store::rows::Rows,
+    store::{payload::Values, rows::Rows, runs::OnEnd, timers::Timers},
     timing,
     wire::{
         envelope::{Arrived, CloudSet, Ended},
@@ -22,53 +21,33 @@ use crate::{
 pub(crate) struct Cleaner<'r> {
     runtime: &'r Runtime,
     rows: Rows<'r>,
+    values: Values<'r>,
 }
 
 impl<'r> Cleaner<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Cleaner { runtime, rows: Rows::of(runtime) }
-    }
-
-    /// Reads the row of the actor's run. `None` if it does not exist, or belongs to another incarnation.
-    pub(crate) async fn run_row(self, actor: &Actor) -> Result<Option<Row>, Fault> {
-        let row = self.rows.get(self.runtime.definition.home, &RowKey::run(&actor.run)).await?;
-        Ok(row.filter(|row| row.inc == Some(actor.term.started_at)))
-    }
-
-    /// Fills a slot in the row of the actor's run. The run leaves the run index when the row has `of` slots.
-    /// This never creates a row, and never changes the row of another incarnation.
-    pub(crate) async fn fill(
-        self,
-        actor: &Actor,
-        slot: u32,
-        of: u32,
-        value: Bytes,
-    ) -> Result<backend::Arrived, Fault> {
-        let home = self.runtime.definition.home;
-        let arrival = self.rows.arrival(home, &actor.term, slot, of)?;
-        let arrival = Arrival { value, inc: Some(actor.term.started_at), ..arrival };
-        self.rows.arrive(home, &RowKey::run(&actor.run), &arrival).await
+        Cleaner { runtime, rows: runtime.home_rows(), values: Values::of(runtime) }
     }
 
     /// Whether the run has ended, is being cancelled, or does not exist. Callers ask only if they suspect a
     /// duplicate. If the run has ended as it should, this also deletes its objects: the copy that ended it
     /// may have crashed before it did so, and a late copy may have stored more, on the clouds `objects`.
     pub(crate) async fn is_over(self, actor: &Actor, objects: CloudSet) -> Result<bool, Fault> {
-        let Some(row) = self.run_row(actor).await? else {
-            self.delete_objects(&actor.of, ObjectsOf::Run, objects).await?;
+        let Some(row) = self.rows.run_of(actor).await? else {
+            self.values.delete(&actor.of, ObjectsOf::Run, objects).await?;
             return Ok(true);
         };
         let Some(end) = row.slots.get(&END) else { return Ok(row.slots.contains_key(&CANCEL)) };
         let end: Arrived = codec::unpack_row(end, "the end of a run")?;
         let may_be_redriven = matches!(end.ended, Ended::Failed(_) | Ended::Err(_));
         let late = if may_be_redriven { CloudSet::NONE } else { objects };
-        self.delete_objects(&actor.of, end.leaves(), end.objects_left() | late).await?;
+        self.values.delete(&actor.of, end.leaves(), end.objects_left() | late).await?;
         Ok(true)
     }
 
     /// Whether the run has ended, or does not exist.
     pub(crate) async fn has_ended(self, actor: &Actor) -> Result<bool, Fault> {
-        let row = self.run_row(actor).await?;
+        let row = self.rows.run_of(actor).await?;
         Ok(row.is_none_or(|row| row.slots.contains_key(&END)))
     }
 
@@ -92,16 +71,16 @@ impl<'r> Cleaner<'r> {
     /// Ends the run like [`end`](Self::end), with an end that was decided before.
     pub(crate) async fn end_as(self, actor: &Actor, arrived: Arrived) -> Result<(), Fault> {
         timing::point!("committing", event = actor.event.0);
-        // A run that is exported leaves the run index only after the export.
-        let of = if self.runtime.options.is_exported { u32::MAX } else { 1 };
-        let answer = self.fill(actor, END, of, codec::pack_row(&arrived)).await;
+        // A run that is exported keeps its timer until the export.
+        let then = if self.runtime.options.is_exported { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
+        let answer = self.rows.end_run(actor, codec::pack_row(&arrived), then).await;
         timing::point!("committed", event = actor.event.0);
         let answer = answer?;
         if answer.gone || !answer.fresh {
             // The run has ended before, perhaps differently. That end decides what is deleted.
             return Box::pin(self.is_over(actor, arrived.objects_left())).await.map(drop);
         }
-        self.delete_objects(&actor.of, arrived.leaves(), arrived.objects_left()).await
+        self.values.delete(&actor.of, arrived.leaves(), arrived.objects_left()).await
     }
 
     /// Ends a run as cancelled, unless it has ended before. No event is left that would delete what is stored
@@ -109,10 +88,10 @@ impl<'r> Cleaner<'r> {
     pub(crate) async fn end_cancelled(self, actor: &Actor, objects: CloudSet) -> Result<(), Fault> {
         let arrived = Arrived::of(Ended::Cancelled, objects, self.runtime.stamp(actor));
         let end = codec::pack_row(&arrived);
-        if self.fill(actor, END, u32::MAX, end.clone()).await?.fresh {
+        if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
             return self.clear(actor, end).await;
         }
-        let row = self.run_row(actor).await?.unwrap_or_default();
+        let row = self.rows.run_of(actor).await?.unwrap_or_default();
         self.clear_ended(actor, &row).await
     }
 
@@ -125,37 +104,17 @@ impl<'r> Cleaner<'r> {
     /// Removes an ended run from the run index.
     pub(crate) async fn leave_index(self, actor: &Actor, row: &Row) -> Result<(), Fault> {
         let Some(end) = row.slots.get(&END) else { return Ok(()) };
-        self.fill(actor, END, 1, end.clone()).await.map(drop)
+        Timers::of(self.runtime).cancel_of_run(actor, end.clone(), 1).await
     }
 
     /// Deletes what is stored for a run with this end. A cancelled run then leaves the run index; any other
     /// run has already left it.
     async fn clear(self, actor: &Actor, end: Bytes) -> Result<(), Fault> {
         let arrived: Arrived = codec::unpack_row(&end, "the end of a run")?;
-        self.delete_objects(&actor.of, arrived.leaves(), arrived.objects_left()).await?;
+        self.values.delete(&actor.of, arrived.leaves(), arrived.objects_left()).await?;
         if arrived.ended == Ended::Cancelled && !self.runtime.options.is_exported {
             // The row has two slots: the mark of the cancellation, and the end.
-            self.fill(actor, END, 2, end).await?;
-        }
-        Ok(())
-    }
-
-    /// Deletes objects of a run from some clouds.
-    pub(crate) async fn delete_objects(
-        self,
-        of: &Incarnation,
-        which: ObjectsOf,
-        from: CloudSet,
-    ) -> Result<(), Fault> {
-        let runtime = self.runtime;
-        let clouds = || (0..runtime.clouds.len()).map(CloudIndex::from);
-        let from: CloudSet = clouds()
-            .filter(|&cloud| from.contains(cloud))
-            .map(|cloud| runtime.canonical_cloud(cloud))
-            .collect();
-        for cloud in clouds().filter(|&cloud| from.contains(cloud)) {
-            let objects = &runtime.cloud(cloud)?.objects;
-            backoff::store(|| objects.delete_run(of, which)).await?;
+            Timers::of(self.runtime).cancel_of_run(actor, end, 2).await?;
         }
         Ok(())
     }

@@ -75,10 +75,10 @@ impl Decider<'_> {
         let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
         let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
         let (ok, value) = (is_ok(&arrived), codec::pack_row(&arrived));
-        let arrival = self.rows.arrival(home, &actor.term, slot, frame.of)?;
+        let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
         let arrival = Arrival { ok, first: Some(first), value, ..arrival };
         timing::point!("committing", event = actor.event.0);
-        let answer = self.rows.arrive(home, &key, &arrival).await;
+        let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await;
         timing::point!("committed", event = actor.event.0);
         let answer = answer?;
         match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
@@ -87,7 +87,7 @@ impl Decider<'_> {
         }
         let row = match answer.row {
             Some(row) => row,
-            None => self.rows.get(home, &key).await?.unwrap_or_default(),
+            None => self.runtime.rows(home)?.get(&key).await?.unwrap_or_default(),
         };
         let slot = |index| row.slots.get(&index).map(|slot| codec::unpack_row(slot, "a slot")).transpose();
         let all: Vec<Option<Arrived>> = (0..frame.of).map(slot).collect::<Result<_, _>>()?;

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::future;
 
 use crate::{
-    backend::{self, Arrival, Row, rule::Verdict},
+    backend::{self, Arrival, ArrivalMode, Row, rule::Verdict},
     codec,
     commit::{Decider, Next, Settled, cursor::At, execute::glue, first_ok},
     definition::{CloudIndex, NodeDef, NodeIndex},
@@ -161,17 +161,18 @@ impl Decider<'_> {
         let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
         let top = loop {
             let key = rows.at(level, row);
-            let arrival = self.rows.arrival(home, &actor.term, 0, width.min(of - row * width))?;
+            let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
             // Only branches that were under way are counted.
             let counts = level == 0 && frame.limit.is_some();
-            let arrival = Arrival { ok: counts, numbered: counts, ..arrival };
+            let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
+            let arrival = Arrival { ok: counts, mode, ..arrival };
             timing::point!("committing", event = actor.event.0);
             let answer = self.fill_row(home, &key, &arrival, &slots).await;
             timing::point!("committed", event = actor.event.0);
             let mut answer = answer?;
             if counts {
                 if !answer.fresh && answer.row.is_none() {
-                    answer.row = self.rows.get(home, &key).await?;
+                    answer.row = self.runtime.rows(home)?.get(&key).await?;
                 }
                 let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
                 *freed = made.map(|(number, at_ms)| {
@@ -191,7 +192,7 @@ impl Decider<'_> {
             }
             let is_top = of <= width;
             if answer.row.is_none() && (is_top || !answer.fresh) {
-                answer.row = self.rows.get(home, &key).await?;
+                answer.row = self.runtime.rows(home)?.get(&key).await?;
             }
             let there = answer.row.unwrap_or_default();
             // The event that filled the slot continues, with this or its next delivery, unless the run has
@@ -217,7 +218,7 @@ impl Decider<'_> {
         };
         let leaves = match level {
             0 => vec![Some(top)],
-            _ => self.rows.get_many(home, &rows.leaves(frame.of)).await?,
+            _ => self.runtime.rows(home)?.get_many(&rows.leaves(frame.of)).await?,
         };
         let arrived = collect(frame, leaves)?;
         let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
@@ -239,12 +240,12 @@ impl Decider<'_> {
             let mut all = open.iter().cloned();
             let (slot, value) = all.next().unwrap_or_default();
             let together = Arrival { slot, value, more: all.collect(), ..arrival.clone() };
-            let mut answer = self.rows.arrive(home, key, &together).await?;
+            let mut answer = self.runtime.rows(home)?.arrive(key, &together).await?;
             if answer.fresh || open.len() <= 1 {
                 return Ok(answer);
             }
             if answer.row.is_none() {
-                answer.row = self.rows.get(home, key).await?;
+                answer.row = self.runtime.rows(home)?.get(key).await?;
             }
             let is_open = |slot: &u32| answer.row.as_ref().is_none_or(|row| !row.slots.contains_key(slot));
             open.retain(|(slot, _)| is_open(slot));
@@ -279,7 +280,7 @@ impl Decider<'_> {
         frame: &Frame,
     ) -> Result<Vec<Option<Arrived>>, Fault> {
         let rows = JoinRows::of(self.runtime.definition, of, around, frame);
-        let rows = self.rows.get_many(rows.cloud, &rows.leaves(frame.of)).await?;
+        let rows = self.runtime.rows(rows.cloud)?.get_many(&rows.leaves(frame.of)).await?;
         let width = frame.width();
         let slot = |index: u32| {
             let row = rows[(index / width) as usize].as_ref()?;

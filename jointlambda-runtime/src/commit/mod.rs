@@ -12,7 +12,7 @@ pub(crate) mod wait;
 use bytes::Bytes;
 use futures_util::{
     TryFutureExt,
-    future::{Either, ready},
+    future::{BoxFuture, Either, ready},
 };
 
 use crate::{
@@ -31,7 +31,6 @@ use crate::{
     store::{
         instance::{Home, Instance, JoinRows, Ran},
         payload::Values,
-        rows::Rows,
     },
     timing,
     wire::{
@@ -103,7 +102,6 @@ impl Summarised {
 #[derive(Clone, Copy)]
 pub(crate) struct Decider<'r> {
     pub(crate) runtime: &'r Runtime,
-    pub(crate) rows: Rows<'r>,
     pub(crate) values: Values<'r>,
     pub(crate) cleaner: Cleaner<'r>,
     pub(crate) executor: Executor<'r>,
@@ -113,15 +111,17 @@ pub(crate) struct Decider<'r> {
 
 impl<'r> Decider<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        let (rows, values) = (Rows::of(runtime), Values::of(runtime));
+        let values = Values::of(runtime);
         let (cleaner, executor) = (Cleaner::of(runtime), Executor::of(runtime));
-        Decider { runtime, rows, values, cleaner, executor, process: None }
+        Decider { runtime, values, cleaner, executor, process: None }
     }
 
     /// Reads the outcome of an instance, if it is decided. Strongly consistent.
-    pub(crate) async fn settled(self, instance: &Instance) -> Result<Option<Settled>, Fault> {
-        let decided = self.decided(instance).await?;
-        self.settled_by(&instance.actor.of, decided).await
+    pub(crate) fn settled(self, instance: &'r Instance) -> BoxFuture<'r, Result<Option<Settled>, Fault>> {
+        Box::pin(async move {
+            let decided = self.decided(instance).await?;
+            self.settled_by(&instance.actor.of, decided).await
+        })
     }
 
     /// Reads the outcomes of several instances of one node. If they end branches that arrive in one row, this
@@ -133,8 +133,8 @@ impl<'r> Decider<'r> {
         let mut keys: Vec<_> = homes.iter().map(|home| home.key.clone()).collect();
         keys.dedup();
         let rows = match &keys[..] {
-            [key] => vec![self.rows.get(cloud, key).await?],
-            keys => self.rows.get_many(cloud, keys).await?,
+            [key] => vec![self.runtime.rows(cloud)?.get(key).await?],
+            keys => self.runtime.rows(cloud)?.get_many(keys).await?,
         };
         let mut settled = Vec::with_capacity(homes.len());
         for ((instance, home), row) in instances.iter().zip(&homes).zip(rows.iter().cycle()) {
@@ -158,7 +158,7 @@ impl<'r> Decider<'r> {
             let here: Vec<_> = (0..homes.len()).filter(|&at| usize::from(homes[at].cloud) == cloud).collect();
             let keys: Vec<_> = here.iter().map(|&at| homes[at].key.clone()).collect();
             if !keys.is_empty() {
-                let read = self.rows.get_many(cloud.into(), &keys).await?;
+                let read = self.runtime.rows(cloud.into())?.get_many(&keys).await?;
                 here.into_iter().zip(read).for_each(|(at, row)| rows[at] = row);
             }
         }
@@ -200,7 +200,7 @@ impl<'r> Decider<'r> {
     /// Reads the home row of an instance.
     async fn decided(self, instance: &Instance) -> Result<Option<Decided>, Fault> {
         let home = instance.home(self.runtime.definition)?;
-        let row = self.rows.get(home.cloud, &home.key).await?.unwrap_or_default();
+        let row = self.runtime.rows(home.cloud)?.get(&home.key).await?.unwrap_or_default();
         decided_by(row, &home)
     }
 
@@ -344,7 +344,7 @@ impl<'r> Decider<'r> {
     ) -> Result<(Option<Row>, Sent), Fault> {
         let actor = &instance.actor;
         timing::point!("committing", event = actor.event.0);
-        let created = self.rows.create_with(home.cloud, &home.key, &actor.term, body, with).await;
+        let created = self.runtime.rows(home.cloud)?.commit(&home.key, &actor.term, body, with).await;
         timing::point!("committed", event = actor.event.0);
         created
     }
@@ -439,7 +439,7 @@ impl<'r> Decider<'r> {
         }
         for cloud in 0..self.runtime.clouds.len() {
             for (key, slot) in &homes {
-                let row = self.rows.get(cloud.into(), key).await?;
+                let row = self.runtime.rows(cloud.into())?.get(key).await?;
                 if row.is_some_and(|row| match slot {
                     Some(slot) => row.slots.contains_key(slot),
                     None => row.body.is_some(),

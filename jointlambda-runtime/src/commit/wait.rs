@@ -9,15 +9,19 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backend::{self, Arrival, Check, Created, Look, NewRow, Row, Table},
-    backoff, codec,
+    backend::{self, Arrival, Row},
+    codec,
     commit::{cursor::At, first_ok},
     definition::{CloudIndex, Definition},
     error::{Fault, StoreError},
     id::{DeploymentId, Incarnation, RowKey, RunId},
     runtime::{Runtime, actor::Actor},
     send::delayed,
-    store::{instance::JoinRows, payload::Values, rows::Rows},
+    store::{
+        instance::JoinRows,
+        payload::Values,
+        timers::{Timer, Timers},
+    },
     time::Timestamp,
     wire::envelope::{Arrived, CloudSet, Ended, Frame, Term, Value, Wait},
 };
@@ -111,57 +115,41 @@ impl Waiting {
     }
 }
 
-/// Fills the slot of an answer that a client gives.
-pub(crate) async fn answer(
-    table: &dyn Table,
-    key: &RowKey,
-    arrival: &Arrival,
-) -> Result<backend::Arrived, StoreError> {
-    backoff::store(|| table.arrive(key, arrival.clone())).await
-}
-
 /// Reads and writes the rows of waits.
 #[derive(Clone, Copy)]
 pub(crate) struct Gates<'r> {
     runtime: &'r Runtime,
-    rows: Rows<'r>,
 }
 
 impl<'r> Gates<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Gates { runtime, rows: Rows::of(runtime) }
+        Gates { runtime }
     }
 
     /// Reads the row of a wait. Returns an empty row if there is none.
     pub(crate) async fn read(self, waiting: &Waiting) -> Result<Row, Fault> {
         let (home, key) = waiting.row(self.runtime.definition);
-        Ok(self.rows.get(home, &key).await?.unwrap_or_default())
+        Ok(self.runtime.rows(home)?.get(&key).await?.unwrap_or_default())
     }
 
     /// Creates the row of a wait, unless it exists. Returns it with the answers that came earlier. A client
     /// that answers later finds the row, and continues the run.
     pub(crate) async fn open(self, actor: &Actor, waiting: &Waiting) -> Result<Row, Fault> {
-        let (home, key) = waiting.row(self.runtime.definition);
-        let table = &self.runtime.cloud(home)?.table;
+        let (_, key) = waiting.row(self.runtime.definition);
         let at = delayed::first_look(self.runtime, &waiting.wait(), waiting.ends_at());
-        let row = NewRow {
-            body: codec::pack_row(waiting),
-            check: Some(Check { part: self.runtime.part_of_waits(), at }),
-            expires_at: self.runtime.expires_at(&**table, &waiting.term),
-            run: None,
-        };
-        let created = backoff::store(|| table.create(&key, row.clone())).await?;
+        let timers = Timers::of(self.runtime);
+        let existing = timers.start(&key, Timer::Wait, at, &waiting.term, codec::pack_row(waiting)).await?;
         // Also if the row existed: the copy that created it may have crashed right after that.
         delayed::send(self.runtime, actor, &key, &waiting.wait()).await;
         if waiting.may_have_early_answers() {
             self.bring_answers(actor, waiting).await?;
             return self.read(waiting).await;
         }
-        match created {
-            Created::Exists(row) => Ok(row),
-            Created::New if waiting.wait().ticket.is_some() => self.read(waiting).await,
+        match existing {
+            Some(row) => Ok(row),
+            None if waiting.wait().ticket.is_some() => self.read(waiting).await,
             // The call that will fill its slot has not been sent yet.
-            Created::New => Ok(Row::default()),
+            None => Ok(Row::default()),
         }
     }
 
@@ -176,7 +164,7 @@ impl<'r> Gates<'r> {
             if next == waiting.run {
                 break;
             }
-            let row = self.rows.get(home, &RowKey::run(&next)).await?;
+            let row = self.runtime.rows(home)?.get(&RowKey::run(&next)).await?;
             before = row.and_then(|row| row.inc).map(|inc| Incarnation::of(&next, inc));
         }
         Ok(())
@@ -185,7 +173,7 @@ impl<'r> Gates<'r> {
     async fn bring_answers_of(self, of: &Incarnation, actor: &Actor, waiting: &Waiting) -> Result<(), Fault> {
         let Some(ticket) = waiting.wait().ticket else { return Ok(()) };
         let (home, _) = waiting.row(self.runtime.definition);
-        let row = self.rows.get(home, &RowKey::ticket(of, ticket)).await?.unwrap_or_default();
+        let row = self.runtime.rows(home)?.get(&RowKey::ticket(of, ticket)).await?.unwrap_or_default();
         for (&slot, bytes) in row.slots.range(..waiting.frame.of) {
             // A timeout or the end of that run does not count here.
             let Ended::Returned(answer) = codec::unpack_row::<Arrived>(bytes, "a slot")?.ended else {
@@ -203,7 +191,7 @@ impl<'r> Gates<'r> {
         Ok(())
     }
 
-    /// Fills a slot of a wait. The wait stays in the run index.
+    /// Fills a slot of a wait. The wait keeps its timer.
     pub(crate) async fn fill(
         self,
         waiting: &Waiting,
@@ -211,31 +199,16 @@ impl<'r> Gates<'r> {
         arrived: &Arrived,
     ) -> Result<backend::Arrived, Fault> {
         let (home, key) = waiting.row(self.runtime.definition);
-        // A full row would leave the index, so this one never becomes full.
-        let arrival = self.rows.arrival(home, &waiting.term, slot, u32::MAX)?;
+        let arrival = self.runtime.rows(home)?.arrival(&waiting.term, slot, Arrival::NEVER_FULL);
         let ok = matches!(arrived.ended, Ended::Returned(_));
         let arrival = Arrival { ok, value: codec::pack_row(arrived), ..arrival };
-        self.rows.arrive(home, &key, &arrival).await
+        self.runtime.rows(home)?.arrive(&key, &arrival).await
     }
 
-    /// Takes an ended wait out of the run index, by filling a slot after those of its branches.
+    /// Cancels the timer of a wait that has ended.
     pub(crate) async fn close(self, waiting: &Waiting) -> Result<(), Fault> {
-        let (home, key) = waiting.row(self.runtime.definition);
-        let arrival = self.rows.arrival(home, &waiting.term, waiting.frame.of, 1)?;
-        self.rows.arrive(home, &key, &arrival).await.map(drop)
-    }
-
-    /// Schedules a sweep for a wait, if the wait is in the run index. `looked_at` is when sweeps began to
-    /// look at it.
-    pub(crate) async fn postpone(
-        self,
-        key: &RowKey,
-        at: Timestamp,
-        looked_at: Timestamp,
-    ) -> Result<(), Fault> {
-        let table = &self.runtime.cloud(self.runtime.definition.home)?.table;
-        let look = Look { next: Check { part: self.runtime.part_of_waits(), at }, looked_at, inc: None };
-        Ok(backoff::store(|| table.postpone(key, look)).await?)
+        let (_, key) = waiting.row(self.runtime.definition);
+        Timers::of(self.runtime).cancel(&key, &waiting.term, waiting.frame.of).await
     }
 }
 

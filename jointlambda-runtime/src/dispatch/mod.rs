@@ -4,6 +4,7 @@
 
 mod chunks;
 pub(crate) mod fused;
+pub(crate) mod start;
 mod waits;
 
 use std::{collections::HashSet, mem, pin::pin};
@@ -71,19 +72,6 @@ impl From<FaultAt> for Fault {
 /// Dispatches the decided outcome of an instance, and every fan-in that this completes.
 pub(crate) async fn go_on(runtime: &Runtime, instance: Instance, settled: Settled) -> Result<(), FaultAt> {
     Dispatch::new(runtime, &instance.actor).run(instance.frames, settled).await
-}
-
-/// Dispatches the first continuation of a run. If the code that follows at once is broken, the run fails: its
-/// row already exists.
-pub(crate) async fn begin(runtime: &Runtime, root: Instance, first: Settled) -> Result<(), Fault> {
-    let (actor, objects) = (root.actor.clone(), root.objects);
-    match go_on(runtime, root, first).await {
-        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
-            let failure = Failure::new("the start", Vec::new(), fault.to_string(), 1);
-            fail_around(runtime, &actor, frames, failure, objects).await
-        }
-        done => Ok(done?),
-    }
 }
 
 /// Continues from a due fan-in, for a sweep or a client. Neither has an event that would be delivered again.

@@ -55,7 +55,7 @@ impl<'r> Batches<'r> {
     pub(crate) async fn flush(self, actor: &Actor, batch: Batch, delivery: Delivery) -> Result<(), Fault> {
         let Batches { runtime, decider, sender } = self;
         let (def, gathers) = runtime.batch_function(batch.function)?;
-        let now = runtime.cloud(def.on)?.table.now();
+        let now = runtime.rows(def.on)?.now();
         let early = Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms));
         if !early.is_zero() {
             backoff::pause(early).await;
@@ -136,8 +136,8 @@ impl<'r> Batches<'r> {
     /// Closes a row, and returns it, unless it was closed for another event.
     async fn seal(self, actor: &Actor, batch: Batch) -> Result<Option<Row>, Fault> {
         let (def, gathers) = self.runtime.batch_function(batch.function)?;
-        let (rows, key) = (self.decider.rows, batch_key(self.runtime, &batch));
-        let Some(row) = rows.get(def.on, &key).await? else { return Ok(None) };
+        let (rows, key) = (self.runtime.rows(def.on)?, batch_key(self.runtime, &batch));
+        let Some(row) = rows.get(&key).await? else { return Ok(None) };
         let is_ours = |row: &Row| {
             let body = row.body.as_deref().unwrap_or_default();
             codec::unpack_row::<Seal>(body, "a batch row").map(|seal| seal.event == actor.event)
@@ -146,10 +146,10 @@ impl<'r> Batches<'r> {
             return Ok(is_ours(&row)?.then_some(row));
         }
         let seal = codec::pack_row(&Seal { event: actor.event });
-        match rows.create(def.on, &key, &actor.term, seal).await? {
+        match rows.create(&key, &actor.term, seal).await? {
             Some(row) => Ok(is_ours(&row)?.then_some(row)),
             None if row.slots.len() >= gathers.size as usize => Ok(Some(row)),
-            None => rows.get(def.on, &key).await,
+            None => rows.get(&key).await,
         }
     }
 

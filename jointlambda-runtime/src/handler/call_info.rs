@@ -28,16 +28,9 @@ struct Rows {
     call: Option<Instance>,
 }
 
-/// What a function that runs for this instance may know.
-pub(crate) fn about(runtime: &Runtime, instance: &Instance) -> About {
-    let home = Rows { runtime: runtime.clone(), instance: instance.clone(), call: None };
-    About::of(Arc::new(home))
-}
-
-/// What a function may know that runs for `call`, a part of the instance.
-pub(crate) fn about_inside(runtime: &Runtime, instance: &Instance, call: &Instance) -> About {
-    let home = Rows { runtime: runtime.clone(), instance: instance.clone(), call: Some(call.clone()) };
-    About::of(Arc::new(home))
+/// What a function may know that runs for this instance, or for `call`, a part of it.
+pub(crate) fn about(runtime: &Runtime, instance: &Instance, call: Option<&Instance>) -> About {
+    About::of(Arc::new(Rows { runtime: runtime.clone(), instance: instance.clone(), call: call.cloned() }))
 }
 
 /// The id of a call. It derives from the run that was started first, also in a redrive of that run.
@@ -73,7 +66,7 @@ impl Home for Rows {
 
     fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>> {
         async {
-            let row = Cleaner::of(&self.runtime).run_row(&self.instance.actor).await?;
+            let row = self.runtime.home_rows().run_of(&self.instance.actor).await?;
             let body =
                 row.and_then(|row| row.body).ok_or_else(|| Fault::Poison("the run is gone".to_owned()))?;
             Ok(codec::unpack_row::<RunRecord>(&body, "a run row")?.key)

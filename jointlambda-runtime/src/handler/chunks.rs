@@ -2,11 +2,11 @@
 //! The calls that end their branches arrive together, when all calls have ended. The others continue one by
 //! one.
 
-use std::{iter, pin::pin, sync::Arc, time::Duration};
+use std::{iter, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::join_all};
 
-use super::{Order, Receiver};
+use super::call::{Order, Read, Receiver};
 use crate::{
     backend::Delivery,
     commit::Settled,
@@ -43,7 +43,7 @@ impl Receiver<'_> {
             .map(|(number, (instance, call))| {
                 let read = read.clone();
                 let settled = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
-                self.member(instance, call, order, delivery, settled)
+                self.member(instance, call, order, delivery, settled.boxed())
             })
             .collect();
         let (mut ended, mut done) = (Vec::new(), Ok(()));
@@ -64,7 +64,7 @@ impl Receiver<'_> {
         call: Call,
         order: Order,
         delivery: Delivery,
-        read: impl Future<Output = Result<Option<Settled>, Fault>>,
+        read: Read<'_>,
     ) -> Result<Option<End>, Fault> {
         if self.runtime.callee(call.node)?.1.at_most_once {
             // Only a newer version of the program declares `at_most_once`, and the event is older.
@@ -105,9 +105,9 @@ impl Receiver<'_> {
         call: &Call,
         order: Order,
         delivery: Delivery,
-        read: impl Future<Output = Result<Option<Settled>, Fault>>,
+        read: Read<'_>,
     ) -> Result<Option<Settled>, Fault> {
-        let found = self.run_unless_settled(instance, call, order, delivery, pin!(read)).await?;
+        let found = self.run_unless_settled(instance, call, order, delivery, read).await?;
         // No call of a chunk continues in its process, so there is nothing to follow.
         Ok(self.decide(instance, found).await?.map(|(settled, _)| settled))
     }

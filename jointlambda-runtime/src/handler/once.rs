@@ -10,7 +10,7 @@ use crate::{
     definition::FunctionDef,
     error::Fault,
     runtime::{Runtime, clocks::APART_MS},
-    store::{instance::Instance, rows::Rows},
+    store::instance::Instance,
     time::Timestamp,
 };
 
@@ -41,7 +41,7 @@ pub(crate) async fn begin(
     let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
     let ours = Begun { by: fastrand::u64(..), at, until };
     let (key, body) = (instance.row().begun(), codec::pack_row(&ours));
-    let there = Rows::of(runtime).create(function.on, &key, &instance.actor.term, body).await?;
+    let there = runtime.rows(function.on)?.create(&key, &instance.actor.term, body).await?;
     let Some(row) = there else { return Ok(()) };
     let begun: Begun = codec::unpack_row(&row.body.unwrap_or_default(), "the beginning of a call")?;
     if begun == ours {

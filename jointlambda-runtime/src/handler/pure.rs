@@ -5,38 +5,21 @@
 //! effect, branches, a wait, or the end. Only that is committed. So every rule for an instance also holds for
 //! a line, and after a crash the next copy starts again with the first call.
 
-use futures_util::future::join;
-use tokio::time::Instant;
+use std::borrow::Cow;
 
 use crate::{
-    backend::Delivery,
-    commit::{
-        Decider, Settled,
-        execute::{Answer, Loaded},
-    },
+    commit::{Decider, execute::Loaded},
     error::Fault,
-    handler::{attempts, call_info},
     lang::machine::{Input, Outcome},
     store::instance::{Instance, Ran},
-    timer::retry,
     wire::{
-        envelope::{Call, Continuation},
+        envelope::{Call, Continuation, Frame},
         stamp::Inside,
     },
 };
 
 /// How many calls of a line its row describes at most.
 const MAX_RECORDED: usize = 64;
-
-/// The result of a line whose first call has returned.
-pub(crate) enum LineResult {
-    /// The line has ended.
-    CompletedLine(CompletedLine),
-    /// Another copy was faster, or the run was cancelled.
-    Settled(Settled),
-    /// One of its calls is retried later, and with it the whole line.
-    Later,
-}
 
 /// The end of a line.
 pub(crate) struct CompletedLine {
@@ -48,52 +31,56 @@ pub(crate) struct CompletedLine {
     pub(crate) line: Vec<Inside>,
 }
 
-/// Continues after the first call of a line, until what follows is not part of the line. `call` is the first
-/// call, and `end` is when this delivery must have ended.
-pub(crate) async fn go_on(
-    decider: Decider<'_>,
-    instance: &Instance,
-    call: &Call,
-    (mut outcome, mut loaded): (Outcome, Loaded),
-    (delivery, end): (Delivery, Instant),
-) -> Result<LineResult, Fault> {
-    let runtime = decider.runtime;
-    let (mut at, mut line) = (instance.clone(), Vec::new());
-    loop {
+/// The position in a line. A call that is not `pure` is a line of one.
+pub(super) struct Line<'a> {
+    /// The place of the current call.
+    pub(super) at: Cow<'a, Instance>,
+    /// The current call.
+    pub(super) call: Cow<'a, Call>,
+    /// The frames around it, with the variables that were loaded for earlier calls.
+    pub(super) frames: Cow<'a, [Frame]>,
+    /// The calls that have returned.
+    returned: Vec<Inside>,
+}
+
+impl<'a> Line<'a> {
+    pub(super) fn begin(instance: &'a Instance, first: &'a Call) -> Self {
+        let frames = Cow::Borrowed(&instance.frames[..]);
+        Line { at: Cow::Borrowed(instance), call: Cow::Borrowed(first), frames, returned: Vec::new() }
+    }
+
+    /// The place of the current call, unless that is the first one.
+    pub(super) fn inner_call(&self) -> Option<&Instance> {
+        (!self.returned.is_empty()).then_some(&self.at)
+    }
+
+    /// Runs the glue on the outcome of the current call. Moves to the next call of the line, or returns the end
+    /// of the line.
+    pub(super) fn advance(
+        &mut self,
+        decider: Decider<'_>,
+        outcome: Outcome,
+        loaded: Loaded,
+    ) -> Result<Option<CompletedLine>, Fault> {
+        let at = self.at.to_mut();
         at.ran = Ran { times: outcome.times, is_err: outcome.is_err };
-        if line.len() < MAX_RECORDED {
-            line.push(recorded(&at));
+        if self.returned.len() < MAX_RECORDED {
+            self.returned.push(recorded(at));
         }
-        let frames = loaded.0.clone();
-        let next = match decider.compute_continuation(&at, Input::One(outcome.value), loaded)? {
-            Continuation::Call(next) if runtime.node(at.node)?.line.contains(&next.node) => next,
+        self.frames = Cow::Owned(loaded.0.clone());
+        match decider.compute_continuation(at, Input::One(outcome.value), loaded)? {
+            Continuation::Call(next) if decider.runtime.node(at.node)?.line.contains(&next.node) => {
+                (at.node, at.turns) = (next.node, next.turns.clone());
+                self.call = Cow::Owned(next);
+                Ok(None)
+            }
             continuation => {
                 // The stamp describes a single call.
-                let line = if line.len() > 1 { line } else { Vec::new() };
-                return Ok(LineResult::CompletedLine(CompletedLine { continuation, ran: at.ran, line }));
+                let line =
+                    if self.returned.len() > 1 { std::mem::take(&mut self.returned) } else { Vec::new() };
+                Ok(Some(CompletedLine { continuation, ran: at.ran, line }))
             }
-        };
-        (at.node, at.turns) = (next.node, next.turns);
-        let (node, function) = runtime.callee(at.node)?;
-        let args = decider.values.fetch(&at.actor.of, &next.args).await?;
-        let (about, decided) =
-            (call_info::about_inside(runtime, instance, &at), || decider.settled(instance));
-        let failed = || attempts::failed(runtime, &at, function);
-        let delivery = Delivery { remaining: end.saturating_duration_since(Instant::now()), ..delivery };
-        let (answer, fetched) = join(
-            decider.executor.call(node, &args, delivery, &about, decided, failed),
-            decider.executor.load(&at.actor.of, node.resume, &frames, next.vars),
-        )
-        .await;
-        loaded = fetched?;
-        outcome = match answer? {
-            Answer::Returned(outcome) => outcome,
-            Answer::Decided(settled) => return Ok(LineResult::Settled(settled)),
-            Answer::Again(again) => match retry::schedule_retry(runtime, instance, call, again).await? {
-                Some(outcome) => outcome,
-                None => return Ok(LineResult::Later),
-            },
-        };
+        }
     }
 }
 

@@ -14,4 +14,5 @@ pub mod plain;
 #[doc(hidden)]
 pub mod private;
 pub mod state;
+pub mod untyped;
 pub mod wait;

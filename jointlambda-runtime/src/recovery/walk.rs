@@ -289,8 +289,7 @@ impl<'a> RepairVisitor<'a> {
 
     /// Whether a time is further in the future than the tables' clocks may differ.
     fn is_in_future(&self, at: Timestamp) -> bool {
-        let home = self.runtime.clouds.get(usize::from(self.runtime.definition.home));
-        home.is_some_and(|home| at > home.table.now().saturating_add(APART_MS))
+        at > self.runtime.home_rows().now().saturating_add(APART_MS)
     }
 
     /// Whether the outcome of an instance ends its branch.

@@ -12,16 +12,11 @@ use jointlambda_providers::Provider;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backend::Table,
-    backoff,
-    error::Fault,
     runtime::{LONGEST, Runtime, actor::Actor},
     time::Timestamp,
     wire::envelope::{Stamp, Term},
 };
 
-/// How often a table is asked for the time before the process goes on without it.
-const TIME_TRIES: usize = 3;
 /// From which difference on, in milliseconds, two tables' clocks are reported as apart.
 pub(crate) const APART_MS: u64 = 10_000;
 
@@ -41,7 +36,8 @@ pub(crate) const EVENTS_LEFT_FOR: Duration = {
     Duration::from_secs(longest_s as u64)
 };
 
-fn replaced_before(earliest: Option<Timestamp>) -> Timestamp {
+/// A new run row replaces a row of the same key that expired before this time.
+pub(crate) fn replaced_before(earliest: Option<Timestamp>) -> Timestamp {
     earliest.map_or(0, |now| now.saturating_sub(REPLACED_AFTER.as_millis() as u64))
 }
 
@@ -114,29 +110,6 @@ impl Runtime {
             ran: 0,
             is_err: false,
         }
-    }
-
-    /// Asks a table for its time before anything is decided by it. A slow answer, such as the first one of a
-    /// connection, does not count.
-    pub(crate) async fn learn_time(&self, table: &dyn Table) -> Result<(), Fault> {
-        for _ in 0..TIME_TRIES {
-            if table.known_time().is_some() {
-                break;
-            }
-            backoff::store(|| table.ask_time()).await?;
-        }
-        Ok(())
-    }
-
-    /// A new run row replaces a row of the same key that expired before this time.
-    pub(crate) fn replaced_before(&self) -> Timestamp {
-        replaced_before(self.earliest())
-    }
-
-    /// Like [`replaced_before`](Self::replaced_before), for a table that the workflow no longer uses. Its
-    /// clock counts as well.
-    pub(crate) fn replaced_before_in(&self, table: &dyn Table) -> Timestamp {
-        replaced_before(self.earliest().into_iter().chain(table.known_time()).min())
     }
 
     /// Asks every table that has not answered yet for its time. Unreachable tables are skipped.

@@ -4,6 +4,7 @@ pub(crate) mod actor;
 pub(crate) mod batch_loads;
 pub(crate) mod circuit_breaker;
 pub(crate) mod clocks;
+mod options;
 pub mod pace;
 pub(crate) mod process;
 pub(crate) mod resend_policy;
@@ -13,7 +14,7 @@ use std::{fmt, ops::Deref, sync::Arc, time::Duration};
 use tokio::sync::Mutex;
 
 use crate::{
-    backend::{Backend, Band, Check, IndexPart, Table},
+    backend::Backend,
     definition::{
         BatchDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex,
         fusion_plan::{Fusion, Processes},
@@ -21,117 +22,16 @@ use crate::{
     error::Fault,
     id::DeploymentId,
     lang::machine::{Code, Workflow},
-    runtime::{batch_loads::BatchLoads, circuit_breaker::CircuitBreaker, pace::Pace, resend_policy::Repeats},
+    runtime::{batch_loads::BatchLoads, circuit_breaker::CircuitBreaker, resend_policy::Repeats},
     time::Timestamp,
     wire::{
         envelope::{Arrived, CloudSet, Term},
-        keys::{Keys, TAG},
+        keys::TAG,
     },
 };
 use jointlambda_providers::Prices;
 
-/// The settings of a deployment.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Options {
-    /// How long rows stay after they are written. They always stay until the run's deadline has passed and
-    /// everything that still runs then has ended. Later events are dropped unread. So no event of a run
-    /// outlives the rows that make it harmless.
-    pub retention: Duration,
-    /// How long after the start of a run a sweep first looks at it, if it has not ended. After that, sweeps
-    /// look at it each time its age has grown by a quarter, and at least once an hour. If a run only waits
-    /// for a time or for answers, they look once a day. After a wait, the age is counted from zero again.
-    ///
-    /// If one delivery of a call takes no longer than this time, the call is first sent again when it has
-    /// been open this long. A longer call is not sent again while its platform may still deliver its event:
-    /// that is the time of all deliveries and the pauses between them. Each repetition waits twice as long as
-    /// the one before it.
-    pub check_after: Duration,
-    /// How long after its start an open run fails.
-    pub deadline: Duration,
-    /// The secrets that sign envelopes and tickets.
-    pub keys: Keys,
-    /// Whether a function's process also runs the next call, if both functions allow it.
-    pub fusion: Fusion,
-    /// The workflow with the placement of this deployment, if that differs from the workflow's own.
-    pub(crate) placed: Option<&'static Definition>,
-    /// Simulated times that are added to the real times of functions.
-    pub(crate) pace: Option<Pace>,
-    /// Whether ended runs stay in the run index until a sweep has exported them.
-    pub(crate) is_exported: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Options {
-            retention: Duration::from_secs(8 * 24 * 3600),
-            check_after: Duration::from_secs(60),
-            deadline: Duration::from_secs(7 * 24 * 3600),
-            keys: Keys::default(),
-            fusion: Fusion::default(),
-            placed: None,
-            pace: None,
-            is_exported: false,
-        }
-    }
-}
-
-impl Options {
-    /// Sets [`retention`](Self::retention).
-    #[must_use]
-    pub fn retention(self, retention: Duration) -> Self {
-        Options { retention, ..self }
-    }
-
-    /// Sets [`check_after`](Self::check_after).
-    #[must_use]
-    pub fn check_after(self, check_after: Duration) -> Self {
-        Options { check_after, ..self }
-    }
-
-    /// Sets [`deadline`](Self::deadline).
-    #[must_use]
-    pub fn deadline(self, deadline: Duration) -> Self {
-        Options { deadline, ..self }
-    }
-
-    /// Sets [`keys`](Self::keys).
-    #[must_use]
-    pub fn keys(self, keys: Keys) -> Self {
-        Options { keys, ..self }
-    }
-
-    /// Sets [`fusion`](Self::fusion).
-    #[must_use]
-    pub fn fusion(self, fusion: Fusion) -> Self {
-        Options { fusion, ..self }
-    }
-
-    /// Makes sweeps export each run once, after it has ended: see [`Runtime::sweep_and_export`]. All
-    /// functions and clients of a deployment need the same setting. It costs one read for each call, and two
-    /// writes for each run.
-    #[must_use]
-    pub fn exported(self) -> Self {
-        Options { is_exported: true, ..self }
-    }
-
-    /// Uses a definition with another placement, which [`Definition::placed`] made from the workflow's own.
-    #[must_use]
-    pub fn placed(self, definition: &'static Definition) -> Self {
-        Options { placed: Some(definition), ..self }
-    }
-
-    /// The workflow `W` as this deployment has it.
-    pub fn definition_of<W: Workflow>(&self) -> &'static Definition {
-        self.placed.unwrap_or_else(W::definition)
-    }
-
-    /// The same for a simulation, where functions take as long as `pace` says.
-    #[must_use]
-    pub fn pace(self, pace: Pace) -> Self {
-        Options { pace: Some(pace), ..self }
-    }
-}
+pub use self::options::Options;
 
 /// A workflow and the clouds where it is deployed. A clone is cheap: each call has one.
 #[derive(Clone)]
@@ -184,8 +84,6 @@ pub(crate) const LONGEST: Duration = Duration::from_secs(300 * 365 * 24 * 3600);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 /// How many parts of a run one look may read. A larger run is looked at less often.
 const PARTS: u64 = 4_096;
-/// How long sweeps look at a run before older ones.
-const YOUNG_FOR: Duration = Duration::from_secs(8 * 60);
 
 impl Runtime {
     /// The workflow `W` on `clouds`, which are in the order of the definition.
@@ -347,22 +245,6 @@ impl Runtime {
         all.min().unwrap_or(0)
     }
 
-    /// The part of the run index for a run of this age.
-    pub(crate) fn part_of(&self, age_ms: u64) -> IndexPart {
-        let is_young = age_ms < YOUNG_FOR.as_millis() as u64;
-        IndexPart { deployment: self.deployment, band: if is_young { Band::Young } else { Band::Old } }
-    }
-
-    /// The part of the run index for waits.
-    pub(crate) fn part_of_waits(&self) -> IndexPart {
-        IndexPart { deployment: self.deployment, band: Band::Waits }
-    }
-
-    /// The part of the run index where runs are that have ended, and wait to be exported.
-    pub(crate) fn part_of_ended(&self) -> IndexPart {
-        IndexPart { deployment: self.deployment, band: Band::Ended }
-    }
-
     /// Whether runs of this workflow may wait for a time, for answers, or to try a call again.
     pub(crate) fn has_waits(&self) -> bool {
         let mut nodes = (0..self.definition.nodes.len()).map(NodeIndex::from);
@@ -370,17 +252,14 @@ impl Runtime {
             || self.definition.functions.iter().any(FunctionDef::is_tried_again)
     }
 
-    /// The next check of a run that a sweep looks at now.
-    pub(crate) fn next_check(&self, term: &Term, now: Timestamp) -> Check {
+    /// When to check a run next, after a check at `now`.
+    pub(crate) fn next_check(&self, term: &Term, now: Timestamp) -> Timestamp {
         self.check_at(term, now, now.saturating_add(self.pause(now.saturating_sub(term.started_at))))
     }
 
-    /// The entry in the run index for a run whose next check is at `next`.
-    pub(crate) fn check_at(&self, term: &Term, now: Timestamp, next: Timestamp) -> Check {
-        // At the latest at the deadline. After the deadline, soon.
-        let last = if term.deadline > now { term.deadline } else { now.saturating_add(self.pause(0)) };
-        let at = next.min(last);
-        Check { part: self.part_of(at.saturating_sub(term.started_at)), at }
+    /// When to check a run whose check is wanted at `next`: at the latest at its deadline, and soon after that.
+    pub(crate) fn check_at(&self, term: &Term, now: Timestamp, next: Timestamp) -> Timestamp {
+        next.min(if term.deadline > now { term.deadline } else { now.saturating_add(self.pause(0)) })
     }
 
     /// How soon to look at a run that has just continued from a wait, in milliseconds. This is a minute,
@@ -402,10 +281,10 @@ impl Runtime {
         Term { started_at: now, deadline: now.saturating_add(millis(self.options.deadline)), origin: None }
     }
 
-    /// When a row that is written now may disappear, for a run of this term.
-    pub(crate) fn expires_at(&self, table: &dyn Table, term: &Term) -> Timestamp {
+    /// When a row that is written at `now` may disappear, for a run of this term.
+    pub(crate) fn expires_at(&self, now: Timestamp, term: &Term) -> Timestamp {
         let last = term.deadline.saturating_add(self.afterwards());
-        last.max(table.now().saturating_add(millis(self.options.retention)))
+        last.max(now.saturating_add(millis(self.options.retention)))
     }
 
     /// How long after the deadline of a run its rows may still be needed, in milliseconds: by a function that

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backend::{Arrival, Row, rule::Verdict},
+    backend::{Arrival, ArrivalMode, Row, rule::Verdict},
     codec,
     definition::{BatchDef, FunctionDef, FunctionIndex},
     error::Fault,
@@ -66,25 +66,17 @@ pub(crate) struct Seal {
 }
 
 impl Sender<'_> {
-    /// Sends a message to its function, by an invocation or through a batch.
-    pub(crate) async fn send(self, one: &Outgoing) -> Result<(), Fault> {
-        match one.mode {
-            SendMode::Alone | SendMode::Again => self.invoke(one).await,
-            SendMode::Gather { since, again } => Box::pin(self.gather(one, since, again)).await,
-        }
-    }
-
     /// Adds a call, committed at `since`, to a batch, and makes sure that the batch is flushed. Idempotent.
     /// If the call is sent `again` and its batch is already under way, the call is also sent alone, because
     /// that batch may be lost.
-    async fn gather(self, one: &Outgoing, since: Timestamp, again: bool) -> Result<(), Fault> {
+    pub(super) async fn gather(self, one: &Outgoing, since: Timestamp, again: bool) -> Result<(), Fault> {
         let runtime = self.runtime;
         let mut functions = runtime.definition.functions.iter();
         let index = functions.position(|def| std::ptr::eq(def, one.function));
         let unknown = || Fault::Poison(format!("`{}` is of another workflow", one.function.name));
         let function = FunctionIndex::from(index.ok_or_else(unknown)?);
         let (def, gathers) = runtime.batch_function(function)?;
-        let table = &runtime.cloud(def.on)?.table;
+        let table = runtime.rows(def.on)?;
         let (slot, member) = self.slot(one, def, gathers).await?;
         let value = codec::pack_row(&member);
         let Task::Call(Call { gathers: first, .. }) = one.envelope.task else {
@@ -96,11 +88,11 @@ impl Sender<'_> {
         let first = batch.index;
         // The rows after the first one, read when they are needed.
         let mut others: Option<VecDeque<u32>> = None;
-        let arrival = self.rows.arrival(def.on, &one.envelope.term, slot, gathers.size)?;
-        let arrival = Arrival { value, only_open: true, ..arrival };
+        let arrival = table.arrival(&one.envelope.term, slot, gathers.size);
+        let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
         loop {
             let key = batch_key(self.runtime, &batch);
-            let answer = self.rows.arrive(def.on, &key, &arrival).await?;
+            let answer = table.arrive(&key, &arrival).await?;
             if answer.fresh {
                 runtime.batch_loads.found(function, epoch, batch.index == first, answer.filled == 1);
                 if arrival.rule().step(answer.counters(), true, true) == Verdict::Due {
@@ -116,7 +108,7 @@ impl Sender<'_> {
                 let is_full = arrival.rule().is_due(answer.counters());
                 let row = match answer.row {
                     Some(row) => row,
-                    None => self.rows.get(def.on, &key).await?.unwrap_or_default(),
+                    None => table.get(&key).await?.unwrap_or_default(),
                 };
                 if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
                     // The member is in the row. The copy that added it may have crashed right after that.
@@ -160,7 +152,7 @@ impl Sender<'_> {
             let some: Vec<u32> = rows.iter().copied().take(ROWS_PER_READ).collect();
             let keys: Vec<_> =
                 some.iter().map(|&index| batch_key(self.runtime, &Batch { index, ..batch })).collect();
-            let read = self.rows.get_many(def.on, &keys).await?;
+            let read = self.runtime.rows(def.on)?.get_many(&keys).await?;
             match read.iter().position(fits) {
                 Some(at) => {
                     rows.drain(..=at);

@@ -50,7 +50,7 @@ pub(crate) async fn send(runtime: &Runtime, actor: &Actor, gate: &RowKey, wait: 
 /// Waits until a time has come according to all reachable tables, if that is soon. Returns whether it has
 /// come.
 pub(crate) async fn wait_until(runtime: &Runtime, until: Timestamp) -> Result<bool, Fault> {
-    runtime.learn_time(&*runtime.cloud(runtime.definition.home)?.table).await?;
+    runtime.home_rows().learn_time().await?;
     runtime.ask_all_times().await;
     let left = left(runtime, until);
     if left > EARLY {

@@ -33,7 +33,10 @@ fn events(
     (actor, frames, objects): (&Actor, &[Frame], CloudSet),
     continuation: &Continuation,
 ) -> Option<Vec<Invocation>> {
-    let home = runtime.cloud(home).ok().filter(|home| home.table.invokes())?;
+    if !runtime.rows(home).ok()?.sends_events() {
+        return None;
+    }
+    let home = runtime.cloud(home).ok()?;
     if let Continuation::Call(call) = continuation
         && process.is_some_and(|process| process.takes(runtime, call))
     {

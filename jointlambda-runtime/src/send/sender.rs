@@ -1,4 +1,4 @@
-//! Invokes functions on one of their clouds. `send/batch.rs` sends messages that gather in batches.
+//! Sends messages to functions, and fails over between their clouds.
 
 use std::{iter, time::Duration};
 
@@ -11,7 +11,7 @@ use crate::{
     definition::{FunctionDef, NodeDef},
     error::Fault,
     runtime::{Runtime, actor::Actor},
-    store::{instance::Instance, rows::Rows},
+    store::instance::Instance,
     time::Timestamp,
     timing,
     wire::envelope::{Call, CloudSet, Envelope, EventId, Frame, Task},
@@ -62,12 +62,19 @@ pub(crate) struct OpenCall {
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'r> {
     pub(crate) runtime: &'r Runtime,
-    pub(crate) rows: Rows<'r>,
 }
 
 impl<'r> Sender<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Sender { runtime, rows: Rows::of(runtime) }
+        Sender { runtime }
+    }
+
+    /// Sends a message to its function, by an invocation or through a batch.
+    pub(crate) async fn send(self, one: &Outgoing) -> Result<(), Fault> {
+        match one.mode {
+            SendMode::Alone | SendMode::Again => self.invoke(one).await,
+            SendMode::Gather { since, again } => Box::pin(self.gather(one, since, again)).await,
+        }
     }
 
     /// Sends a call as an event of its own, for example after its batch was given up.

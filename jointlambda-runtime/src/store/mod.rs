@@ -1,7 +1,11 @@
 //! The only way to tables and object stores. It names the rows, retries requests, and sets expiry times.
 
+#![expect(clippy::disallowed_methods, reason = "this is the one place for requests to stores")]
+
 pub(crate) mod instance;
 #[doc(hidden)]
 pub mod layout;
 pub(crate) mod payload;
 pub(crate) mod rows;
+pub(crate) mod runs;
+pub(crate) mod timers;

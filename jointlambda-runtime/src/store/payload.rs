@@ -19,9 +19,9 @@ use crate::{
     codec,
     definition::{CloudIndex, NodeIndex},
     error::{Fault, StoreError},
-    id::{Digest, Incarnation, ObjectKey, RowKey},
+    id::{Digest, Incarnation, ObjectKey, ObjectsOf, RowKey},
     runtime::{Runtime, actor::Actor},
-    store::{instance::join_home, rows::Rows},
+    store::instance::join_home,
     wire::{
         continuation::PartMut,
         envelope::{Arrived, CloudSet, Continuation, Ended, Frame, Place, Stored, Value, path},
@@ -95,12 +95,11 @@ pub(crate) fn fits_batch(prices: &Prices, len: usize, size: usize) -> bool {
 #[derive(Clone, Copy)]
 pub(crate) struct Values<'r> {
     runtime: &'r Runtime,
-    rows: Rows<'r>,
 }
 
 impl<'r> Values<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Values { runtime, rows: Rows::of(runtime) }
+        Values { runtime }
     }
 
     /// Reads the bytes of a value, from wherever it is stored.
@@ -112,7 +111,7 @@ impl<'r> Values<'r> {
         let bytes = match stored.place {
             Place::Row | Place::Output => {
                 let key = RowKey::value(of, &stored.digest);
-                self.rows.get(stored.cloud, &key).await?.and_then(|row| row.body)
+                self.runtime.rows(stored.cloud)?.get(&key).await?.and_then(|row| row.body)
             }
             Place::Object | Place::Result => {
                 let (objects, key) = (&self.runtime.cloud(stored.cloud)?.objects, object_key(of, stored));
@@ -137,7 +136,7 @@ impl<'r> Values<'r> {
             values.iter().filter_map(in_row).map(|stored| RowKey::value(of, &stored.digest)).collect();
         let mut rows = Vec::new().into_iter();
         if !keys.is_empty() {
-            rows = self.rows.get_many(home, &keys).await?.into_iter();
+            rows = self.runtime.rows(home)?.get_many(&keys).await?.into_iter();
         }
         stream::iter(values)
             .map(|value| {
@@ -166,7 +165,7 @@ impl<'r> Values<'r> {
         match place {
             Place::Row | Place::Output => {
                 let key = RowKey::value(&actor.of, &stored.digest);
-                self.rows.create(cloud, &key, &actor.term, bytes).await?;
+                self.runtime.rows(cloud)?.create(&key, &actor.term, bytes).await?;
             }
             Place::Object | Place::Result => {
                 actor.note_object(cloud);
@@ -175,6 +174,31 @@ impl<'r> Values<'r> {
             }
         }
         Ok(Value::Stored(stored))
+    }
+
+    /// Deletes objects of a run from some clouds.
+    pub(crate) async fn delete(
+        self,
+        of: &Incarnation,
+        which: ObjectsOf,
+        from: CloudSet,
+    ) -> Result<(), Fault> {
+        let runtime = self.runtime;
+        let clouds = || (0..runtime.clouds.len()).map(CloudIndex::from);
+        let from: CloudSet = clouds()
+            .filter(|&cloud| from.contains(cloud))
+            .map(|cloud| runtime.canonical_cloud(cloud))
+            .collect();
+        for cloud in clouds().filter(|&cloud| from.contains(cloud)) {
+            let objects = &runtime.cloud(cloud)?.objects;
+            backoff::store(|| objects.delete_run(of, which)).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the object store of a cloud can be read, with a single request.
+    pub(crate) async fn probe(self, cloud: CloudIndex, key: &ObjectKey) -> Result<(), StoreError> {
+        self.runtime.clouds[usize::from(cloud)].objects.get(key, 0).await.map(drop)
     }
 
     /// Stores the large parts of a continuation, so that every resulting envelope fits the limit of every

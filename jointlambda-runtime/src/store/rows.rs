@@ -1,100 +1,189 @@
-//! Reads and writes rows for the protocol. Requests are retried while a store fails, and rows stay as long as
-//! an event of their run may need them.
+//! Reads and writes the rows of one table. Requests are retried while the store fails, and rows stay as long
+//! as an event of their run may need them.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use jointlambda_providers::bounds::SLOTS;
 
 use crate::{
-    backend::{Arrival, Arrived, Created, Invocation, NewRow, Row, Sent, StoreError, Table},
+    backend::{Arrival, Arrived, Created, Invocation, NewRow, Page, Row, Sent, StoreError, Table},
     backoff,
     definition::CloudIndex,
     error::Fault,
-    id::RowKey,
-    runtime::Runtime,
+    id::{RowKey, RunId},
+    runtime::{Runtime, clocks::replaced_before},
+    time::Timestamp,
     wire::envelope::Term,
 };
 
-/// Creates a row, and sends these events with it, if there are any, and the row is new.
-pub(crate) async fn create(
-    table: &dyn Table,
-    key: &RowKey,
-    row: &NewRow,
-    with: &[Invocation],
-) -> Result<(Created, Sent), StoreError> {
-    backoff::store(|| async {
-        match with {
-            [] => Ok((table.create(key, row.clone()).await?, Sent::No)),
-            events => table.create_and_invoke(key, row.clone(), events).await,
-        }
-    })
-    .await
-}
+/// How often a table is asked for the time before the process continues without it.
+const TIME_TRIES: usize = 3;
 
-/// The tables of a workflow's clouds.
+/// The rows of one table.
 #[derive(Clone, Copy)]
 pub(crate) struct Rows<'r> {
-    runtime: &'r Runtime,
+    pub(super) runtime: &'r Runtime,
+    pub(super) table: &'r dyn Table,
+}
+
+impl Runtime {
+    /// The rows of a cloud.
+    pub(crate) fn rows(&self, on: CloudIndex) -> Result<Rows<'_>, Fault> {
+        Ok(Rows::of(self, &*self.cloud(on)?.table))
+    }
+
+    /// The rows of the home cloud, where run rows and timers are.
+    pub(crate) fn home_rows(&self) -> Rows<'_> {
+        Rows::of(self, &*self.clouds[usize::from(self.definition.home)].table)
+    }
 }
 
 impl<'r> Rows<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Rows { runtime }
+    /// The rows of any table, for example of an earlier deployment.
+    pub(crate) fn of(runtime: &'r Runtime, table: &'r dyn Table) -> Self {
+        Rows { runtime, table }
     }
 
-    /// Reads a row of a cloud's table.
-    pub(crate) async fn get(self, on: CloudIndex, key: &RowKey) -> Result<Option<Row>, Fault> {
-        let table = &self.runtime.cloud(on)?.table;
-        Ok(backoff::store(|| table.get(key)).await?)
+    /// Reads a row.
+    pub(crate) fn get(self, key: &'r RowKey) -> BoxFuture<'r, Result<Option<Row>, Fault>> {
+        Box::pin(async move { Ok(backoff::store(|| self.table.get(key)).await?) })
     }
 
     /// Reads several rows, in the order of their keys.
-    pub(crate) async fn get_many(self, on: CloudIndex, keys: &[RowKey]) -> Result<Vec<Option<Row>>, Fault> {
-        let table = &self.runtime.cloud(on)?.table;
-        Ok(backoff::store(|| table.get_many(keys)).await?)
+    pub(crate) fn get_many(self, keys: &'r [RowKey]) -> BoxFuture<'r, Result<Vec<Option<Row>>, Fault>> {
+        Box::pin(async move { Ok(backoff::store(|| self.table.get_many(keys)).await?) })
+    }
+
+    /// Checks that the table can be read, with a single request.
+    pub(crate) async fn probe(self, key: &RowKey) -> Result<(), StoreError> {
+        self.table.get(key).await.map(drop)
     }
 
     /// Creates a row of a run, unless it exists. Returns the existing row.
-    pub(crate) async fn create(
-        self,
-        on: CloudIndex,
-        key: &RowKey,
-        term: &Term,
-        body: Bytes,
-    ) -> Result<Option<Row>, Fault> {
-        Ok(self.create_with(on, key, term, body, &[]).await?.0)
+    pub(crate) async fn create(self, key: &RowKey, term: &Term, body: Bytes) -> Result<Option<Row>, Fault> {
+        Ok(self.commit(key, term, body, &[]).await?.0)
     }
 
-    /// The same with events that are sent if the row is new.
-    pub(crate) async fn create_with(
+    /// Like [`create`](Self::create), with events that are sent in the same step if the row is new.
+    pub(crate) fn commit(
         self,
-        on: CloudIndex,
-        key: &RowKey,
+        key: &'r RowKey,
         term: &Term,
         body: Bytes,
-        with: &[Invocation],
-    ) -> Result<(Option<Row>, Sent), Fault> {
-        let table = &*self.runtime.cloud(on)?.table;
-        let expires_at = self.runtime.expires_at(table, term);
-        let row = NewRow { body, expires_at, ..NewRow::default() };
-        Ok(match create(table, key, &row, with).await? {
-            (Created::Exists(row), _) => (Some(row), Sent::No),
-            (Created::New, sent) => (None, sent),
+        events: &'r [Invocation],
+    ) -> BoxFuture<'r, Result<(Option<Row>, Sent), Fault>> {
+        self.insert(key, NewRow { body, expires_at: self.expires_at(term), ..NewRow::default() }, events)
+    }
+
+    pub(super) fn insert(
+        self,
+        key: &'r RowKey,
+        row: NewRow,
+        events: &'r [Invocation],
+    ) -> BoxFuture<'r, Result<(Option<Row>, Sent), Fault>> {
+        Box::pin(async move {
+            let request = || async {
+                match events {
+                    [] => Ok((self.table.create(key, row.clone()).await?, Sent::No)),
+                    events => self.table.create_and_invoke(key, row.clone(), events).await,
+                }
+            };
+            Ok(match backoff::store(request).await? {
+                (Created::Exists(row), _) => (Some(row), Sent::No),
+                (Created::New, sent) => (None, sent),
+            })
         })
     }
 
+    /// Whether [`commit`](Self::commit) can send events.
+    pub(crate) fn sends_events(self) -> bool {
+        self.table.invokes()
+    }
+
     /// An arrival without a value, at a row of a run with `of` slots.
-    pub(crate) fn arrival(self, on: CloudIndex, term: &Term, slot: u32, of: u32) -> Result<Arrival, Fault> {
-        let table = &self.runtime.cloud(on)?.table;
-        Ok(Arrival::at(slot, of, self.runtime.expires_at(&**table, term)))
+    pub(crate) fn arrival(self, term: &Term, slot: u32, of: u32) -> Arrival {
+        Arrival::at(slot, of, self.expires_at(term))
     }
 
     /// Fills a slot of a row.
-    pub(crate) async fn arrive(
+    pub(crate) fn arrive(
         self,
-        on: CloudIndex,
-        key: &RowKey,
-        arrival: &Arrival,
-    ) -> Result<Arrived, Fault> {
-        let table = &self.runtime.cloud(on)?.table;
-        Ok(backoff::store(|| table.arrive(key, arrival.clone())).await?)
+        key: &'r RowKey,
+        arrival: &'r Arrival,
+    ) -> BoxFuture<'r, Result<Arrived, Fault>> {
+        Box::pin(async move { Ok(backoff::store(|| self.table.arrive(key, arrival.clone())).await?) })
+    }
+
+    /// Tries to be the one caller that fills a slot. Returns whether this caller is.
+    pub(crate) async fn claim(self, key: &RowKey, term: &Term, slot: u32) -> Result<bool, Fault> {
+        let ours = Bytes::copy_from_slice(&fastrand::u64(..).to_be_bytes());
+        let arrival = Arrival { value: ours.clone(), ..self.arrival(term, slot, Arrival::NEVER_FULL) };
+        if self.arrive(key, &arrival).await?.fresh {
+            return Ok(true);
+        }
+        // The response to this same request may have been lost the first time.
+        Ok(self.get(key).await?.unwrap_or_default().slots.get(&slot) == Some(&ours))
+    }
+
+    /// Adds one to the counter that a row is. Returns the new count.
+    pub(crate) async fn increment(self, key: &RowKey, term: &Term) -> Result<u32, Fault> {
+        // A random slot: no other caller takes it, and a repeated request fills it only once.
+        let arrival = self.arrival(term, fastrand::u32(SLOTS..), Arrival::NEVER_FULL);
+        Ok(self.arrive(key, &arrival).await?.filled)
+    }
+
+    /// Reads a page of the keys of all run rows.
+    pub(crate) async fn runs(self, after: Option<&RowKey>, limit: usize) -> Result<Page, Fault> {
+        Ok(backoff::store(|| self.table.runs(after, limit)).await?)
+    }
+
+    /// Removes the rows of the incarnation that was started at this time.
+    pub(crate) async fn purge(self, run: &RunId, started_at: Timestamp) -> Result<(), Fault> {
+        Ok(backoff::store(|| self.table.purge(run, started_at)).await?)
+    }
+
+    /// Waits until the row may have changed.
+    pub(crate) async fn changed(self, key: &RowKey) {
+        self.table.changed(key).await;
+    }
+
+    /// The table's time. Until the table has responded, the time of this process.
+    pub(crate) fn now(self) -> Timestamp {
+        self.table.now()
+    }
+
+    /// Whether [`now`](Self::now) is the table's own time.
+    pub(crate) fn knows_time(self) -> bool {
+        self.table.known_time().is_some()
+    }
+
+    /// How many milliseconds the table's clock is ahead of this machine's.
+    pub(crate) fn ahead_ms(self) -> i64 {
+        self.table.ahead_ms()
+    }
+
+    /// Asks the table for its time before anything is decided by it. A slow response, such as the first one of
+    /// a connection, does not count.
+    pub(crate) fn learn_time(self) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            for _ in 0..TIME_TRIES {
+                if self.knows_time() {
+                    break;
+                }
+                backoff::store(|| self.table.ask_time()).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// When a row that is written now may disappear, for a run of this term.
+    pub(crate) fn expires_at(self, term: &Term) -> Timestamp {
+        self.runtime.expires_at(self.now(), term)
+    }
+
+    /// A new run row replaces one of this table that expired before this time. The table's own clock counts,
+    /// also if the workflow no longer uses the table.
+    pub(super) fn replaced_before(self) -> Timestamp {
+        replaced_before(self.runtime.earliest().into_iter().chain(self.table.known_time()).min())
     }
 }

@@ -1,20 +1,19 @@
 //! Exports runs that have ended. Until then they are in a part of the run index of their own, so that a collector that is
 //! down or slow holds up no run that is open.
 
-use std::collections::HashSet;
-
 use futures_util::{StreamExt, stream};
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{AT_ONCE, DAY_MS, Limits, PAGE, Sweeper, Swept};
 use crate::{
-    backend::{Check, Look, Row},
-    backoff::{self, is_past},
+    backend::{Band, Row},
+    backoff::is_past,
     codec,
     error::{Fault, chain},
     id::RowKey,
     recovery::traced::{Exporter, Unread},
     runtime::actor::Actor,
+    store::timers::Timer,
     time::Timestamp,
     wire::{
         envelope::Arrived,
@@ -35,15 +34,11 @@ pub(super) struct Turn {
 impl Sweeper<'_> {
     /// Exports the runs that this sweep has found to have ended, and then those that wait since an earlier one.
     pub(super) async fn export_ended(self, found: Vec<Turn>, limits: Limits) -> Result<Swept, Fault> {
-        let (table, part) = (self.table()?, self.runtime.part_of_ended());
         let found = found.into_iter().map(|turn| (turn.key, Some(turn.next))).collect();
         let mut swept = self.export_all(found, limits.until).await;
-        // The index may be behind, and give a run again that has just been exported.
-        let mut seen = HashSet::new();
-        while self.ready(limits.until).is_ok() && seen.len() < limits.runs {
-            let (now, page) = (table.now(), PAGE.min(limits.runs - seen.len()));
-            let mut due = backoff::store(|| table.due(part, now, page)).await?;
-            due.retain(|key| seen.insert(key.clone()));
+        let mut scan = self.timers.scan(Band::Ended);
+        while self.ready(limits.until).is_ok() && scan.seen() < limits.runs {
+            let due = scan.next_page(PAGE.min(limits.runs - scan.seen())).await?;
             if due.is_empty() {
                 break;
             }
@@ -81,7 +76,7 @@ impl Sweeper<'_> {
         let told = |fault: Fault| chain(&fault);
         let Some((actor, row)) = self.take_turn(key, turn).await.map_err(told)? else { return Ok(false) };
         let given_up_at = ended_at(&actor, &row).map_err(told)?.saturating_add(DAY_MS);
-        let is_late = self.table().map_err(told)?.now() >= given_up_at;
+        let is_late = self.rows.now() >= given_up_at;
         let exporter = self.exporter.filter(|_| !is_late);
         if let Some(exporter) = exporter {
             self.export_to(exporter, &actor, &row, until).await?;
@@ -93,20 +88,18 @@ impl Sweeper<'_> {
     /// The row of a run that has ended, if it is this sweep's turn to export it. `turn` is the next look that this sweep
     /// has given it, if it has.
     async fn take_turn(self, key: &RowKey, turn: Option<Timestamp>) -> Result<Option<(Actor, Row)>, Fault> {
-        let (table, runtime) = (self.table()?, self.runtime);
-        let row = backoff::store(|| table.get(key)).await?.unwrap_or_default();
+        let row = self.rows.get(key).await?.unwrap_or_default();
         let (Some(run), Some(started_at), Some(at)) = (key.as_run(), row.inc, row.check_at) else {
             return Ok(None);
         };
-        let now = table.now();
+        let now = self.rows.now();
         let is_ours = turn.map_or(at <= now && row.slots.contains_key(&END), |next| at == next);
         if !is_ours {
             return Ok(None);
         }
         if turn.is_none() {
-            let pause = runtime.pause(now.saturating_sub(started_at));
-            let next = Check { part: runtime.part_of_ended(), at: now.saturating_add(pause) };
-            backoff::store(|| table.postpone(key, Look { next, looked_at: now, inc: row.inc })).await?;
+            let pause = self.runtime.pause(now.saturating_sub(started_at));
+            self.timers.set(key, Timer::Export { started_at }, now.saturating_add(pause), now).await?;
         }
         let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
         let actor = Actor::client_or_sweep(run, record.term);

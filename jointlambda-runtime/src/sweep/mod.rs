@@ -6,14 +6,14 @@
 
 mod export;
 
-use std::{collections::HashSet, time::Duration};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
 
 use crate::{
-    backend::{Band, Check, IndexPart, Look, Row, Table},
-    backoff::{self, is_past},
+    backend::{Band, Row},
+    backoff::is_past,
     codec,
     commit::finish::Cleaner,
     error::{Fault, chain},
@@ -24,6 +24,10 @@ use crate::{
         walk::{LookTimes, Waits},
     },
     runtime::{Runtime, actor::Actor},
+    store::{
+        rows::Rows,
+        timers::{Timer, Timers},
+    },
     time::Timestamp,
     timer::wait::Waker,
     wire::{
@@ -143,6 +147,8 @@ impl Runtime {
 #[derive(Clone, Copy)]
 struct Sweeper<'r> {
     runtime: &'r Runtime,
+    rows: Rows<'r>,
+    timers: Timers<'r>,
     cleaner: Cleaner<'r>,
     repair: Repair<'r>,
     exporter: Option<&'r dyn Exporter>,
@@ -150,18 +156,21 @@ struct Sweeper<'r> {
 
 impl<'r> Sweeper<'r> {
     fn of(runtime: &'r Runtime) -> Self {
-        Sweeper { runtime, cleaner: Cleaner::of(runtime), repair: Repair::of(runtime), exporter: None }
-    }
-
-    /// The table with the run rows.
-    fn table(self) -> Result<&'r dyn Table, Fault> {
-        Ok(&*self.runtime.cloud(self.runtime.definition.home)?.table)
+        let (rows, timers) = (runtime.home_rows(), Timers::of(runtime));
+        Sweeper {
+            runtime,
+            rows,
+            timers,
+            cleaner: Cleaner::of(runtime),
+            repair: Repair::of(runtime),
+            exporter: None,
+        }
     }
 
     async fn sweep(self, max_runs: usize, time: Option<Duration>) -> Result<Swept, Fault> {
         let began = Instant::now();
         // The table's time decides what is due. A new process with a slow clock would otherwise find nothing.
-        self.runtime.learn_time(self.table()?).await?;
+        self.rows.learn_time().await?;
         let used = time.map(|time| time / 100 * USED_PERCENT);
         let after = |percent| used.map(|used| began + used / 100 * percent);
         let is_exported = self.runtime.options.is_exported;
@@ -193,14 +202,9 @@ impl<'r> Sweeper<'r> {
     }
 
     async fn sweep_band(self, band: Band, limits: Limits) -> Result<SweepResult, Fault> {
-        let (table, part) = (self.table()?, IndexPart { deployment: self.runtime.deployment, band });
-        let mut all = SweepResult::default();
-        // The index may be out of date, and return a run again that was just looked at.
-        let mut seen = HashSet::new();
+        let (mut scan, mut all) = (self.timers.scan(band), SweepResult::default());
         while all.swept.runs < limits.runs {
-            let (now, page) = (table.now(), PAGE.min(limits.runs - all.swept.runs));
-            let mut due = backoff::store(|| table.due(part, now, page)).await?;
-            due.retain(|key| seen.insert(key.clone()));
+            let due = scan.next_page(PAGE.min(limits.runs - all.swept.runs)).await?;
             if due.is_empty() {
                 break;
             }
@@ -238,10 +242,10 @@ impl<'r> Sweeper<'r> {
         until: Option<Instant>,
         looked: &mut SweepResult,
     ) -> Result<(), Fault> {
-        let (table, swept) = (self.table()?, &mut looked.swept);
-        let row = backoff::store(|| table.get(key)).await?.unwrap_or_default();
+        let swept = &mut looked.swept;
+        let row = self.rows.get(key).await?.unwrap_or_default();
         let (Some(body), Some(started_at)) = (&row.body, row.inc) else { return Ok(()) };
-        let now = table.now();
+        let now = self.rows.now();
         let record: RunRecord = match codec::unpack_row(body, "a run row") {
             Ok(record) => record,
             Err(fault) if fault.is_of_the_code() => {
@@ -264,7 +268,7 @@ impl<'r> Sweeper<'r> {
         }
         // First of all, so that a run that fails every time does not keep others from their turn.
         let next = self.runtime.next_check(&record.term, now);
-        backoff::store(|| table.postpone(key, Look { next, looked_at: now, inc: row.inc })).await?;
+        self.timers.set(key, Timer::RunCheck { started_at }, next, now).await?;
         if row.slots.contains_key(&CANCEL) {
             swept.cancelled += usize::from(self.repair.stop(&actor, &record, until).await?);
             return Ok(());
@@ -302,25 +306,26 @@ impl<'r> Sweeper<'r> {
         row: &Row,
         now: Timestamp,
     ) -> Result<Option<Turn>, Fault> {
-        let (table, runtime) = (self.table()?, self.runtime);
+        let runtime = self.runtime;
         // Another sweep may just have looked at it.
         if row.check_at.is_none_or(|at| at > now) {
             return Ok(None);
         }
-        let is_exported = runtime.options.is_exported && self.exporter.is_some();
-        let next = if is_exported {
-            Check { part: runtime.part_of_ended(), at: now.saturating_add(runtime.pause(0)) }
+        let (is_exported, started_at) =
+            (runtime.options.is_exported && self.exporter.is_some(), actor.term.started_at);
+        let (timer, next) = if is_exported {
+            (Timer::Export { started_at }, now.saturating_add(runtime.pause(0)))
         } else {
-            runtime.next_check(&actor.term, now)
+            (Timer::RunCheck { started_at }, runtime.next_check(&actor.term, now))
         };
-        backoff::store(|| table.postpone(key, Look { next, looked_at: now, inc: row.inc })).await?;
+        self.timers.set(key, timer, next, now).await?;
         if let Err(fault) = self.cleaner.clear_ended(actor, row).await {
             // What is stored for it has to go, also while no collector answers.
-            self.look_at(key, &actor.term, now, next.at).await?;
+            self.look_at(key, &actor.term, now, next).await?;
             return Err(fault);
         }
         if is_exported {
-            return Ok(Some(Turn { key: key.clone(), next: next.at }));
+            return Ok(Some(Turn { key: key.clone(), next }));
         }
         // Settings of before had it exported, or the program cannot.
         self.cleaner.leave_index(actor, row).await.map(|()| None)
@@ -352,7 +357,7 @@ impl<'r> Sweeper<'r> {
             (_, Some(woken)) => {
                 // As after the start of the run.
                 let next = now.saturating_add(runtime.pause(now.saturating_sub(woken))).max(soon);
-                let is_sooner = next < runtime.next_check(term, now).at;
+                let is_sooner = next < runtime.next_check(term, now);
                 if is_sooner { self.look_at(key, term, now, next).await } else { Ok(()) }
             }
             (_, None) => Ok(()),
@@ -362,9 +367,8 @@ impl<'r> Sweeper<'r> {
     /// Whether a client has answered the run, or begun to cancel it, since this look. Such a client may have
     /// relied on the earlier time of the next look, and then crashed.
     async fn has_changed(self, key: &RowKey, waits: &Waits) -> Result<bool, Fault> {
-        let table = self.table()?;
         let keys: Vec<_> = waits.asked.iter().map(|(key, _)| key).chain([key]).cloned().collect();
-        let mut rows = backoff::store(|| table.get_many(&keys)).await?;
+        let mut rows = self.rows.get_many(&keys).await?;
         let is_marked = rows.pop().flatten().is_some_and(|run| run.slots.contains_key(&CANCEL));
         let filled = |row: Option<Row>| row.map_or(0, |row| row.slots.len());
         Ok(is_marked || waits.asked.iter().zip(rows).any(|((_, before), row)| filled(row) != *before))
@@ -372,9 +376,8 @@ impl<'r> Sweeper<'r> {
 
     /// Sets the next look at a run to another time than its age gives.
     async fn look_at(self, key: &RowKey, term: &Term, now: Timestamp, at: Timestamp) -> Result<(), Fault> {
-        let (table, next) = (self.table()?, self.runtime.check_at(term, now, at));
-        let look = Look { next, looked_at: now, inc: Some(term.started_at) };
-        Ok(backoff::store(|| table.postpone(key, look)).await?)
+        let timer = Timer::RunCheck { started_at: term.started_at };
+        self.timers.set(key, timer, self.runtime.check_at(term, now, at), now).await
     }
 
     /// Records a look that was incomplete and sent nothing. The calls that it would have sent stay due at the
@@ -386,16 +389,15 @@ impl<'r> Sweeper<'r> {
         term: &Term,
         now: Timestamp,
     ) -> Result<(), Fault> {
-        let table = self.table()?;
         let is_marked = |row: Row| row.inc == Some(term.started_at) && row.slots.contains_key(&CANCEL);
-        if backoff::store(|| table.get(key)).await?.is_some_and(is_marked) {
+        if self.rows.get(key).await?.is_some_and(is_marked) {
             // A client has begun to cancel the run in the meantime, and has moved it to the front of the run
             // index.
             return Ok(());
         }
         let looked_at = row.looked_at.unwrap_or(term.started_at);
-        let look = Look { next: self.runtime.next_check(term, now), looked_at, inc: row.inc };
-        Ok(backoff::store(|| table.postpone(key, look)).await?)
+        let timer = Timer::RunCheck { started_at: term.started_at };
+        self.timers.set(key, timer, self.runtime.next_check(term, now), looked_at).await
     }
 
     /// Fails a run that cannot continue, because its own code or data is at fault.

@@ -17,8 +17,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backend::{Arrival, Band, Check, Created, IndexPart, Look, NewRow, Row, Table},
-    backoff, codec,
+    backend::Row,
+    codec,
     commit::{Decider, execute::Again},
     definition::{FunctionDef, NodeIndex},
     error::Fault,
@@ -26,14 +26,19 @@ use crate::{
     lang::machine::Outcome,
     runtime::{Runtime, actor::Actor},
     send::sender::{Outgoing, SendMode, Sender},
-    store::{instance::Instance, payload::row_bound, rows::Rows},
-    time::Timestamp,
+    store::{
+        instance::Instance,
+        payload::row_bound,
+        timers::{Timer, Timers},
+    },
     wire::envelope::{Call, CloudSet, Envelope, EventId, Frame, Place, Task, Term, Value},
 };
 
 /// If a row is overdue by this many milliseconds, no sweep has come to it. Then the walk through its run
 /// sends the call.
 const LATE_MS: u64 = 10 * 60 * 1000;
+/// The slot that cancels the timer. Sweeps claim those after it.
+const SPARE_SLOT: u32 = 0;
 
 /// The state of a call that its own row sends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,32 +100,21 @@ pub(crate) async fn schedule_retry(
 
 /// Records that a call is to be sent again after a wait. Returns whether its run will still be open then.
 async fn note(runtime: &Runtime, instance: &Instance, call: &Call, wait: Duration) -> Result<bool, Fault> {
-    let (home, key, term) = (runtime.definition.home, instance.row().later(), &instance.actor.term);
-    let table = &runtime.cloud(home)?.table;
-    runtime.learn_time(&**table).await?;
-    let until = table.now().saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
+    let (rows, timers) = (runtime.home_rows(), Timers::of(runtime));
+    let (key, term) = (instance.row().later(), &instance.actor.term);
+    rows.learn_time().await?;
+    let until = rows.now().saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
     if until >= term.deadline {
         return Ok(false);
     }
-    let there = match Rows::of(runtime).get(home, &key).await?.filter(|row| row.body.is_some()) {
-        Some(row) => row,
-        None => {
-            let row = NewRow {
-                body: codec::pack_row(&kept(runtime, instance, call).await?),
-                check: Some(Check { part: part_of(runtime), at: until }),
-                expires_at: runtime.expires_at(&**table, term),
-                run: None,
-            };
-            match backoff::store(|| table.create(&key, row.clone())).await? {
-                Created::New => return Ok(true),
-                Created::Exists(row) => row,
-            }
-        }
-    };
-    // If another copy has failed too, the call already waits. If the call was decided, its row is no longer
-    // in the index.
-    if there.check_at.is_some() && Phase::of(&there) == Phase::UnderWay {
-        move_to(runtime, &**table, &key, until, until).await?;
+    let mut there = rows.get(&key).await?.filter(|row| row.body.is_some());
+    if there.is_none() {
+        let body = codec::pack_row(&kept(runtime, instance, call).await?);
+        there = timers.start(&key, Timer::Retry, until, term, body).await?;
+    }
+    // If another copy has failed too, the call already waits. If the call was decided, its timer is cancelled.
+    if there.is_some_and(|row| row.check_at.is_some() && Phase::of(&row) == Phase::UnderWay) {
+        timers.set(&key, Timer::Retry, until, until).await?;
     }
     Ok(true)
 }
@@ -154,19 +148,19 @@ async fn kept(runtime: &Runtime, instance: &Instance, call: &Call) -> Result<Kep
 /// # Errors
 /// The call could not be sent. The row is still in the run index.
 pub(crate) async fn send(runtime: &Runtime, key: &RowKey, row: &Row) -> Result<bool, Fault> {
-    let (home, decider) = (runtime.definition.home, Decider::of(runtime));
-    let table = &runtime.cloud(home)?.table;
-    let now = table.now();
+    let (rows, timers, decider) = (runtime.home_rows(), Timers::of(runtime), Decider::of(runtime));
+    let now = rows.now();
     // The index may be out of date.
     let (Some(body), true) = (&row.body, row.check_at.is_some_and(|at| at <= now)) else { return Ok(false) };
     let Kept { run, term, envelope, proof } = codec::unpack_row(body, "a call that is tried again")?;
     let actor = Actor::client_or_sweep(run, term);
+    let cancel = async || timers.cancel(key, &term, SPARE_SLOT).await.map(|()| false);
     let objects = match envelope {
         Value::Stored(stored) => CloudSet::of(stored.cloud),
         Value::Inline(_) | Value::Lasting(..) => CloudSet::NONE,
     };
     if decider.cleaner.is_over(&actor, objects).await? {
-        return remove_from_index(runtime, key, &term).await;
+        return cancel().await;
     }
     let wire = decider.values.fetch(&actor.of, &envelope).await?;
     let envelope = Envelope::decode(&wire, runtime.definition, runtime.deployment)?;
@@ -180,46 +174,31 @@ pub(crate) async fn send(runtime: &Runtime, key: &RowKey, row: &Row) -> Result<b
             "a call to be tried again is not signed with the workflow's secret"
         );
         // The walk through its run sends the call.
-        return remove_from_index(runtime, key, &term).await;
+        return cancel().await;
     }
     let is_decided = decider.settled(&Instance::of_call(&actor, &envelope, call)).await?.is_some();
     if is_decided || is_late(decider, &actor, &envelope.frames).await? {
         if objects.is_empty() {
-            return remove_from_index(runtime, key, &term).await;
+            return cancel().await;
         }
         // The next functions may not know of the object, so this row keeps track of it until the run has
         // ended.
         let next = now.saturating_add(runtime.pause(now.saturating_sub(term.started_at)));
-        return move_to(runtime, &**table, key, next, now).await.map(|()| false);
+        return timers.set(key, Timer::Retry, next, now).await.map(|()| false);
     }
     let (mode, since) = match (Phase::of(row), row.looked_at) {
         (Phase::UnderWay, Some(sent_at)) => (SendMode::Again, sent_at),
         _ => (SendMode::Alone, now),
     };
-    if !claims_attempt(runtime, key, &term, row).await? {
+    // Sweeps of several clouds may have read the same row, and two copies would be two attempts. So the sweep that
+    // claims the next slot sends the call. If it crashes, the next sweep claims the slot after that.
+    if !rows.claim(key, &term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
         return Ok(false);
     }
     // This comes first, so that no other sweep also sends the call if this one crashes.
-    move_to(runtime, &**table, key, runtime.repeats(function).next(since, now), since).await?;
+    timers.set(key, Timer::Retry, runtime.repeats(function).next(since, now), since).await?;
     let envelope = Envelope { event: EventId::fresh(), again: true, ..envelope };
     Sender::of(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
-}
-
-/// Whether this sweep sends the call. Sweeps of several clouds may have read the same row, and two copies
-/// would be two attempts. So the sweep that fills the next slot sends the call. If that sweep crashes, the
-/// next one finds the slot filled, and uses the slot after it.
-async fn claims_attempt(runtime: &Runtime, key: &RowKey, term: &Term, row: &Row) -> Result<bool, Fault> {
-    let (home, rows) = (runtime.definition.home, Rows::of(runtime));
-    // Filling the first slot would take the row out of the run index.
-    let slot = row.slots.len() as u32 + 1;
-    let ours = Bytes::copy_from_slice(&fastrand::u64(..).to_be_bytes());
-    let arrival = Arrival { value: ours.clone(), ..rows.arrival(home, term, slot, u32::MAX)? };
-    if rows.arrive(home, key, &arrival).await?.fresh {
-        return Ok(true);
-    }
-    // The answer to this same request may have been lost the first time.
-    let row = rows.get(home, key).await?.unwrap_or_default();
-    Ok(row.slots.get(&slot) == Some(&ours))
 }
 
 /// The state of an open call that its own row sends again. `None` for any other call.
@@ -234,9 +213,9 @@ pub(crate) async fn phase(
     if !function.is_tried_again() && !line.iter().any(is_tried_again) {
         return Ok(None);
     }
-    let home = runtime.definition.home;
-    let Some(row) = Rows::of(runtime).get(home, &instance.row().later()).await? else { return Ok(None) };
-    let now = runtime.cloud(home)?.table.now();
+    let rows = runtime.home_rows();
+    let Some(row) = rows.get(&instance.row().later()).await? else { return Ok(None) };
+    let now = rows.now();
     let is_looked_after = row.check_at.is_some_and(|at| now < at.saturating_add(LATE_MS));
     Ok(is_looked_after.then(|| Phase::of(&row)))
 }
@@ -255,28 +234,6 @@ async fn is_late(decider: Decider<'_>, actor: &Actor, frames: &[Frame]) -> Resul
         }
     }
     Ok(false)
-}
-
-/// Schedules the next sweep of the row at `at`. `sent_at` is when the call was sent, or is to be sent.
-async fn move_to(
-    runtime: &Runtime,
-    table: &dyn Table,
-    key: &RowKey,
-    at: Timestamp,
-    sent_at: Timestamp,
-) -> Result<(), Fault> {
-    let look = Look { next: Check { part: part_of(runtime), at }, looked_at: sent_at, inc: None };
-    Ok(backoff::store(|| table.postpone(key, look)).await?)
-}
-
-/// Takes the row out of the run index, so that no sweep sends its call any more.
-async fn remove_from_index(runtime: &Runtime, key: &RowKey, term: &Term) -> Result<bool, Fault> {
-    let (home, rows) = (runtime.definition.home, Rows::of(runtime));
-    rows.arrive(home, key, &rows.arrival(home, term, 0, 1)?).await.map(|_| false)
-}
-
-fn part_of(runtime: &Runtime) -> IndexPart {
-    IndexPart { deployment: runtime.deployment, band: Band::Waits }
 }
 
 /// Whether these bytes are the body of such a row.

@@ -5,14 +5,14 @@
 //! the run index until what follows has been started, and until a sweep is scheduled soon for its run. That
 //! sweep sends lost calls again.
 
-use std::{collections::HashSet, time::Duration};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
 
 use crate::{
-    backend::{Look, Row, Table},
-    backoff::{self, CONCURRENCY, is_past},
+    backend::{Band, Row},
+    backoff::{CONCURRENCY, is_past},
     codec,
     commit::{
         Decider,
@@ -25,7 +25,11 @@ use crate::{
     lang::answers,
     runtime::{Runtime, actor::Actor},
     send::delayed,
-    store::instance::Instance,
+    store::{
+        instance::Instance,
+        rows::Rows,
+        timers::{Timer, Timers},
+    },
     time::Timestamp,
     timer::retry,
     wire::{
@@ -51,16 +55,14 @@ pub(crate) struct Waker<'r> {
     runtime: &'r Runtime,
     decider: Decider<'r>,
     gates: Gates<'r>,
+    rows: Rows<'r>,
+    timers: Timers<'r>,
 }
 
 impl<'r> Waker<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Waker { runtime, decider: Decider::of(runtime), gates: Gates::of(runtime) }
-    }
-
-    /// The table with the rows of runs, and of waits.
-    fn table(self) -> Result<&'r dyn Table, Fault> {
-        Ok(&*self.runtime.cloud(self.runtime.definition.home)?.table)
+        let (rows, timers) = (runtime.home_rows(), Timers::of(runtime));
+        Waker { runtime, decider: Decider::of(runtime), gates: Gates::of(runtime), rows, timers }
     }
 
     /// Continues from a wait, for an event that arrives at the wait's time. A sweep does the same, up to a
@@ -70,8 +72,7 @@ impl<'r> Waker<'r> {
             if !delayed::wait_until(self.runtime, wake.until).await? {
                 break;
             }
-            let table = self.table()?;
-            let row = backoff::store(|| table.get(&wake.gate)).await?;
+            let row = self.rows.get(&wake.gate).await?;
             // If the wait is no longer in the run index, the run has continued.
             let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
             if self.wake(&wake.gate, row).await? {
@@ -86,17 +87,13 @@ impl<'r> Waker<'r> {
     /// # Errors
     /// The run index cannot be read.
     pub(crate) async fn wake_due(self, most: usize, until: Option<Instant>) -> Result<usize, Fault> {
-        let (table, part) = (self.table()?, self.runtime.part_of_waits());
-        let (mut seen, mut woken) = (HashSet::new(), 0);
-        while seen.len() < most && !is_past(until) {
-            let (now, page) = (table.now(), PAGE.min(most - seen.len()));
-            let mut due = backoff::store(|| table.due(part, now, page)).await?;
-            // The index may be out of date, and return a wait again that is over.
-            due.retain(|key| seen.insert(key.clone()));
+        let (mut scan, mut woken) = (self.timers.scan(Band::Waits), 0);
+        while scan.seen() < most && !is_past(until) {
+            let due = scan.next_page(PAGE.min(most - scan.seen())).await?;
             if due.is_empty() {
                 break;
             }
-            let rows = backoff::store(|| table.get_many(&due)).await?;
+            let rows = self.rows.get_many(&due).await?;
             let looks = due.into_iter().zip(rows).map(|(key, row)| async move {
                 match row {
                     Some(row) if !is_past(until) => self.look_at(&key, row).await,
@@ -114,13 +111,13 @@ impl<'r> Waker<'r> {
         let Some(due_at) = row.check_at else { return false };
         let looked_at = row.looked_at.unwrap_or(due_at);
         let woken = async {
-            if self.table()?.now().saturating_sub(due_at) > LATE_MS {
+            if self.rows.now().saturating_sub(due_at) > LATE_MS {
                 self.look_later(key, looked_at).await?;
             }
-            if key.is_later() {
-                return retry::send(self.runtime, key, &row).await;
+            match Timer::of_waiting(key) {
+                Timer::Retry => retry::send(self.runtime, key, &row).await,
+                _ => self.wake(key, row).await,
             }
-            self.wake(key, row).await
         };
         match woken.await {
             Ok(is_woken) => is_woken,
@@ -136,9 +133,9 @@ impl<'r> Waker<'r> {
 
     /// Leaves a wait to a later sweep, with pauses that double.
     async fn look_later(self, key: &RowKey, looked_at: Timestamp) -> Result<(), Fault> {
-        let now = self.table()?.now();
+        let now = self.rows.now();
         let pause = self.runtime.pause(now.saturating_sub(looked_at).saturating_mul(4));
-        self.gates.postpone(key, now.saturating_add(pause), looked_at).await
+        self.timers.set(key, Timer::of_waiting(key), now.saturating_add(pause), looked_at).await
     }
 
     /// Continues from the wait with this gate row, if it is due. The row then leaves the run index. Returns
@@ -151,7 +148,7 @@ impl<'r> Waker<'r> {
         }
         waiting.check(self.runtime.definition)?;
         let actor = Actor::from_wait(waiting.run.clone(), waiting.term);
-        let run = self.decider.cleaner.run_row(&actor).await?;
+        let run = self.rows.run_of(&actor).await?;
         let is_cancelled = run.as_ref().is_some_and(|run| run.slots.contains_key(&CANCEL));
         if is_cancelled || run.is_none_or(|run| run.slots.contains_key(&END)) {
             if is_cancelled {
@@ -244,7 +241,7 @@ impl<'r> Waker<'r> {
         waiting: &Waiting,
         row: &Row,
     ) -> Result<(), Fault> {
-        let now = self.table()?.now();
+        let now = self.rows.now();
         if row.check_at.is_none_or(|at| at > now) {
             return Ok(());
         }
@@ -253,11 +250,11 @@ impl<'r> Waker<'r> {
         let left = if left == 0 { self.runtime.pause(0) } else { left };
         let announced = row.looked_at.map(|at| now.saturating_sub(at)).filter(|ago| *ago < ANNOUNCED_MS);
         let pause = announced.map_or(left, |ago| left.min(self.runtime.pause(ago.saturating_mul(4))));
-        self.gates.postpone(key, now.saturating_add(pause), row.looked_at.unwrap_or(now)).await?;
+        self.timers.set(key, Timer::Wait, now.saturating_add(pause), row.looked_at.unwrap_or(now)).await?;
         // An answer may have come since the row was read, from a client that leaves the rest to a sweep or
         // has crashed.
         if self.gates.read(waiting).await?.slots.len() > row.slots.len() {
-            self.gates.postpone(key, now.saturating_add(self.runtime.pause(0)), now).await?;
+            self.timers.set(key, Timer::Wait, now.saturating_add(self.runtime.pause(0)), now).await?;
         }
         // The end of a long precise wait may now be near enough for an event.
         delayed::send(self.runtime, actor, key, &waiting.wait()).await;
@@ -267,20 +264,15 @@ impl<'r> Waker<'r> {
     /// Schedules a sweep for a run soon. This must come after the outcome was decided: an earlier look that
     /// did not see the outcome may have moved the next look, and this corrects it.
     async fn schedule_sweep(self, actor: &Actor, waiting: &Waiting) -> Result<(), Fault> {
-        let Some(run) = self.decider.cleaner.run_row(actor).await? else { return Ok(()) };
-        let (table, started_at) = (self.table()?, actor.term.started_at);
+        let Some(run) = self.rows.run_of(actor).await? else { return Ok(()) };
+        let started_at = actor.term.started_at;
         let branches = waiting.frames.iter().map(|frame| u64::from(frame.of)).fold(1, u64::saturating_mul);
-        let now = table.now();
+        let now = self.rows.now();
         let soon = now.saturating_add(self.runtime.soon_ms(branches));
         if run.check_at.is_none_or(|at| at <= soon) {
             return Ok(());
         }
-        let look = Look {
-            next: self.runtime.check_at(&actor.term, now, soon),
-            looked_at: run.looked_at.unwrap_or(started_at),
-            inc: Some(started_at),
-        };
-        let key = RowKey::run(&actor.run);
-        Ok(backoff::store(|| table.postpone(&key, look)).await?)
+        let (key, at) = (RowKey::run(&actor.run), self.runtime.check_at(&actor.term, now, soon));
+        self.timers.set(&key, Timer::RunCheck { started_at }, at, run.looked_at.unwrap_or(started_at)).await
     }
 }

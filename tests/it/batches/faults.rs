@@ -12,7 +12,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use jointlambda_runtime::{
-    backend::{Arrival, Arrived, Backend, Functions, Invoked, StoreError, Table},
+    backend::{Arrival, ArrivalMode, Arrived, Backend, Functions, Invoked, StoreError, Table},
     envelope::{Envelope, Task},
     id::RowKey,
 };
@@ -208,7 +208,7 @@ impl TableLayer for Broken {
     }
 
     async fn arrive(&self, key: &RowKey, mut arrival: Arrival) -> Result<Arrived, StoreError> {
-        let is_member = arrival.only_open;
+        let is_member = arrival.mode == ArrivalMode::IfOpen;
         if is_member && self.rule == Rule::AppendTwice {
             arrival.slot = self.appends.fetch_add(1, Relaxed);
         }

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use jointlambda::{RunId, Workflow};
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Backend, Created, IndexPart, Look, NewRow, Objects, Row, StoreError, Table,
-        Timestamp,
+        Arrival, ArrivalMode, Arrived, Backend, Created, IndexPart, Look, NewRow, Objects, Row, StoreError,
+        Table, Timestamp,
     },
     id::{Incarnation, ObjectKey, ObjectsOf, RowKey},
 };
@@ -46,7 +46,8 @@ impl TableLayer for Unconditional {
     }
 
     async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError> {
-        self.0.arrive(key, Arrival { inc: None, ..arrival }).await
+        let mode = arrival.incarnation().map_or(arrival.mode, |_| ArrivalMode::Always);
+        self.0.arrive(key, Arrival { mode, ..arrival }).await
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
     pool::{Blob, Pool, Values, values},
 };
 use jointlambda_runtime::{
-    backend::{Arrival, Arrived, Row, StoreError, rule::Counters},
+    backend::{Arrival, ArrivalMode, Arrived, Row, StoreError, rule::Counters},
     id::RowKey,
 };
 
@@ -41,7 +41,8 @@ impl Arrivals {
 
     pub(super) async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Answer {
         // Only arrivals without further conditions on the row can share a statement.
-        if arrival.only_open || arrival.inc.is_some() || !arrival.more.is_empty() {
+        if arrival.mode == ArrivalMode::IfOpen || arrival.incarnation().is_some() || !arrival.more.is_empty()
+        {
             return arrive_alone(&self.pool, key, &arrival).await;
         }
         let answer = self.coalescer.ask(key.clone(), arrival).await;
@@ -136,9 +137,9 @@ async fn arrive_alone(pool: &Arc<Pool>, key: &RowKey, arrival: &Arrival) -> Answ
         arrival.first.map(i64::from),
         added as i32,
         LIMIT as i32,
-        arrival.only_open,
+        arrival.mode == ArrivalMode::IfOpen,
     ];
-    let statement = match arrival.inc {
+    let statement = match arrival.incarnation() {
         Some(inc) => {
             values.extend(values![signed(inc)]);
             statements::ARRIVE_AT_RUN
@@ -153,12 +154,14 @@ async fn arrive_alone(pool: &Arc<Pool>, key: &RowKey, arrival: &Arrival) -> Answ
         return Ok(After::of(written)?.answer(arrival));
     }
     let found = find(pool, key).await?;
-    if arrival.inc.is_some() && found.as_ref().is_none_or(|found| found.row.inc != arrival.inc) {
+    if arrival.incarnation().is_some()
+        && found.as_ref().is_none_or(|found| found.row.inc != arrival.incarnation())
+    {
         return Ok(Arrived::gone());
     }
     let Some(found) = found else { return Err(changed()) };
     if !arrival.slots().any(|(slot, _)| found.row.slots.contains_key(&slot)) {
-        if arrival.only_open && (found.row.body.is_some() || found.filled >= arrival.of) {
+        if arrival.mode == ArrivalMode::IfOpen && (found.row.body.is_some() || found.filled >= arrival.of) {
             return Ok(Arrived::closed(found.filled));
         }
         return Err(refused(&found, added));
@@ -198,7 +201,11 @@ impl Found {
             gone: false,
             filled,
             ok,
-            number: self.numbers.get(&arrival.slot).copied().filter(|_| arrival.numbered),
+            number: self
+                .numbers
+                .get(&arrival.slot)
+                .copied()
+                .filter(|_| arrival.mode == ArrivalMode::Numbered),
             row: is_due.then(|| left(self.row.clone())),
         }
     }
@@ -249,7 +256,7 @@ impl After {
             gone: false,
             filled,
             ok,
-            number: number.filter(|_| arrival.numbered),
+            number: number.filter(|_| arrival.mode == ArrivalMode::Numbered),
             row: self.row.clone().filter(|_| is_due),
         }
     }

@@ -14,7 +14,7 @@ use jointlambda_cloud_tests::{
     trials::Subject,
 };
 use jointlambda_runtime::{
-    backend::{Arrival, Check, Created, IndexPart, Invoked, NewRow, StoreError},
+    backend::{Arrival, ArrivalMode, Check, Created, IndexPart, Invoked, NewRow, StoreError},
     id::{Digest, Incarnation, ObjectKey, RowKey},
 };
 use jointlambda_testkit::fault::Schedule;
@@ -137,7 +137,12 @@ fn objects_survive_every_damaged_answer() {
 }
 
 fn arrival(slot: u32) -> Arrival {
-    Arrival { ok: true, value: "mine".into(), only_open: true, ..Arrival::at(slot, 2, 4_000_000_000_000) }
+    Arrival {
+        ok: true,
+        value: "mine".into(),
+        mode: ArrivalMode::IfOpen,
+        ..Arrival::at(slot, 2, 4_000_000_000_000)
+    }
 }
 
 /// If the answer that a condition is not met has no signature, the client reads the row.
@@ -247,7 +252,7 @@ fn a_row_leaves_the_run_index_also_when_a_condition_is_made_up() {
             ..NewRow::default()
         };
         assert_eq!(table.create(&key, row).await, Ok(Created::New));
-        let slot = |slot| Arrival { only_open: false, ..arrival(slot) };
+        let slot = |slot| Arrival { mode: ArrivalMode::Always, ..arrival(slot) };
         table.arrive(&key, slot(0)).await.expect("it is answered");
         // The second write removes the row from the index.
         behind.rows.damage("UpdateRow", 1, false, Damage::Condition);

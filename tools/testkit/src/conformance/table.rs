@@ -11,7 +11,8 @@ use bytes::Bytes;
 use super::{CALLERS, Subject, Verdict, checks, concurrently, ensure};
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Band, Check, Created, IndexPart, Look, NewRow, NewRun, Row, StoreError, Timestamp,
+        Arrival, ArrivalMode, Arrived, Band, Check, Created, IndexPart, Look, NewRow, NewRun, Row,
+        StoreError, Timestamp,
     },
     id::{DeploymentId, Incarnation, RowKey},
 };
@@ -129,7 +130,7 @@ impl Subject {
 
     /// An arrival at the row of that run, which has one slot.
     fn of_run(&self, inc: Timestamp, slot: u32, value: &'static str) -> Arrival {
-        Arrival { inc: Some(inc), ..self.arrival(slot, 1, value) }
+        Arrival { mode: ArrivalMode::IfIncarnation(inc), ..self.arrival(slot, 1, value) }
     }
 
     /// The largest body that a row without slots has room for.
@@ -319,7 +320,7 @@ async fn an_arrival_over_the_limit_is_refused_without_change(subject: &Subject) 
 
 async fn an_arrival_has_the_same_number_however_often_it_is_made(subject: &Subject) -> Verdict {
     let (table, key) = (&subject.backend.table, subject.fresh_key());
-    let numbered = |slot| Arrival { numbered: true, ok: true, ..subject.arrival(slot, 9, "x") };
+    let numbered = |slot| Arrival { mode: ArrivalMode::Numbered, ok: true, ..subject.arrival(slot, 9, "x") };
     let first = table.arrive(&key, numbered(5)).await?;
     let keeps = first.number.is_some();
     // An arrival that is not `ok` gets no number, and the numbers of the others skip it.

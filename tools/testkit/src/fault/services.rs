@@ -9,8 +9,8 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use super::{Action, Faults, Operation};
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Backend, Created, Functions, IndexPart, Invocation, Invoked, Look, NewRow, Objects,
-        Page, Row, Sent, StoreError, Table, Timestamp,
+        Arrival, ArrivalMode, Arrived, Backend, Created, Functions, IndexPart, Invocation, Invoked, Look,
+        NewRow, Objects, Page, Row, Sent, StoreError, Table, Timestamp,
     },
     id::{Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
 };
@@ -145,7 +145,7 @@ impl Table for Faulty {
             let arrived = self.inner.table.arrive(key, arrival.clone()).await;
             let (watch, now) = (&self.faults.watch, self.inner.table.now());
             // An answer that comes early asks for an open row, too, and is no member of a batch.
-            let is_member = arrival.only_open && !key.is_ticket();
+            let is_member = arrival.mode == ArrivalMode::IfOpen && !key.is_ticket();
             if let (true, Ok(arrived)) = (is_member, &arrived) {
                 watch.gathered(key, &arrival, now, arrived);
             }

@@ -166,7 +166,7 @@ impl Watch {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(run) = key.as_run() {
             if testing::cancels(slot, &arrival.value) {
-                let of = Incarnation::of(&run, arrival.inc.unwrap_or_default());
+                let of = Incarnation::of(&run, arrival.incarnation().unwrap_or_default());
                 seen.cancelled.insert(of.to_string(), arrival.expires_at);
             }
         } else if seen.is_cancelled(key, now) && !is_answer(key, arrival) {

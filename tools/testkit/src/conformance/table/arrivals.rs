@@ -1,6 +1,7 @@
 //! Arrivals: slots, counters, and closed rows.
 
 use super::*;
+use jointlambda_runtime::backend::ArrivalMode;
 
 pub(super) async fn an_arrival_is_idempotent_and_its_slot_never_changes(subject: &Subject) -> Verdict {
     let (table, key) = (&subject.backend.table, subject.fresh_key());
@@ -126,7 +127,8 @@ pub(super) async fn a_row_that_has_enough_says_so_on_every_retry(subject: &Subje
 
 pub(super) async fn a_row_with_a_body_is_closed_to_those_that_want_an_open_one(subject: &Subject) -> Verdict {
     let (table, key) = (&subject.backend.table, subject.fresh_key());
-    let open = |slot, value: &'static str| Arrival { only_open: true, ..subject.arrival(slot, 3, value) };
+    let open =
+        |slot, value: &'static str| Arrival { mode: ArrivalMode::IfOpen, ..subject.arrival(slot, 3, value) };
     let arrived = table.arrive(&key, open(1, "in")).await?;
     ensure!(arrived.fresh && !arrived.closed, "a row that is not there is open, it got {arrived:?}");
     table.create(&key, subject.row("sealed")).await?;
@@ -144,7 +146,8 @@ pub(super) async fn a_row_with_a_body_is_closed_to_those_that_want_an_open_one(s
 
 pub(super) async fn a_full_row_is_closed_to_those_that_want_an_open_one(subject: &Subject) -> Verdict {
     let (table, key) = (&subject.backend.table, subject.fresh_key());
-    let open = |slot, value: &'static str| Arrival { only_open: true, ..subject.arrival(slot, 2, value) };
+    let open =
+        |slot, value: &'static str| Arrival { mode: ArrivalMode::IfOpen, ..subject.arrival(slot, 2, value) };
     for (slot, filled) in [(7, 1), (u32::MAX, 2)] {
         let arrived = table.arrive(&key, open(slot, "in")).await?;
         ensure!(arrived.fresh && arrived.filled == filled, "slot {slot} got {arrived:?}, not {filled}");
@@ -163,7 +166,8 @@ pub(super) async fn as_many_as_fit_of_many_arrivals_get_into_an_open_row(subject
     const SIZE: u32 = 8;
     let key = subject.fresh_key();
     let arrived = concurrently(CALLERS, |caller| {
-        let arrival = Arrival { only_open: true, ..subject.arrival(caller, SIZE, caller.to_string()) };
+        let arrival =
+            Arrival { mode: ArrivalMode::IfOpen, ..subject.arrival(caller, SIZE, caller.to_string()) };
         let (table, key) = (subject.backend.table.clone(), key.clone());
         async move { table.arrive(&key, arrival).await }
     })

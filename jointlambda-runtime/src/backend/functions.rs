@@ -1,0 +1,74 @@
+//! A cloud's function service: how events are sent and received.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+
+use crate::error::{Fault, GivenUp};
+
+/// A cloud's function service, as a caller sees it.
+///
+/// # Contract
+/// - `invoke` is asynchronous: it returns when the event is accepted, not when it has run.
+/// An accepted event is delivered at least once, possibly more often, in any order. After the platform's
+/// maximum number of failed deliveries, [`Handler::abandon`] receives it at least once.
+/// - `Rejected`, `Denied`, `Throttled` and `Unavailable` mean that the event will not be delivered.
+///   `Unknown` means that it may or may not be.
+#[async_trait]
+pub trait Functions: Send + Sync {
+    /// Sends `envelope` to `function`. Returns within the backend's own timeout.
+    async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked;
+
+    /// Sends `envelope` to the sweeper of this cloud, which receives it after `delay`, or up to a second
+    /// earlier. The handler receives it as an event of [`SWEEPER`](super::SWEEPER). The event may be lost, and need not be
+    /// delivered again after a failure: a regular sweep does the same work later. The delay is at most
+    /// [`Limits::longest_delay_s`](jointlambda_providers::Limits).
+    ///
+    /// The default is for a cloud that cannot delay events: it returns [`Invoked::Denied`].
+    async fn wake_after(&self, envelope: Bytes, delay: Duration) -> Invoked {
+        let _ = (envelope, delay);
+        Invoked::Denied("this cloud delays no events".to_owned())
+    }
+
+    /// Opens connections and loads credentials for a later `invoke`, if the backend needs any.
+    async fn warm(&self) {}
+}
+
+/// The answer to [`Functions::invoke`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Invoked {
+    /// The platform will deliver the event at least once.
+    Accepted,
+    /// The platform refuses the event for now, because of load.
+    Throttled,
+    /// The platform, or this function on it, cannot be reached. Nothing was sent.
+    Unavailable(String),
+    /// The platform will never accept the event: it is too large.
+    Rejected(String),
+    /// The platform refuses it for a reason that can change: no such function, no right, or a deployment under way.
+    Denied(String),
+    /// No answer came. The platform may have accepted the event.
+    Unknown(String),
+}
+
+/// How an event reached a function.
+#[derive(Clone, Copy, Debug)]
+pub struct Delivery {
+    /// 1 for the first delivery of this event.
+    pub attempt: u32,
+    /// How long the function may still run.
+    pub remaining: Duration,
+}
+
+/// The receiving side: a backend calls it when an event arrives for a function.
+#[async_trait]
+pub trait Handler: Send + Sync {
+    /// Runs `function` for `envelope`. An error makes the platform deliver the event again.
+    async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault>;
+
+    /// Handles an event that the platform has given up on. After an error the platform reports the event
+    /// again, up to its own limit.
+    async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault>;
+}

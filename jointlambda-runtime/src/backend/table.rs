@@ -1,0 +1,378 @@
+//! A cloud's table, and the requests and responses of its operations.
+
+use std::{collections::BTreeMap, fmt, iter};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::rule::{Counters, Rule};
+use crate::{
+    error::StoreError,
+    id::{DeploymentId, RowKey, RunId},
+    time::Timestamp,
+};
+
+/// The slots of a run row are below this number. [`Table::create`] removes them when it replaces the row.
+pub const RUN_SLOTS: u32 = 8;
+
+/// A key-value table. Its rows decide outcomes.
+///
+/// # Contract
+/// - Every operation is atomic on its row, and reads are strongly consistent.
+/// - A row's `body` never changes once created; a slot never changes once filled.
+/// - `create` and `arrive` may be repeated safely: a repetition returns what the first one did.
+///   After [`StoreError::Unknown`] the caller repeats the same request.
+/// - A row disappears some time after its `expires_at`, never before, and its parts may go one by one.
+/// - A row larger than the provider's limit is refused with [`StoreError::TooLarge`], and changes nothing.
+#[async_trait]
+#[expect(clippy::disallowed_methods, reason = "its defaults are made of its other methods")]
+pub trait Table: Send + Sync {
+    /// Creates the row unless it exists, in one atomic step. Returns the existing row. A row that only
+    /// [`arrive`](Table::arrive) has made has no body and does not count as existing: the body is added to
+    /// it.
+    ///
+    /// A run row ([`NewRow::run`]) also replaces a row that expired before [`NewRun::expired_before`], and
+    /// the remains of a row that has lost its body. The same step removes that row's counters, its times, and
+    /// its slots below [`RUN_SLOTS`].
+    async fn create(&self, key: &RowKey, row: NewRow) -> Result<Created, StoreError>;
+
+    /// The same, and sends events in the same step if the row is new: all, or none, and says so. Only a table that
+    /// [`invokes`](Table::invokes) is asked, for functions of its cloud. It may be repeated, too.
+    async fn create_and_invoke(
+        &self,
+        key: &RowKey,
+        row: NewRow,
+        _invocations: &[Invocation],
+    ) -> Result<(Created, Sent), StoreError> {
+        Ok((self.create(key, row).await?, Sent::No))
+    }
+
+    /// Whether rows and events are in one store, so that a row can be created with its events.
+    fn invokes(&self) -> bool {
+        false
+    }
+
+    /// Reads a row.
+    async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError>;
+
+    /// Reads several rows, and returns them in the order of the keys. A backend makes as few requests as the
+    /// provider allows, and a limited number of them in parallel.
+    async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
+        let mut rows = Vec::with_capacity(keys.len());
+        for key in keys {
+            rows.push(self.get(key).await?);
+        }
+        Ok(rows)
+    }
+
+    /// Fills a slot of a row unless it is filled, in one atomic step. Creates the row if it does not exist.
+    /// Returns how many slots are filled afterwards, and how many of them by an arrival that was `ok`. When
+    /// all `arrival.of` slots are filled, the row leaves the run index (its `check_at` is removed).
+    ///
+    /// With `arrival.more`, the same step fills several slots. If one of them is already filled, nothing
+    /// changes, and the answer is that of an arrival whose slot is filled.
+    ///
+    /// [`ArrivalMode`] has the conditions that an arrival may set.
+    async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError>;
+
+    /// Returns rows of a part of the run index whose `check_at` is at or before `now`, earliest first.
+    async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError>;
+
+    /// Moves a row in the run index to another time or part, and records when it was looked at. A row that is
+    /// not in the index, or is of another incarnation than `look.inc`, does not change.
+    async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError>;
+
+    /// Returns a page of run rows, including those of ended runs, in the backend's own order: the rows after
+    /// `after`, or the first ones. It reads the whole table page by page, so it is for people's requests, not
+    /// for the protocol.
+    async fn runs(&self, after: Option<&RowKey>, limit: usize) -> Result<Page, StoreError>;
+
+    /// Removes the content of an incarnation's rows, the run row last. The remains of a row count as no row,
+    /// and expire later. It reads the whole table. Use it only when no event of the run is left.
+    async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<(), StoreError>;
+
+    /// Waits until the row may have changed, or until the backend finds it worthwhile to read the row again.
+    async fn changed(&self, key: &RowKey);
+
+    /// The time of the table's clock. Until the table has answered, the time of this process.
+    fn now(&self) -> Timestamp;
+
+    /// The time of the table's clock, or `None` until the table has answered this process. Decisions that
+    /// cannot be undone use only this time.
+    fn known_time(&self) -> Option<Timestamp> {
+        Some(self.now())
+    }
+
+    /// How many milliseconds the table's clock is ahead of this machine's. 0 until that is known.
+    fn ahead_ms(&self) -> i64 {
+        0
+    }
+
+    /// Makes a cheap request to learn the table's time.
+    ///
+    /// # Errors
+    /// Those of a read.
+    async fn ask_time(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Opens what a later operation needs, for example connections, if anything.
+    async fn warm(&self) {}
+}
+
+/// The answer of [`Table::runs`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// Up to `limit` keys of run rows. A page may be empty although a later one is not.
+    pub keys: Vec<RowKey>,
+    /// The `after` of the next page. `None` on the last page.
+    pub next: Option<RowKey>,
+}
+
+/// A row to be created.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NewRow {
+    /// The row's immutable content.
+    pub body: Bytes,
+    /// When a sweep should look at the row, if it stands for a run or for a wait in a run. This puts the row
+    /// in the run index.
+    pub check: Option<Check>,
+    /// When the row may disappear.
+    pub expires_at: Timestamp,
+    /// Set for a run row.
+    pub run: Option<NewRun>,
+}
+
+/// Additional data of a new run row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewRun {
+    /// When the run was started. It is stored with the body, and identifies the incarnation.
+    pub inc: Timestamp,
+    /// A row that expired before this time is replaced.
+    pub expired_before: Timestamp,
+}
+
+/// A part of the run index. One kind of sweep of one deployment reads it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct IndexPart {
+    /// The deployment of the rows.
+    pub deployment: DeploymentId,
+    /// Which of them.
+    pub band: Band,
+}
+
+/// Which rows of the run index are looked at together: first waits, then young runs, so that their first look does not
+/// wait for many old ones, then old runs, and at last those that have ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Band {
+    /// Started a few minutes ago.
+    #[default]
+    Young,
+    /// Older.
+    Old,
+    /// A wait in a run: the run goes on at a given time.
+    Waits,
+    /// Ended, and waiting to be exported.
+    Ended,
+}
+
+impl Band {
+    /// The letter that stands for the band in stores.
+    pub const fn letter(self) -> char {
+        match self {
+            Band::Young => 'y',
+            Band::Old => 'o',
+            Band::Waits => 'w',
+            Band::Ended => 'e',
+        }
+    }
+}
+
+impl fmt::Display for IndexPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.deployment, self.band.letter())
+    }
+}
+
+/// A place in the run index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Check {
+    /// The part of the index.
+    pub part: IndexPart,
+    /// When a sweep should look at the row.
+    pub at: Timestamp,
+}
+
+/// What [`Table::postpone`] writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Look {
+    /// The new place in the run index.
+    pub next: Check,
+    /// When the run was looked at.
+    pub looked_at: Timestamp,
+    /// The start of the incarnation whose row may change. If a key is used again, the row may belong to
+    /// another incarnation by now. `None` changes any row.
+    pub inc: Option<Timestamp>,
+}
+
+/// A row as read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Row {
+    /// The content given to `create`. `None` if only arrivals have made the row.
+    pub body: Option<Bytes>,
+    /// The filled slots.
+    pub slots: BTreeMap<u32, Bytes>,
+    /// When a sweep should look at the row, if it is in the run index.
+    pub check_at: Option<Timestamp>,
+    /// When a sweep last looked at the row.
+    pub looked_at: Option<Timestamp>,
+    /// In a run row: when the run was started.
+    pub inc: Option<Timestamp>,
+    /// When the row may disappear.
+    pub expires_at: Timestamp,
+}
+
+/// The answer of [`Table::create`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Created {
+    /// This request created the row.
+    New,
+    /// Another copy created the row before. This is its row.
+    Exists(Row),
+}
+
+/// An event that is sent together with a row, with the arguments of [`Functions::invoke`](super::Functions::invoke).
+#[derive(Clone, Debug)]
+pub struct Invocation {
+    /// The function.
+    pub function: &'static str,
+    /// The envelope to send.
+    pub envelope: Bytes,
+}
+
+/// Whether events were accepted in the step that created a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sent {
+    /// All were.
+    Yes,
+    /// None was, and they are to be sent.
+    No,
+}
+
+/// A slot to be filled.
+#[derive(Clone, Debug)]
+pub struct Arrival {
+    /// The index of the slot.
+    pub slot: u32,
+    /// How many slots make the row full.
+    pub of: u32,
+    /// Whether the arrival counts as `ok`. Each slot that it fills is counted in the same step.
+    pub ok: bool,
+    /// How many `ok` arrivals are enough, if the fan-in does not wait for all.
+    pub first: Option<u32>,
+    /// The content of the slot.
+    pub value: Bytes,
+    /// Further slots to fill in the same step, with their contents: all of them or none. One write fills at
+    /// most [`Limits::slots_per_write`](jointlambda_providers::Limits) slots.
+    pub more: Vec<(u32, Bytes)>,
+    /// When the row may disappear, if this arrival creates it.
+    pub expires_at: Timestamp,
+    /// The condition of the arrival, or what else it stores.
+    pub mode: ArrivalMode,
+}
+
+/// How an [`Arrival`] fills its slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ArrivalMode {
+    /// In any row.
+    Always,
+    /// In any row, which stores with the slot how many arrivals were `ok` when it was filled, this one
+    /// included. Each answer for that slot returns the number, if the store can do that in the same step.
+    Numbered,
+    /// Unless the row is closed: it has a body, or `of` slots. Then an empty slot stays empty, and the answer
+    /// is `closed`. If the slot was already filled, the answer says so, even if the row has been closed since.
+    IfOpen,
+    /// Only in the run row of the incarnation with this start time. A row that does not exist, or has another
+    /// `inc`, is not changed, and the answer is `gone`.
+    IfIncarnation(Timestamp),
+}
+
+impl Arrival {
+    /// The `of` of a row that never becomes full, and so stays in the run index.
+    pub const NEVER_FULL: u32 = u32::MAX;
+
+    /// An empty slot of a row that waits for all of its `of` slots.
+    pub fn at(slot: u32, of: u32, expires_at: Timestamp) -> Self {
+        Arrival {
+            slot,
+            of,
+            ok: false,
+            first: None,
+            value: Bytes::new(),
+            more: Vec::new(),
+            expires_at,
+            mode: ArrivalMode::Always,
+        }
+    }
+
+    /// The incarnation whose run row alone takes the arrival, if there is such a condition.
+    pub fn incarnation(&self) -> Option<Timestamp> {
+        match self.mode {
+            ArrivalMode::IfIncarnation(started_at) => Some(started_at),
+            _ => None,
+        }
+    }
+
+    /// All slots that the arrival fills, with their contents.
+    pub fn slots(&self) -> impl Iterator<Item = (u32, &Bytes)> {
+        iter::once((self.slot, &self.value)).chain(self.more.iter().map(|(slot, value)| (*slot, value)))
+    }
+
+    /// The rule that says when the row is due.
+    pub fn rule(&self) -> Rule {
+        Rule::new(self.first, self.of)
+    }
+}
+
+/// The answer of [`Table::arrive`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrived {
+    /// Whether this request filled the slot or slots. `false` if one of them was filled before.
+    pub fresh: bool,
+    /// Whether the row was closed to this arrival. Then nothing changed: the slot is empty, and no arrival
+    /// like this one will ever fill it.
+    pub closed: bool,
+    /// Whether the row of [`ArrivalMode::IfIncarnation`] no longer exists. Then nothing changed.
+    pub gone: bool,
+    /// How many slots are filled now.
+    pub filled: u32,
+    /// How many slots were filled by an arrival that was `ok`.
+    pub ok: u32,
+    /// The number of this slot's arrival among the `ok` arrivals. Set for a [numbered](ArrivalMode::Numbered)
+    /// arrival, if the store keeps the number.
+    pub number: Option<u32>,
+    /// The current row, if it [is due](Arrival::rule) and the store returns it at no extra cost.
+    pub row: Option<Row>,
+}
+
+impl Arrived {
+    /// How many slots are filled now, and how many by `ok` arrivals.
+    pub fn counters(&self) -> Counters {
+        Counters { filled: self.filled, ok: self.ok }
+    }
+
+    /// The answer if the row was closed to the arrival. The row has `filled` slots.
+    pub fn closed(filled: u32) -> Self {
+        Arrived { closed: true, filled, ..Arrived::unchanged() }
+    }
+
+    /// The answer if the row belongs to another incarnation, or does not exist.
+    pub fn gone() -> Self {
+        Arrived { gone: true, ..Arrived::unchanged() }
+    }
+
+    fn unchanged() -> Self {
+        Arrived { fresh: false, closed: false, gone: false, filled: 0, ok: 0, number: None, row: None }
+    }
+}

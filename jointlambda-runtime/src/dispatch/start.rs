@@ -1,0 +1,221 @@
+//! Creates runs. The starter acts like a function: it runs the first glue, and commits the continuation in the
+//! run row before it invokes anything.
+
+use std::{
+    any::Any,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use thiserror::Error;
+
+use super::{FaultAt, fail_around, go_on};
+use crate::{
+    backend::{Row, Sent},
+    codec,
+    commit::{Next, Settled, execute::glue, finish::Cleaner},
+    definition::{NodeIndex, StateIndex},
+    error::Fault,
+    flow::{batch_rows::place_in_batches, bounds::check_calls},
+    id::{DeploymentId, Digest, ObjectsOf, RunId},
+    lang::machine::{Input, Machine},
+    runtime::{Runtime, actor::Actor},
+    send::outbox,
+    store::{
+        instance::Instance,
+        payload::{Values, row_bound},
+    },
+    time::Timestamp,
+    wire::{
+        envelope::{CloudSet, Continuation, Failure, Stamp, Value},
+        record::{END, RunRecord},
+        summary::Summary,
+    },
+};
+
+/// The state of the glue where a run begins.
+const START: StateIndex = StateIndex(0);
+/// The longest idempotency key, in bytes.
+pub const MAX_KEY_BYTES: usize = 256;
+/// How much the clock of a machine that starts a run may be wrong, in milliseconds.
+const MAX_CLOCK_OFF_MS: u64 = 5 * 60 * 1000;
+
+/// The reason why a run was not started.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The key names a run with another input.
+    #[error(
+        "the key `{key}` already names a run with another input: use the same input to resume it, or another key"
+    )]
+    OtherInput {
+        /// The key.
+        key: String,
+    },
+    /// The key names a run of another deployment of the workflow: another version, or other tables.
+    #[error(
+        "the key `{key}` names a run of another deployment of the workflow ({theirs}, this one is {ours}): use another key"
+    )]
+    OtherDeployment {
+        /// The key.
+        key: String,
+        /// The deployment of the run.
+        theirs: DeploymentId,
+        /// The deployment of this client.
+        ours: DeploymentId,
+    },
+    /// The key is empty or too long.
+    #[error("an idempotency key has 1 to {MAX_KEY_BYTES} bytes, not {bytes}")]
+    BadKey {
+        /// The length of the key.
+        bytes: usize,
+    },
+    /// The clock of this machine is wrong by more than 5 minutes. Sooner or later services refuse its
+    /// signatures, and the times that it prints would mislead.
+    #[error(
+        "the clock of this machine says {local}, and the table `{cloud}` says {theirs}: set the clock (for example with `timedatectl set-ntp true`)"
+    )]
+    Clock {
+        /// The cloud whose table gave the time.
+        cloud: String,
+        /// This machine's time.
+        local: String,
+        /// The table's time.
+        theirs: String,
+    },
+    /// The stores or functions failed. It is safe to start again with the same key and input.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
+/// Refuses an idempotency key that is empty or too long.
+pub(crate) fn check_key(key: &str) -> Result<(), StartError> {
+    let bytes = key.len();
+    if (1..=MAX_KEY_BYTES).contains(&bytes) { Ok(()) } else { Err(StartError::BadKey { bytes }) }
+}
+
+/// Starts the run that `key` names, unless it exists. Returns the row of the existing run. `digest` is that of
+/// the input.
+pub(crate) async fn start(
+    runtime: &Runtime,
+    key: &str,
+    input: Box<dyn Any + Send>,
+    digest: Digest,
+) -> Result<Option<Row>, StartError> {
+    let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
+    // The start time counts for the whole life of the run. So it comes from the table, not from this machine.
+    if !rows.knows_time() {
+        rows.learn_time().await?;
+        runtime.ask_all_times().await;
+    }
+    let actor = Actor::client_or_sweep(run, runtime.term_from(rows.now()));
+    let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
+    let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
+        check_calls(runtime.definition, &[], &first)?;
+        Ok(first)
+    });
+    let first = match first {
+        // The run is created, and fails.
+        Err(fault) if fault.is_of_the_code() => Continuation::Failed(at_the_start(&fault)),
+        first => first?,
+    };
+    // Large values are stored before the row is created. So first check whether the row exists.
+    if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
+        && let Some(row) = rows.unexpired_run(&actor.run).await?
+    {
+        return Ok(Some(row));
+    }
+    runtime.log_clocks_apart();
+    check_clock(runtime)?;
+    let kept_until = rows.expires_at(&actor.term);
+    match create(runtime, &actor, key, digest, first, kept_until).await {
+        // The first continuation cannot be stored.
+        Err(fault) if fault.is_of_the_code() => {
+            let failed = Continuation::Failed(at_the_start(&fault));
+            Ok(create(runtime, &actor, key, digest, failed, kept_until).await?)
+        }
+        created => Ok(created?),
+    }
+}
+
+/// Creates the row of a run, and then dispatches its first continuation. Returns the existing row, if there is
+/// one.
+pub(crate) async fn create(
+    runtime: &Runtime,
+    actor: &Actor,
+    key: &str,
+    input: Digest,
+    mut first: Continuation,
+    kept_until: Timestamp,
+) -> Result<Option<Row>, Fault> {
+    let (home, values, mut objects) = (runtime.definition.home, Values::of(runtime), CloudSet::NONE);
+    place_in_batches(runtime, actor, &[], &mut first);
+    values.fit(actor, &[], &mut first, &mut objects).await?;
+    let (inline, stored) = values.body(actor, home, &first).await?;
+    if stored.is_some() {
+        objects |= CloudSet::of(home);
+    }
+    let record = RunRecord {
+        deployment: runtime.deployment,
+        key: key.to_owned(),
+        input,
+        term: actor.term,
+        kept_until,
+        objects,
+        summary: stored.is_some().then(|| Summary::of(&first)),
+        first: stored.unwrap_or(Value::Inline(inline)),
+    };
+    let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
+    match runtime.home_rows().create_run(&actor.run, &record, &events).await? {
+        (Some(row), _) => {
+            // Another start was first, so this start's objects are not needed. But if both starts have the
+            // same time, their objects have the same names: the run may use them, or may have ended.
+            if row.inc != Some(actor.term.started_at) {
+                values.delete(&actor.of, ObjectsOf::Run, objects).await?;
+            } else if !objects.is_empty() && row.slots.contains_key(&END) {
+                Cleaner::of(runtime).is_over(actor, objects).await?;
+            }
+            Ok(Some(row))
+        }
+        (None, Sent::Yes) => Ok(None),
+        (None, Sent::No) => dispatch_first(runtime, actor, first, objects).await.map(|()| None),
+    }
+}
+
+/// Dispatches the first continuation of a run. If the code that follows at once is broken, the run fails: its
+/// row already exists.
+async fn dispatch_first(
+    runtime: &Runtime,
+    actor: &Actor,
+    continuation: Continuation,
+    objects: CloudSet,
+) -> Result<(), Fault> {
+    let root = Instance::new(actor, Vec::new(), NodeIndex(0), Vec::new(), objects);
+    let stamp = Stamp { at_ms: 0, ..runtime.stamp(actor) };
+    match go_on(runtime, root, Settled::Next(Next { continuation, objects, stamp })).await {
+        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+            fail_around(runtime, actor, frames, at_the_start(&fault), objects).await
+        }
+        done => Ok(done?),
+    }
+}
+
+/// Refuses to start a run on a machine whose clock is far from that of the home table.
+fn check_clock(runtime: &Runtime) -> Result<(), StartError> {
+    let rows = runtime.home_rows();
+    let (ahead_ms, theirs) = (rows.ahead_ms(), rows.now());
+    if ahead_ms.unsigned_abs() <= MAX_CLOCK_OFF_MS {
+        return Ok(());
+    }
+    let time = |ms| httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(ms));
+    let cloud = runtime.cloud(runtime.definition.home)?.name.to_string();
+    Err(StartError::Clock {
+        cloud,
+        local: time(theirs.saturating_add_signed(-ahead_ms)),
+        theirs: time(theirs),
+    })
+}
+
+/// The failure of a run whose first glue failed.
+fn at_the_start(fault: &Fault) -> Failure {
+    Failure::new("the start", Vec::new(), fault.to_string(), 1)
+}

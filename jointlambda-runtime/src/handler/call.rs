@@ -1,0 +1,295 @@
+//! Runs a call: the user function, beside the read that tells whether the call is already committed; then the
+//! commit; then the calls that follow in the same process.
+
+use std::{borrow::Cow, pin::pin};
+
+use futures_util::future::{BoxFuture, Either, select};
+use tokio::time::Instant;
+
+use super::{
+    call_info, once,
+    pure::{CompletedLine, Line},
+    within,
+};
+use crate::{
+    backend::Delivery,
+    backoff,
+    commit::{
+        CreatedBy, Decider, Settled,
+        execute::{Answer, Loaded},
+    },
+    dispatch::{
+        self,
+        fused::{FusedCalls, NextStep, may_be_decided},
+    },
+    error::{Cause, Fault, GivenUp, chain},
+    lang::machine::{Input, Outcome},
+    runtime::Runtime,
+    send::sender::Sender,
+    store::instance::{Instance, Ran},
+    timer::retry,
+    timing,
+    wire::envelope::Call,
+};
+
+/// The result of running a call.
+pub(super) enum Found {
+    /// Another copy was faster, or the run was cancelled.
+    Settled(Settled),
+    /// The function has returned.
+    Fresh(Outcome, Loaded),
+    /// What follows a line of calls.
+    CompletedLine(CompletedLine),
+    /// The run is past its deadline, or the call past its time limit. Only an earlier outcome counts.
+    Past,
+    /// The function is retried later.
+    Later,
+}
+
+/// When the home row is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    /// While the user function runs.
+    Beside,
+    /// Before the user function: the call was sent before, and is probably done.
+    ReadFirst,
+}
+
+/// The read of a call's home row.
+pub(super) type Read<'a> = BoxFuture<'a, Result<Option<Settled>, Fault>>;
+
+/// What a function does with the envelope of a call.
+#[derive(Clone, Copy)]
+pub(super) struct Receiver<'r> {
+    pub(super) runtime: &'r Runtime,
+    pub(super) decider: Decider<'r>,
+    pub(super) sender: Sender<'r>,
+}
+
+impl<'r> Receiver<'r> {
+    pub(super) fn of(runtime: &'r Runtime) -> Self {
+        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime) }
+    }
+
+    /// Runs an instance, and the following calls that may run in this process (`dispatch/fused.rs`). Exactly one
+    /// outcome of each is committed and counts.
+    pub(super) async fn call(
+        self,
+        mut instance: Instance,
+        call: &Call,
+        mut order: Order,
+        delivery: Delivery,
+    ) -> Result<(), Fault> {
+        let (_, function) = self.runtime.callee(call.node)?;
+        // Such a function must not run again, so its value must not be lost: stores are retried to the end.
+        let retry_until = function.at_most_once.then(|| Instant::now() + delivery.remaining);
+        let mut fused_calls = FusedCalls::of(self.runtime, call, delivery.remaining)?;
+        let own =
+            Receiver { decider: Decider { process: Some(fused_calls.process), ..self.decider }, ..self };
+        let mut call = Cow::Borrowed(call);
+        loop {
+            let delivery = Delivery { remaining: fused_calls.remaining(), ..delivery };
+            let decided = match own.run(&mut instance, &call, order, delivery, retry_until).await {
+                Err(fault) if fused_calls.is_fused_call() => {
+                    return Box::pin(self.retry_in_own_event(instance, &call, fault)).await;
+                }
+                decided => decided?,
+            };
+            let Some(decided) = decided else { return Ok(()) };
+            match fused_calls.onward(instance, decided).await? {
+                NextStep::NextCall(next, its_call) => {
+                    #[cfg(feature = "testing")]
+                    crate::lang::hooks::goes_on(|| {
+                        let (frames, task) =
+                            (next.frames.clone(), crate::wire::envelope::Task::Call(its_call.clone()));
+                        self.sender.envelope(&next.actor, frames, next.objects, task).encode()
+                    });
+                    (instance, call, order) = (next, Cow::Owned(its_call), Order::Beside);
+                }
+                NextStep::Dispatch(instance, settled) => {
+                    // The arrival is the commit of an end.
+                    let retry_until = retry_until.filter(|_| matches!(settled, Settled::Ended(_)));
+                    let dispatched = dispatch::go_on(self.runtime, instance, settled);
+                    return Ok(backoff::retry_until(retry_until, dispatched).await?);
+                }
+                NextStep::Nothing => return Ok(()),
+            }
+        }
+    }
+
+    /// Runs a call, and decides its outcome. Returns the outcome that counts, if this copy is to continue
+    /// from it.
+    async fn run(
+        self,
+        instance: &mut Instance,
+        call: &Call,
+        order: Order,
+        delivery: Delivery,
+        retry_until: Option<Instant>,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        let found =
+            self.run_unless_settled(instance, call, order, delivery, self.decider.settled(instance)).await?;
+        if retry_until.is_some() && matches!(found, Found::Fresh(..)) {
+            return backoff::retry_until(retry_until, self.decide(instance, found))
+                .await
+                .map_err(Fault::for_good);
+        }
+        self.decide(instance, found).await
+    }
+
+    /// Decides the outcome of a call, unless it is decided.
+    pub(super) async fn decide(
+        self,
+        instance: &mut Instance,
+        found: Found,
+    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
+        match found {
+            Found::Past | Found::Later => Ok(None),
+            // An earlier delivery of this event may have crashed after its commit. Then this copy continues.
+            Found::Settled(settled) => {
+                let goes_on = self.decider.should_continue(instance, &settled).await?;
+                Ok(goes_on.then_some((settled, CreatedBy::AnotherCopy)))
+            }
+            Found::Fresh(outcome, loaded) => {
+                let ran = Ran { times: outcome.times, is_err: outcome.is_err };
+                self.decider.decide(instance, Input::One(outcome.value), ran, loaded).await
+            }
+            Found::CompletedLine(CompletedLine { continuation, ran, line }) => {
+                (instance.ran, instance.line) = (ran, line);
+                self.decider.decide_on(instance, continuation).await
+            }
+        }
+    }
+
+    /// Handles the failure of a call that ran after another one in this process. The call gets an event of
+    /// its own, with all deliveries of an event, unless it has already used all its attempts here.
+    async fn retry_in_own_event(self, instance: Instance, call: &Call, fault: Fault) -> Result<(), Fault> {
+        if may_be_decided(&fault) {
+            return Err(fault);
+        }
+        if let Some(attempts) = fault.attempts() {
+            let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
+            return self.fail(instance, call, given_up).await;
+        }
+        tracing::warn!(fault = chain(&fault), "a call is run again in a process of its own");
+        self.sender.send_alone(&instance, call).await
+    }
+
+    /// Runs the user function, and reads the home row at the same time with `read`. If the row exists, this
+    /// drops the user function, wherever it is.
+    pub(super) async fn run_unless_settled(
+        self,
+        instance: &Instance,
+        call: &Call,
+        order: Order,
+        delivery: Delivery,
+        read: Read<'_>,
+    ) -> Result<Found, Fault> {
+        let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
+        let read = async {
+            let settled = read.await;
+            timing::point!("read", event = instance.actor.event.0);
+            settled
+        };
+        let run = self.run_line(instance, call, delivery, Instant::now() + delivery.remaining);
+        let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
+        let is_past = async || runtime.is_past(&instance.actor.term).await;
+        if function.dedupe_before || function.at_most_once || order == Order::ReadFirst {
+            return match read.await? {
+                Some(settled) => Ok(Found::Settled(settled)),
+                None if is_past().await => Ok(Found::Past),
+                None => run.await,
+            };
+        }
+        let knows_time = runtime.earliest().is_some();
+        match select(pin!(read), pin!(run)).await {
+            Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
+            // This is the first answer of a table, so now the time is known.
+            Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),
+            Either::Left((Err(fault), _)) if !knows_time => Err(fault),
+            // There is no row, or no answer. The commit will decide.
+            Either::Left((_, run)) => run.await,
+            Either::Right((Ok(Found::Past), read)) => Ok(read.await?.map_or(Found::Past, Found::Settled)),
+            // Wait for the table's time before the deadline counts.
+            Either::Right((found, read)) if !knows_time => match read.await? {
+                Some(settled) => Ok(Found::Settled(settled)),
+                None if is_past().await => Ok(Found::Past),
+                None => found,
+            },
+            Either::Right((found, _)) => found,
+        }
+    }
+
+    /// Runs the function of a call, and then those of the calls that are one instance with it
+    /// (`handler/pure.rs`). `end` is when this delivery must have ended.
+    async fn run_line(
+        self,
+        instance: &Instance,
+        first: &Call,
+        delivery: Delivery,
+        end: Instant,
+    ) -> Result<Found, Fault> {
+        let mut line = Line::begin(instance, first);
+        loop {
+            let (answer, loaded) = self.execute(instance, &line, delivery, end).await?;
+            let outcome = match answer {
+                Answer::Returned(outcome) => outcome,
+                Answer::Decided(settled) => return Ok(Found::Settled(settled)),
+                Answer::Again(again) => {
+                    match retry::schedule_retry(self.runtime, instance, first, again).await? {
+                        Some(outcome) => outcome,
+                        None => return Ok(Found::Later),
+                    }
+                }
+            };
+            if self.runtime.node(first.node)?.line.is_empty() {
+                return Ok(Found::Fresh(outcome, loaded));
+            }
+            if let Some(completed) = line.advance(self.decider, outcome, loaded)? {
+                return Ok(Found::CompletedLine(completed));
+            }
+        }
+    }
+
+    /// Runs the function of the line's current call, and loads what the glue after it reads.
+    async fn execute(
+        self,
+        instance: &Instance,
+        line: &Line<'_>,
+        delivery: Delivery,
+        end: Instant,
+    ) -> Result<(Answer<Settled>, Loaded), Fault> {
+        let (Receiver { runtime, decider, sender }, Line { at, call, frames, .. }) = (self, line);
+        let ((node, function), actor) = (runtime.callee(call.node)?, &instance.actor);
+        let remaining = || end.saturating_duration_since(Instant::now());
+        let args = decider.values.fetch(&actor.of, &call.args).await?;
+        let load = decider.executor.load(&actor.of, node.resume, frames, call.vars.clone());
+        let user = async {
+            timing::point!("begun", event = actor.event.0);
+            let about = call_info::about(runtime, instance, line.inner_call());
+            let decided = || decider.settled(instance);
+            let failed =
+                || async { runtime.rows(function.on)?.increment(&at.row().attempts(), &actor.term).await };
+            let delivery = Delivery { remaining: remaining(), ..delivery };
+            let answer = decider.executor.call(node, &args, delivery, &about, decided, failed).await;
+            timing::point!("returned", event = actor.event.0);
+            answer
+        };
+        if function.at_most_once {
+            // Every other step that can fail comes first, because another delivery would not run the function.
+            let loaded = load.await?;
+            once::begin(runtime, instance, function, remaining()).await?;
+            let for_good = |fault: Fault| if fault.cause() == Cause::Call { fault } else { fault.after(1) };
+            return Ok((user.await.map_err(for_good)?, loaded));
+        }
+        let warm = async {
+            // This covers the whole line.
+            if line.inner_call().is_none() {
+                sender.warm(node, frames).await;
+            }
+        };
+        let (answer, loaded, ()) = futures_util::join!(user, load, warm);
+        let loaded = loaded?;
+        Ok((answer?, loaded))
+    }
+}

@@ -1,0 +1,62 @@
+//! Workflows and inputs without their types.
+//!
+//! Generic code is compiled again in every crate that uses it, for each workflow. So the client, the embedded
+//! clouds and the command work on these values, and only a thin layer of each knows the types.
+
+use std::any::Any;
+
+use bytes::Bytes;
+
+use super::machine::{Code, Travel, Workflow};
+use crate::{codec, definition::Definition, error::Fault, id::Digest};
+
+/// Takes the place of the workflow's type in `Client<W>` and the like, where it is not known.
+#[derive(Debug)]
+pub enum Untyped {}
+
+/// A [`Workflow`] as a value.
+#[derive(Clone, Copy)]
+pub struct AnyWorkflow {
+    /// Its static tables.
+    pub definition: &'static Definition,
+    pub(crate) code: &'static Code,
+}
+
+impl AnyWorkflow {
+    /// The workflow `W`.
+    pub fn of<W: Workflow>() -> Self {
+        AnyWorkflow { definition: W::definition(), code: W::code() }
+    }
+}
+
+/// The input of a run. A run whose workflow takes another type fails.
+pub struct AnyInput {
+    value: Box<dyn Any + Send>,
+    encoded: Result<Bytes, Fault>,
+}
+
+impl AnyInput {
+    /// Erases the type of an input.
+    pub fn of<T: Travel>(input: T) -> Self {
+        AnyInput { encoded: codec::encode_to_travel(&input, "the input"), value: Box::new(input) }
+    }
+
+    /// The digest by which two starts compare their inputs, and the value.
+    pub(crate) fn into_parts(self) -> Result<(Digest, Box<dyn Any + Send>), Fault> {
+        Ok((Digest::of(&codec::canonical(&self.encoded?)), self.value))
+    }
+}
+
+/// What a workflow function returned, encoded.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AnyOutput(pub(crate) Bytes);
+
+impl AnyOutput {
+    /// Decodes the value.
+    ///
+    /// # Errors
+    /// It is of another type.
+    pub fn decode<T: Travel>(&self) -> Result<T, Fault> {
+        codec::decode(&self.0, "the result")
+    }
+}

@@ -1,0 +1,113 @@
+//! The settings of a deployment.
+
+use std::time::Duration;
+
+use super::pace::Pace;
+use crate::{
+    definition::{Definition, fusion_plan::Fusion},
+    lang::machine::Workflow,
+    wire::keys::Keys,
+};
+
+/// The settings of a deployment.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// How long rows stay after they are written. They always stay until the run's deadline has passed and
+    /// everything that still runs then has ended. Later events are dropped unread. So no event of a run
+    /// outlives the rows that make it harmless.
+    pub retention: Duration,
+    /// How long after the start of a run a sweep first looks at it, if it has not ended. After that, sweeps
+    /// look at it each time its age has grown by a quarter, and at least once an hour. If a run only waits
+    /// for a time or for answers, they look once a day. After a wait, the age is counted from zero again.
+    ///
+    /// If one delivery of a call takes no longer than this time, the call is first sent again when it has
+    /// been open this long. A longer call is not sent again while its platform may still deliver its event:
+    /// that is the time of all deliveries and the pauses between them. Each repetition waits twice as long as
+    /// the one before it.
+    pub check_after: Duration,
+    /// How long after its start an open run fails.
+    pub deadline: Duration,
+    /// The secrets that sign envelopes and tickets.
+    pub keys: Keys,
+    /// Whether a function's process also runs the next call, if both functions allow it.
+    pub fusion: Fusion,
+    /// The workflow with the placement of this deployment, if that differs from the workflow's own.
+    pub(crate) placed: Option<&'static Definition>,
+    /// Simulated times that are added to the real times of functions.
+    pub(crate) pace: Option<Pace>,
+    /// Whether ended runs stay in the run index until a sweep has exported them.
+    pub(crate) is_exported: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options {
+            retention: Duration::from_secs(8 * 24 * 3600),
+            check_after: Duration::from_secs(60),
+            deadline: Duration::from_secs(7 * 24 * 3600),
+            keys: Keys::default(),
+            fusion: Fusion::default(),
+            placed: None,
+            pace: None,
+            is_exported: false,
+        }
+    }
+}
+
+impl Options {
+    /// Sets [`retention`](Self::retention).
+    #[must_use]
+    pub fn retention(self, retention: Duration) -> Self {
+        Options { retention, ..self }
+    }
+
+    /// Sets [`check_after`](Self::check_after).
+    #[must_use]
+    pub fn check_after(self, check_after: Duration) -> Self {
+        Options { check_after, ..self }
+    }
+
+    /// Sets [`deadline`](Self::deadline).
+    #[must_use]
+    pub fn deadline(self, deadline: Duration) -> Self {
+        Options { deadline, ..self }
+    }
+
+    /// Sets [`keys`](Self::keys).
+    #[must_use]
+    pub fn keys(self, keys: Keys) -> Self {
+        Options { keys, ..self }
+    }
+
+    /// Sets [`fusion`](Self::fusion).
+    #[must_use]
+    pub fn fusion(self, fusion: Fusion) -> Self {
+        Options { fusion, ..self }
+    }
+
+    /// Makes sweeps export each run once, after it has ended: see [`Runtime::sweep_and_export`](super::Runtime::sweep_and_export). All
+    /// functions and clients of a deployment need the same setting. It costs one read for each call, and two
+    /// writes for each run.
+    #[must_use]
+    pub fn exported(self) -> Self {
+        Options { is_exported: true, ..self }
+    }
+
+    /// Uses a definition with another placement, which [`Definition::placed`] made from the workflow's own.
+    #[must_use]
+    pub fn placed(self, definition: &'static Definition) -> Self {
+        Options { placed: Some(definition), ..self }
+    }
+
+    /// The workflow `W` as this deployment has it.
+    pub fn definition_of<W: Workflow>(&self) -> &'static Definition {
+        self.placed.unwrap_or_else(W::definition)
+    }
+
+    /// The same for a simulation, where functions take as long as `pace` says.
+    #[must_use]
+    pub fn pace(self, pace: Pace) -> Self {
+        Options { pace: Some(pace), ..self }
+    }
+}

@@ -1,0 +1,89 @@
+//! The operations on run rows. A write never changes the row of another incarnation.
+
+use bytes::Bytes;
+
+use super::{
+    rows::Rows,
+    timers::{Timer, Timers},
+};
+use crate::{
+    backend::{Arrival, ArrivalMode, Arrived, Invocation, NewRow, NewRun, Row, Sent},
+    codec,
+    error::Fault,
+    id::{RowKey, RunId},
+    runtime::actor::Actor,
+    wire::record::{END, RunRecord},
+};
+
+/// What the end of a run does to the run's timer.
+#[derive(Clone, Copy)]
+pub(crate) enum OnEnd {
+    /// Nothing is left to do for the run.
+    CancelTimer,
+    /// A sweep still has to export the run, or to delete its objects.
+    KeepTimer,
+}
+
+impl Rows<'_> {
+    /// Reads the row of a run, of any incarnation.
+    pub(crate) async fn run(self, run: &RunId) -> Result<Option<Row>, Fault> {
+        // A purged run may leave a row without a body.
+        Ok(self.get(&RowKey::run(run)).await?.filter(|row| row.body.is_some()))
+    }
+
+    /// Like [`run`](Self::run), unless the row expired so long ago that a new run would replace it.
+    pub(crate) async fn unexpired_run(self, run: &RunId) -> Result<Option<Row>, Fault> {
+        Ok(self.run(run).await?.filter(|row| row.expires_at >= self.replaced_before()))
+    }
+
+    /// Reads the row of the actor's run. `None` if it does not exist, or belongs to another incarnation.
+    pub(crate) async fn run_of(self, actor: &Actor) -> Result<Option<Row>, Fault> {
+        let row = self.get(&RowKey::run(&actor.run)).await?;
+        Ok(row.filter(|row| row.inc == Some(actor.term.started_at)))
+    }
+
+    /// Creates the row of a run with the timer of its first check, unless it exists. Returns the existing row.
+    /// `events` are sent in the same step if the row is new.
+    pub(crate) async fn create_run(
+        self,
+        run: &RunId,
+        record: &RunRecord,
+        events: &[Invocation],
+    ) -> Result<(Option<Row>, Sent), Fault> {
+        let (term, started_at) = (&record.term, record.term.started_at);
+        let first_check = self.runtime.next_check(term, started_at);
+        let row = NewRow {
+            body: codec::pack_row(record),
+            check: Some(Timers::of(self.runtime).entry(Timer::RunCheck { started_at }, first_check)),
+            expires_at: self.expires_at(term),
+            run: Some(NewRun { inc: started_at, expired_before: self.replaced_before() }),
+        };
+        self.insert(&RowKey::run(run), row, events).await
+    }
+
+    /// Fills a slot of the actor's run row that does not end the run. Returns whether the run exists.
+    pub(crate) async fn mark_run(self, actor: &Actor, slot: u32, value: Bytes) -> Result<bool, Fault> {
+        Ok(!self.fill_run(actor, slot, Arrival::NEVER_FULL, value).await?.gone)
+    }
+
+    /// Records the end of the actor's run. The first end counts.
+    pub(crate) async fn end_run(self, actor: &Actor, end: Bytes, then: OnEnd) -> Result<Arrived, Fault> {
+        let of = match then {
+            OnEnd::CancelTimer => 1,
+            OnEnd::KeepTimer => Arrival::NEVER_FULL,
+        };
+        self.fill_run(actor, END, of, end).await
+    }
+
+    pub(super) async fn fill_run(
+        self,
+        actor: &Actor,
+        slot: u32,
+        of: u32,
+        value: Bytes,
+    ) -> Result<Arrived, Fault> {
+        let mode = ArrivalMode::IfIncarnation(actor.term.started_at);
+        let arrival = Arrival { value, mode, ..self.arrival(&actor.term, slot, of) };
+        self.arrive(&RowKey::run(&actor.run), &arrival).await
+    }
+}

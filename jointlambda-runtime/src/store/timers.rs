@@ -1,0 +1,150 @@
+//! Durable timers. A timer is the entry of a row in the run index of the home table, and a sweep handles those
+//! that are due.
+//!
+//! A timer starts with its row, and can be moved until it is cancelled. A table takes a row out of the index
+//! only when the row becomes full. So cancelling is an arrival that declares the row full, and is final.
+
+use std::{collections::HashSet, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::rows::Rows;
+use crate::{
+    backend::{Band, Check, IndexPart, Look, NewRow, Row},
+    backoff,
+    error::Fault,
+    id::{DeploymentId, RowKey},
+    runtime::{Runtime, actor::Actor},
+    time::Timestamp,
+    wire::{envelope::Term, record::END},
+};
+
+/// Up to this age, sweeps check a run before older ones.
+const YOUNG_FOR: Duration = Duration::from_secs(8 * 60);
+
+/// What a timer is for. The timers of a run row name its incarnation, because a key may be used again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Timer {
+    /// Continues a run after a wait. It is on the row of the wait.
+    Wait,
+    /// Sends a call again. It is on a row of its own.
+    Retry,
+    /// Checks whether a run has stalled, or is past its deadline. It is on the run row.
+    RunCheck { started_at: Timestamp },
+    /// Exports a run that has ended. It takes the place of the run's check.
+    Export { started_at: Timestamp },
+}
+
+impl Timer {
+    /// The timer of a row in [`Band::Waits`].
+    pub(crate) fn of_waiting(key: &RowKey) -> Self {
+        if key.is_later() { Timer::Retry } else { Timer::Wait }
+    }
+}
+
+/// The timers of a deployment.
+#[derive(Clone, Copy)]
+pub(crate) struct Timers<'r> {
+    rows: Rows<'r>,
+    deployment: DeploymentId,
+}
+
+impl<'r> Timers<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Timers { rows: runtime.home_rows(), deployment: runtime.deployment }
+    }
+
+    /// The timers of another deployment, whose home table has these rows.
+    pub(crate) fn of_deployment(rows: Rows<'r>, deployment: DeploymentId) -> Self {
+        Timers { rows, deployment }
+    }
+
+    /// Creates a row of a run with a timer that is due `at`, unless the row exists. Returns the existing row.
+    pub(crate) async fn start(
+        self,
+        key: &RowKey,
+        timer: Timer,
+        at: Timestamp,
+        term: &Term,
+        body: Bytes,
+    ) -> Result<Option<Row>, Fault> {
+        let (check, expires_at) = (Some(self.entry(timer, at)), self.rows.expires_at(term));
+        Ok(self.rows.insert(key, NewRow { body, check, expires_at, run: None }, &[]).await?.0)
+    }
+
+    /// Makes the timer of a row due `at`, unless it was cancelled. The row keeps `looked_at` for the next sweep.
+    pub(crate) fn set(
+        self,
+        key: &'r RowKey,
+        timer: Timer,
+        at: Timestamp,
+        looked_at: Timestamp,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        let inc = match timer {
+            Timer::Wait | Timer::Retry => None,
+            Timer::RunCheck { started_at } | Timer::Export { started_at } => Some(started_at),
+        };
+        let look = Look { next: self.entry(timer, at), looked_at, inc };
+        Box::pin(async move { Ok(backoff::store(|| self.rows.table.postpone(key, look)).await?) })
+    }
+
+    /// Cancels the timer of a wait or a retry. `spare_slot` is a slot that the row has no other use for.
+    pub(crate) async fn cancel(self, key: &RowKey, term: &Term, spare_slot: u32) -> Result<(), Fault> {
+        self.rows.arrive(key, &self.rows.arrival(term, spare_slot, 1)).await.map(drop)
+    }
+
+    /// Cancels the timer of a run that has ended with `end`, and whose row has at least `slots` slots.
+    pub(crate) async fn cancel_of_run(self, actor: &Actor, end: Bytes, slots: u32) -> Result<(), Fault> {
+        self.rows.fill_run(actor, END, slots, end).await.map(drop)
+    }
+
+    /// The rows of a band whose timers are due at `now`, earliest first.
+    pub(crate) fn due(
+        self,
+        band: Band,
+        now: Timestamp,
+        limit: usize,
+    ) -> BoxFuture<'r, Result<Vec<RowKey>, Fault>> {
+        let part = IndexPart { deployment: self.deployment, band };
+        Box::pin(async move { Ok(backoff::store(|| self.rows.table.due(part, now, limit)).await?) })
+    }
+
+    /// Reads the due timers of a band page by page, while the caller handles them.
+    pub(crate) fn scan(self, band: Band) -> Scan<'r> {
+        Scan { timers: self, band, seen: HashSet::new() }
+    }
+
+    pub(super) fn entry(self, timer: Timer, at: Timestamp) -> Check {
+        let band = match timer {
+            Timer::Wait | Timer::Retry => Band::Waits,
+            Timer::RunCheck { started_at } => {
+                let age = Duration::from_millis(at.saturating_sub(started_at));
+                if age < YOUNG_FOR { Band::Young } else { Band::Old }
+            }
+            Timer::Export { .. } => Band::Ended,
+        };
+        Check { part: IndexPart { deployment: self.deployment, band }, at }
+    }
+}
+
+/// A scan of the due timers of one band. It returns each row once, although the index may be out of date.
+pub(crate) struct Scan<'r> {
+    timers: Timers<'r>,
+    band: Band,
+    seen: HashSet<RowKey>,
+}
+
+impl Scan<'_> {
+    /// Up to `limit` more rows that are due now. Empty at the end.
+    pub(crate) async fn next_page(&mut self, limit: usize) -> Result<Vec<RowKey>, Fault> {
+        let mut due = self.timers.due(self.band, self.timers.rows.now(), limit).await?;
+        due.retain(|key| self.seen.insert(key.clone()));
+        Ok(due)
+    }
+
+    /// How many rows the scan has returned.
+    pub(crate) fn seen(&self) -> usize {
+        self.seen.len()
+    }
+}
