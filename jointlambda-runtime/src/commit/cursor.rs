@@ -158,8 +158,8 @@ impl From<Fork> for FanOut {
 
 impl From<FanOut> for Continuation {
     fn from(FanOut { frame, branches }: FanOut) -> Self {
-        let Frame { join, turns, index: _, of: _, vars, first, wait, limit, width, chunk } = frame;
-        Continuation::Fork(Fork { join, turns, vars, branches, first, wait, limit, width, chunk })
+        let Frame { join, turns, index: _, of: _, vars, fan_in } = frame;
+        Continuation::Fork(Fork { join, turns, vars, branches, fan_in })
     }
 }
 
@@ -172,7 +172,7 @@ impl FanOut {
             if continuation.is_end() {
                 // This branch is never under way. So it does not count for a limit, and nothing starts in its
                 // place.
-                inside.limit = None;
+                inside.fan_in.unlimit();
             }
             let frames = around.frames.iter().cloned().chain(iter::once(inside)).collect();
             (At { frames, ..*around }, continuation)

@@ -24,7 +24,7 @@ use crate::{
 
 /// The innermost fan-out around an instance whose branches may fail.
 pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
-    frames.iter().rposition(|frame| frame.first.is_some())
+    frames.iter().rposition(|frame| frame.fan_in.first().is_some())
 }
 
 /// Whether a fan-in with these arrivals waits for no other branch. Without `first`, it waits for all
@@ -104,7 +104,7 @@ impl Decider<'_> {
         let objects = self.runtime.objects_of(&all);
         let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
         if !is_due(Some(first), &all) {
-            if frame.wait.is_some() {
+            if frame.fan_in.wait().is_some() {
                 // The run had ended. A slot that is counted took the wait out of the run index.
                 return Ok(None);
             }

@@ -86,7 +86,7 @@ impl Decider<'_> {
         Freed { place, at_ms, objects }: Freed,
     ) -> Result<Option<(At, Continuation)>, Fault> {
         let Some((frame, around)) = frames.split_last() else { return Ok(None) };
-        let found = frame.limit.as_ref().and_then(|limit| at_most::find(frame.of, limit, place));
+        let found = frame.fan_in.limit().and_then(|limit| at_most::find(frame.of, limit, place));
         let Some((part, within)) = found else { return Ok(None) };
         let is_over = self.cleaner.is_over(actor, CloudSet::NONE);
         let (part, is_over) = future::join(self.values.fetch(&actor.of, part), is_over).await;
@@ -134,7 +134,7 @@ impl Decider<'_> {
             return Ok(None);
         };
         self.values.fit_slot(actor, frames, &mut arrived).await?;
-        if let Some(first) = frame.first {
+        if let Some(first) = frame.fan_in.first() {
             return Box::pin(self.arrive_first(actor, around, frame, first, arrived)).await;
         }
         self.fill_slots(actor, &[(frames, &arrived)], freed).await
@@ -163,7 +163,7 @@ impl Decider<'_> {
             let key = rows.at(level, row);
             let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
             // Only branches that were under way are counted.
-            let counts = level == 0 && frame.limit.is_some();
+            let counts = level == 0 && frame.fan_in.limit().is_some();
             let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
             let arrival = Arrival { ok: counts, mode, ..arrival };
             timing::point!("committing", event = actor.event.0);
@@ -293,12 +293,12 @@ impl Decider<'_> {
 
     /// A fan-in that is due, with these arrivals.
     pub(crate) fn full_of(self, join: Instance, frame: &Frame, arrived: &[Option<Arrived>]) -> Full {
-        let count = match frame.first {
+        let count = match frame.fan_in.first() {
             Some(first) => first_ok::that_count(first, arrived),
             None => arrived.iter().flatten().cloned().collect(),
         };
         // Nothing is stored for an answer that has not come.
-        let objects = match frame.wait {
+        let objects = match frame.fan_in.wait() {
             Some(_) => arrived.iter().flatten().fold(join.objects, |all, one| all | one.objects),
             None => self.runtime.objects_of(arrived),
         };
@@ -313,7 +313,7 @@ impl Decider<'_> {
         match without_value(&full) {
             None => {}
             // Another copy may have seen one more branch, which has a value.
-            Some(ended) if full.frame.first.is_some() => {
+            Some(ended) if full.frame.fan_in.first().is_some() => {
                 let settled = self.commit_end(&full.join, ended.ended).await?;
                 let goes_on = self.should_continue(&full.join, &settled).await?;
                 return Ok(goes_on.then_some((full.join, settled)));
@@ -340,7 +340,7 @@ impl Decider<'_> {
     /// with a row to decide. Changes nothing.
     pub(crate) async fn undecided_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
         let node = self.runtime.node(full.join.node)?;
-        if full.frame.first.is_some() {
+        if full.frame.fan_in.first().is_some() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {
@@ -362,7 +362,7 @@ impl Decider<'_> {
     /// It returns the call that follows if the glue does not return early.
     pub(crate) fn summarised_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
         let node = self.runtime.node(full.join.node)?;
-        if full.frame.first.is_some() {
+        if full.frame.fan_in.first().is_some() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {

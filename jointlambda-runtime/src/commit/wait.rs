@@ -67,7 +67,7 @@ impl Waiting {
 
     /// What the fan-in waits for besides its branches.
     pub(crate) fn wait(&self) -> Wait {
-        self.frame.wait.unwrap_or_default()
+        self.frame.fan_in.wait().unwrap_or_default()
     }
 
     /// The latest end of the wait: its own time, or the deadline of the run.
@@ -86,8 +86,8 @@ impl Waiting {
 
     /// Whether no further arrival matters. This is never so for a wait for only a time.
     pub(crate) fn is_due(&self, arrived: &[Option<Arrived>]) -> bool {
-        let is_only_time = self.frame.first.is_none() && arrived.is_empty();
-        !is_only_time && first_ok::is_due(self.frame.first, arrived)
+        let is_only_time = self.frame.fan_in.first().is_none() && arrived.is_empty();
+        !is_only_time && first_ok::is_due(self.frame.fan_in.first(), arrived)
     }
 
     /// Whether the time was over before there were enough answers. Then a later answer changes nothing.
@@ -96,7 +96,7 @@ impl Waiting {
         let answers = there().filter(|ended| matches!(ended, Ended::Returned(_))).count();
         self.is_due(arrived)
             && there().any(|ended| matches!(ended, Ended::Err(_)))
-            && self.frame.first.is_some_and(|first| answers < first as usize)
+            && self.frame.fan_in.first().is_some_and(|first| answers < first as usize)
     }
 
     /// When the wait ended, by its last arrival, or when it will end, by its time.
@@ -218,7 +218,7 @@ mod tests {
     use crate::{
         definition::{NodeDef, NodeKind, StateIndex, WaitKind},
         id::TicketId,
-        wire::envelope::{EventId, Stamp},
+        wire::envelope::{EventId, FanIn, Stamp},
     };
 
     fn waiting(frame: Frame, wait: Wait) -> Waiting {
@@ -227,7 +227,7 @@ mod tests {
             run: RunId::derive("w", "k"),
             term: Term { started_at: 1_000, deadline: 9_000, origin: None },
             frames: Vec::new(),
-            frame: Frame { wait: Some(wait), ..frame },
+            frame: Frame { fan_in: FanIn::Wait { wait, first: frame.fan_in.first() }, ..frame },
             objects: CloudSet::NONE,
             since: 1_500,
         }
@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn a_wait_for_answers_is_over_with_the_last_that_it_needs() {
         let asked = Wait { ticket: Some(TicketId(7)), ..Wait::default() };
-        let two_of_three = waiting(Frame { of: 3, first: Some(2), ..Frame::default() }, asked);
+        let two_of_three = waiting(Frame { of: 3, fan_in: FanIn::FirstOk(2), ..Frame::default() }, asked);
         assert_eq!(two_of_three.ends_at(), 9_000, "with its run");
         assert_eq!(two_of_three.over_since(&[None, answer(800), None]), None);
         assert_eq!(two_of_three.over_since(&[answer(900), answer(800), None]), Some(1_900));

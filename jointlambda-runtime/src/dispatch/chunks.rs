@@ -36,7 +36,7 @@ impl Dispatch<'_> {
     /// Collects the events that bring several of these branches, if there are any. Returns the branches that
     /// do not begin with a call, and those that go alone.
     pub(super) fn in_chunks(self, fan_out: FanOut, around: &At, tasks: &mut Tasks) -> Vec<Position> {
-        let Some(size) = fan_out.frame.chunk else { return positions(fan_out, around).collect() };
+        let Some(size) = fan_out.frame.fan_in.chunk() else { return positions(fan_out, around).collect() };
         let FanOut { frame, branches } = fan_out;
         let (mut alone, mut chunks) = (Vec::new(), Vec::new());
         let (mut open, mut bytes) = (Vec::<(u32, Call)>::new(), 0);

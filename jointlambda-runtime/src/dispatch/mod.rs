@@ -215,7 +215,7 @@ impl Visitor for Dispatch<'_> {
         mut fan_out: FanOut,
         visit: &mut Visit<(), Tasks>,
     ) -> Result<(), FaultAt> {
-        if fan_out.frame.wait.is_some() {
+        if fan_out.frame.fan_in.wait().is_some() {
             visit.found.waits.push((at, fan_out));
             return Ok(());
         }
@@ -226,12 +226,13 @@ impl Visitor for Dispatch<'_> {
             visit.found.full.push(Full::of(join, fan_out.frame, Vec::new(), now));
             return Ok(());
         }
-        if let Some(limit) = &fan_out.frame.limit {
+        if let Some(limit) = fan_out.frame.fan_in.limit() {
             // The other branches start one by one, each when another one has arrived. Only branches that end
             // at once do not wait.
             let first = at_most::first(&fan_out.branches, limit.at_once);
             let branches = fan_out.branches.split_off(first);
-            let frame = Frame { index: first as u32, limit: None, ..fan_out.frame.clone() };
+            let mut frame = Frame { index: first as u32, ..fan_out.frame.clone() };
+            frame.fan_in.unlimit();
             let later = positions(FanOut { frame, branches }, &at);
             visit.positions.extend(later.filter(|position| position.continuation.is_end()));
         }
@@ -370,7 +371,7 @@ impl<'a> Dispatch<'a> {
     /// Splits a continuation into messages, arrivals and fan-ins that are full at once.
     async fn split(self, position: Position, tasks: Tasks) -> Result<Tasks, FaultAt> {
         let Position { at: At { frames, since, .. }, continuation, .. } = &position;
-        let is_counted = frames.last().is_some_and(|frame| frame.first.is_some());
+        let is_counted = frames.last().is_some_and(|frame| frame.fan_in.first().is_some());
         let checked = continuation.check(self.runtime.definition, frames.len(), is_counted);
         let refused = checked.map_err(|why| Fault::Poison(format!("refused a row: {why}")));
         refused.map_err(FaultAt::in_frames(frames))?;
@@ -394,7 +395,7 @@ impl<'a> Dispatch<'a> {
         let FanOut { frame, branches } = &fan_out;
         // The size of a fan-out includes the calls of fan-outs directly inside it. If only a few branches are
         // large, they continue here, and their own branches are relayed.
-        let sizes: Vec<usize> = continuation::sizes(branches, frame.index, frame.chunk).collect();
+        let sizes: Vec<usize> = continuation::sizes(branches, frame.index, frame.fan_in.chunk()).collect();
         let is_few = sizes.iter().filter(|&&size| size > MAX_DIRECT).count() <= MAX_WIDE_BRANCHES;
         let goes_on_here = |size: usize| is_few && size > MAX_DIRECT;
         let all = sizes.iter().filter(|&&size| !goes_on_here(size)).sum::<usize>();
@@ -403,7 +404,7 @@ impl<'a> Dispatch<'a> {
             Some(call) => Some(self.runtime.callee(call.node)?.1),
             None => self.relay_of_waits(branches),
         };
-        let is_wide = all > MAX_DIRECT && branches.len() > 1 && frame.first.is_none();
+        let is_wide = all > MAX_DIRECT && branches.len() > 1 && frame.fan_in.first().is_none();
         let (Some(function), true) = (relayed_by, is_wide) else {
             return Ok(self.in_chunks(fan_out, around, tasks));
         };

@@ -105,5 +105,5 @@ impl Dispatch<'_> {
 
 /// When a wait for a time ends.
 fn until(fan_out: &FanOut) -> Timestamp {
-    fan_out.frame.wait.and_then(|wait| wait.until).unwrap_or(0)
+    fan_out.frame.fan_in.wait().and_then(|wait| wait.until).unwrap_or(0)
 }

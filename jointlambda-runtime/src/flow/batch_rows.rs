@@ -80,7 +80,7 @@ fn place_in_own(runtime: &Runtime, of: &Incarnation, path: &[u32], fork: &mut Fo
     }
     let name = RowKey::join(of, fork.join, path, 0, 0);
     let own = Digest::of(name.as_str().as_bytes()).short() | OWN;
-    let at_once = fork.limit.as_ref().map(|limit| limit.at_once.max(1));
+    let at_once = fork.fan_in.limit().map(|limit| limit.at_once.max(1));
     for calls in calls {
         let Some((_, batch)) = calls.first().and_then(|call| gathers(runtime, call)) else { continue };
         let size = batch.size.max(1);

@@ -11,7 +11,7 @@ pub(crate) async fn in_time<T>(
     instance: &Instance,
     call: impl Future<Output = T>,
 ) -> Option<T> {
-    let wait = instance.frames.last().and_then(|frame| frame.wait).filter(|wait| wait.lasts_ms > 0);
+    let wait = instance.frames.last().and_then(|frame| frame.fan_in.wait()).filter(|wait| wait.lasts_ms > 0);
     let Some(until) = wait.and_then(|wait| wait.until) else { return Some(call.await) };
     let left = until.saturating_sub(runtime.earliest().unwrap_or_else(|| runtime.now()));
     if left == 0 {

@@ -225,7 +225,7 @@ impl Visitor for Report<'_> {
             Settled::Ended(Arrived { ended: Ended::Returned(_), stamp, .. }) => stamp.ran == 0,
             _ => false,
         };
-        let is_timed_out = instance.frames.last().is_some_and(|frame| frame.wait.is_some())
+        let is_timed_out = instance.frames.last().is_some_and(|frame| frame.fan_in.wait().is_some())
             && settled.as_ref().is_some_and(ended_without_it);
         let ran = settled.as_ref().and_then(Settled::stamp).filter(|stamp| stamp.ran > 0);
         let led = visit.mark.led.filter(|(event, _)| ran.is_some_and(|ran| ran.event == *event));
@@ -277,9 +277,9 @@ impl Visitor for Report<'_> {
         let arrived = arrived.unwrap_or_else(|| vec![None; frame.of as usize]);
         let there = arrived.iter().flatten().count() as u32;
         // Nothing arrives at a wait for a time.
-        let is_only_time = frame.wait.is_some() && frame.first.is_none() && frame.of == 0;
-        let waits = is_only_time || !first_ok::is_due(frame.first, &arrived);
-        let until = frame.wait.and_then(|wait| wait.until);
+        let is_only_time = frame.fan_in.wait().is_some() && frame.fan_in.first().is_none() && frame.of == 0;
+        let waits = is_only_time || !first_ok::is_due(frame.fan_in.first(), &arrived);
+        let until = frame.fan_in.wait().and_then(|wait| wait.until);
         if settled.is_none() && there == frame.of {
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);
             let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
@@ -296,12 +296,12 @@ impl Visitor for Report<'_> {
         let after_branches = [&visit.mark.order[..], &[u32::MAX]].concat();
         let bytes = arrived.iter().flatten().map(Arrived::bytes).sum();
         let reported = self.instance_report(node, &instance, at.since, state);
-        self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.chunk, ..reported });
+        self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.fan_in.chunk(), ..reported });
         visit.mark.led = None;
         // The position that was added last is visited next: the branches come first, in their order.
         self.go_on(instance, settled, visit);
         let Mark { order, is_late, .. } = &visit.mark;
-        let started = at_most::started(&fan_out.branches, frame.limit.as_ref(), frame.width(), &arrived);
+        let started = at_most::started(&fan_out.branches, frame.fan_in.limit(), frame.width(), &arrived);
         let branches = (0..).zip(fan_out.branches(&at)).zip(arrived).zip(started).filter_map(
             |(((index, (mut at, continuation)), arrived), started)| {
                 match started {

@@ -130,7 +130,7 @@ impl<'i> JoinRows<'i> {
     /// The rows of the fan-out whose branches have this frame, inside the frames `around`.
     pub(crate) fn of(definition: &Definition, of: &'i Incarnation, around: &[Frame], frame: &Frame) -> Self {
         let (cloud, path) = (join_home(definition, frame.join), path(around, &frame.turns));
-        let ticket = frame.wait.and_then(|wait| wait.ticket);
+        let ticket = frame.fan_in.wait().and_then(|wait| wait.ticket);
         JoinRows { cloud, of, join: frame.join, path, width: frame.width(), ticket }
     }
 
@@ -190,12 +190,14 @@ mod tests {
 
     use super::*;
     use crate::id::RunId;
+    use crate::wire::envelope::{FanIn, Launch};
 
     #[test]
     fn every_branch_has_a_slot_of_its_own() {
         let of = Incarnation::of(&RunId::derive("w", "k"), 1);
         for width in [None, Some(1), Some(22), Some(128)] {
-            let frame = Frame { of: 1000, width, ..Frame::default() };
+            let frame =
+                Frame { of: 1000, fan_in: FanIn::All { launch: Launch::AtOnce, width }, ..Frame::default() };
             let rows = JoinRows::of(&Definition::EMPTY, &of, &[], &frame);
             let slots: BTreeSet<_> = (0..1000).map(|branch| rows.of_branch(branch)).collect();
             assert_eq!(slots.len(), 1000);
@@ -208,7 +210,7 @@ mod tests {
     fn a_frame_that_is_not_checked_makes_no_row_without_slots() {
         let of = Incarnation::of(&RunId::derive("w", "k"), 1);
         for (width, slots) in [(Some(0), 1), (Some(u32::MAX), SLOTS), (None, SLOTS)] {
-            let frame = Frame { width, ..Frame::default() };
+            let frame = Frame { fan_in: FanIn::All { launch: Launch::AtOnce, width }, ..Frame::default() };
             assert_eq!(JoinRows::of(&Definition::EMPTY, &of, &[], &frame).slots(0), slots);
         }
     }

@@ -372,7 +372,7 @@ impl<'r> Values<'r> {
             }
             Ended::Returned(_) | Ended::Err(_) | Ended::Cancelled => return Ok(()),
         };
-        if fits_slot(prices, value.wire_len(), slots, frame.chunk.unwrap_or(1) as usize) {
+        if fits_slot(prices, value.wire_len(), slots, frame.fan_in.chunk().unwrap_or(1) as usize) {
             return Ok(());
         }
         let bytes = self.fetch(&actor.of, value).await?;
@@ -439,8 +439,8 @@ fn named(bytes: &[u8], cloud: CloudIndex, place: Place) -> Result<Stored, Fault>
 }
 
 /// The size of what a frame carries for all branches: variables, and the references to waiting branches.
-fn shared_len(Frame { vars, limit, .. }: &Frame) -> usize {
-    let rest = limit.iter().flat_map(|limit| &limit.rest).map(Value::wire_len);
+fn shared_len(Frame { vars, fan_in, .. }: &Frame) -> usize {
+    let rest = fan_in.limit().into_iter().flat_map(|limit| &limit.rest).map(Value::wire_len);
     vars.iter().map(|(_, value)| value.wire_len() + 3).chain(rest).sum()
 }
 

@@ -224,7 +224,7 @@ pub(crate) async fn phase(
 /// sends the call again.
 async fn is_late(decider: Decider<'_>, actor: &Actor, frames: &[Frame]) -> Result<bool, Fault> {
     for (depth, frame) in frames.iter().enumerate() {
-        if frame.first.is_none() && frame.wait.is_none() {
+        if !frame.fan_in.may_leave_branches() {
             continue;
         }
         let around = frames[..depth].to_vec();

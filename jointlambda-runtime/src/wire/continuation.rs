@@ -1,14 +1,17 @@
 //! What follows a committed outcome: a call, branches that end in a fan-in, or an end. Also the ways to visit
 //! its parts, which need no row.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::{
     codec,
     definition::{NodeIndex, VarIndex},
-    id::TicketId,
     time::Timestamp,
-    wire::{outcome::Failure, value::Value},
+    wire::{
+        fan_in::{FanIn, Launch},
+        outcome::Failure,
+        value::Value,
+    },
 };
 
 /// What follows a committed outcome, relative to the frames around it.
@@ -51,7 +54,7 @@ pub struct Call {
 }
 
 /// A fan-out.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Fork {
     /// The fan-in where its branches end.
     pub join: NodeIndex,
@@ -61,41 +64,26 @@ pub struct Fork {
     pub vars: Vars,
     /// What each branch begins with.
     pub branches: Vec<Continuation>,
-    /// How many `Ok` branches end the fan-in, if it does not wait for all.
-    pub first: Option<u32>,
-    /// Set if the fan-in waits for a time, or for answers from outside.
-    pub wait: Option<Wait>,
-    /// Set if only some of the branches may be under way at once.
-    pub limit: Option<Limit>,
-    /// How many branches arrive in one row, if that is fewer than a row can hold: see `payload/leaves.rs`.
-    pub width: Option<u32>,
-    /// How many branches one invocation brings at most, if it brings several.
-    pub chunk: Option<u32>,
+    /// What the fan-in waits for.
+    pub fan_in: FanIn,
 }
 
-/// What a fan-in waits for besides its branches. Its join row is then in the run index of the home cloud,
-/// with everything that is needed to continue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wait {
-    /// When the fan-in continues, whatever has arrived by then.
-    pub until: Option<Timestamp>,
-    /// The ticket id. It names the join row, where answers from outside arrive.
-    pub ticket: Option<TicketId>,
-    /// Whether the fan-in continues within about a second of that time, by an event that the platform delays.
-    pub precise: bool,
-    /// How long the fan-in waits for a call, in milliseconds. The call's failure names it. 0 for other waits.
-    pub lasts_ms: u64,
+impl Serialize for Fork {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Fork { join, turns, vars, branches, fan_in } = self;
+        let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
+        (join, turns, vars, branches, first, wait, limit, fan_in.width(), fan_in.chunk())
+            .serialize(serializer)
+    }
 }
 
-/// The limit on how many branches of a fan-out are under way at once. A branch that calls nothing is never
-/// under way.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Limit {
-    /// The limit. This many branches start at once, and each arrival starts one more.
-    pub at_once: u32,
-    /// For each arrival, the branch that it starts, with that branch's continuation: an encoded list, cut
-    /// into parts of equal size. See `flow/at_most.rs`.
-    pub rest: Vec<Value>,
+impl<'de> Deserialize<'de> for Fork {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (join, turns, vars, branches, first, wait, limit, width, chunk) =
+            Deserialize::deserialize(deserializer)?;
+        let fan_in = FanIn::from_fields((first, wait, limit, width, chunk)).map_err(de::Error::custom)?;
+        Ok(Fork { join, turns, vars, branches, fan_in })
+    }
 }
 
 /// Encoded variables, by the index that the macros gave them.
@@ -139,9 +127,9 @@ impl Continuation {
     pub(crate) fn calls(&self) -> Option<(Vec<&Call>, Option<&Fork>)> {
         match self {
             Continuation::Call(call) => Some((vec![call], None)),
-            Continuation::Fork(fork)
-                if fork.wait.is_none() && fork.limit.is_none() && fork.chunk.is_none() =>
-            {
+            Continuation::Fork(
+                fork @ Fork { fan_in: FanIn::All { launch: Launch::AtOnce, .. } | FanIn::FirstOk(_), .. },
+            ) => {
                 let calls = fork.branches.iter().map(|branch| match branch {
                     Continuation::Call(call) => Some(call),
                     _ => None,
@@ -218,7 +206,9 @@ impl Continuation {
     /// run.
     pub(crate) fn begin_times(&mut self, since: Timestamp, deadline: Timestamp) {
         self.visit_fan_outs(&[], &mut |_, fork| {
-            if let Some(wait) = fork.wait.as_mut().filter(|wait| wait.lasts_ms > 0) {
+            if let FanIn::Wait { wait, .. } = &mut fork.fan_in
+                && wait.lasts_ms > 0
+            {
                 wait.until = Some(since.saturating_add(wait.lasts_ms).min(deadline));
             }
         });
@@ -245,7 +235,7 @@ impl Continuation {
     /// Whether a fan-out in it starts only some of its branches at once.
     pub(crate) fn is_limited(&self) -> bool {
         let found = self.visit(&mut |_, part| match part {
-            Part::FanOut(Fork { limit: Some(_), .. }) => Err(()),
+            Part::FanOut(fork) if fork.fan_in.limit().is_some() => Err(()),
             _ => Ok(()),
         });
         found.is_err()
@@ -266,16 +256,16 @@ impl Continuation {
     /// Whether the continuation begins with a wait, or with branches that include one.
     pub(crate) fn waits(&self) -> bool {
         let Continuation::Fork(fork) = self else { return false };
-        fork.wait.is_some() || fork.branches.iter().any(Continuation::waits)
+        fork.fan_in.wait().is_some() || fork.branches.iter().any(Continuation::waits)
     }
 
     /// How many calls, and branches without a call, the continuation starts at once.
     pub(crate) fn width(&self) -> usize {
         match self {
-            Continuation::Fork(Fork { branches, limit, chunk, .. }) => {
-                let at_once = limit.as_ref().map_or(usize::MAX, |limit| limit.at_once as usize);
+            Continuation::Fork(Fork { branches, fan_in, .. }) => {
+                let at_once = fan_in.limit().map_or(usize::MAX, |limit| limit.at_once as usize);
                 let ends = branches.iter().filter(|branch| branch.is_end()).count();
-                let sizes = branches.iter().zip(sizes(branches, 0, *chunk));
+                let sizes = branches.iter().zip(sizes(branches, 0, fan_in.chunk()));
                 let others = sizes.filter(|(branch, _)| !branch.is_end()).take(at_once);
                 (ends + others.map(|(_, size)| size).sum::<usize>()).max(1)
             }
@@ -335,6 +325,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
+    use crate::wire::fan_in::Limit;
 
     fn value(text: &'static str) -> Value {
         Value::Inline(Bytes::from_static(text.as_bytes()))
@@ -401,8 +392,9 @@ mod tests {
     fn what_waits_for_its_turn_is_not_started_at_once() {
         let branches = vec![call(1), Continuation::Return(value("end")), call(1), nested(), call(1)];
         let limited = |at_once| {
-            let (limit, branches) = (Some(Limit { at_once, rest: Vec::new() }), branches.clone());
-            Continuation::from(Fork { branches, limit, ..Fork::default() })
+            let fan_in =
+                FanIn::All { launch: Launch::Limited(Limit { at_once, rest: Vec::new() }), width: None };
+            Continuation::from(Fork { branches: branches.clone(), fan_in, ..Fork::default() })
         };
         let widths: Vec<_> = (1..5).map(|at_once| limited(at_once).width()).collect();
         // The end, and calls; the third is a fan-out of three.
@@ -416,7 +408,8 @@ mod tests {
         let of = |first| sizes(&branches, first, Some(2)).collect::<Vec<_>>();
         assert_eq!(of(0), [1, 0, 1, 1, 1, 3]);
         assert_eq!(of(1), [1, 1, 1, 1, 0, 3]);
-        let together = Fork { branches, chunk: Some(2), ..Fork::default() };
+        let fan_in = FanIn::All { launch: Launch::Chunks(2), width: None };
+        let together = Fork { branches, fan_in, ..Fork::default() };
         assert_eq!(Continuation::from(together).width(), 7);
     }
 

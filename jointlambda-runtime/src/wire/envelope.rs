@@ -10,7 +10,8 @@ pub(crate) use check::MAX_LOOPS;
 pub use crate::{
     definition::CloudSet,
     wire::{
-        continuation::{Call, Continuation, Fork, Limit, Vars, Wait},
+        continuation::{Call, Continuation, Fork, Vars},
+        fan_in::{FanIn, Launch, Limit, Wait},
         outcome::{Arrived, Ended, Failure},
         stamp::{EventId, Inside, Stamp, Term},
         value::{Place, Stored, Value},
@@ -19,7 +20,7 @@ pub use crate::{
 
 use bytes::Bytes;
 use jointlambda_providers::bounds::SLOTS;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::{
     codec,
@@ -127,7 +128,7 @@ pub struct Wake {
 }
 
 /// One branch of a fan-out, as seen from inside.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Frame {
     /// The fan-in where the branch ends.
     pub join: NodeIndex,
@@ -139,39 +140,45 @@ pub struct Frame {
     pub of: u32,
     /// The fan-out's variables.
     pub vars: Vars,
-    /// How many `Ok` branches end the fan-in, if it does not wait for all.
-    pub first: Option<u32>,
-    /// Set if the fan-in waits for a time, or for answers from outside.
-    pub wait: Option<Wait>,
-    /// Set if only some of the branches may be under way at once.
-    pub limit: Option<Limit>,
-    /// How many branches arrive in one row, if that is fewer than a row can hold: see `payload/leaves.rs`.
-    pub width: Option<u32>,
-    /// How many branches one invocation brings at most, if it brings several.
-    pub chunk: Option<u32>,
+    /// What the fan-in waits for.
+    pub fan_in: FanIn,
+}
+
+impl Serialize for Frame {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Frame { join, turns, index, of, vars, fan_in } = self;
+        let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
+        (join, turns, index, of, vars, first, wait, limit, fan_in.width(), fan_in.chunk())
+            .serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Frame {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (join, turns, index, of, vars, first, wait, limit, width, chunk) =
+            Deserialize::deserialize(deserializer)?;
+        let fan_in = FanIn::from_fields((first, wait, limit, width, chunk)).map_err(de::Error::custom)?;
+        Ok(Frame { join, turns, index, of, vars, fan_in })
+    }
 }
 
 impl Frame {
     /// That of the first branch of a fan-out.
     pub(crate) fn of_first(fork: &Fork) -> Self {
-        let Fork { join, turns, vars, branches, first, wait, limit, width, chunk } = fork;
+        let Fork { join, turns, vars, branches, fan_in } = fork;
         Frame {
             join: *join,
             turns: turns.clone(),
             index: 0,
             of: branches.len() as u32,
             vars: vars.clone(),
-            first: *first,
-            wait: *wait,
-            limit: limit.clone(),
-            width: *width,
-            chunk: *chunk,
+            fan_in: fan_in.clone(),
         }
     }
 
     /// How many branches arrive in one row. It is no more than a row can have, also in a frame that is not checked.
     pub(crate) fn width(&self) -> u32 {
-        self.width.map_or(SLOTS, |width| width.clamp(1, SLOTS))
+        self.fan_in.width().map_or(SLOTS, |width| width.clamp(1, SLOTS))
     }
 }
 
@@ -283,7 +290,7 @@ impl Envelope {
 
     /// Whether the instance is in a branch that its fan-in may not wait for.
     pub(crate) fn may_be_late(&self) -> bool {
-        self.frames.iter().any(|frame| frame.first.is_some() || frame.wait.is_some())
+        self.frames.iter().any(|frame| frame.fan_in.may_leave_branches())
     }
 }
 
@@ -324,8 +331,7 @@ mod tests {
                 index: 3,
                 of: 5,
                 vars: vec![(VarIndex(9), Value::Inline(Bytes::from_static(b"abc")))],
-                first: Some(2),
-                ..Frame::default()
+                fan_in: FanIn::FirstOk(2),
             }],
             task: Task::Call(Call {
                 node: NodeIndex(0),
@@ -345,6 +351,28 @@ mod tests {
     #[test]
     fn an_envelope_comes_back() {
         assert_eq!(Envelope::peek(&sample().encode()), Some(sample()));
+    }
+
+    #[test]
+    fn each_kind_of_fan_in_is_five_optional_fields() {
+        let (wait, limit) = (Wait { until: Some(9), ..Wait::default() }, Limit { at_once: 3, rest: vec![] });
+        let all = |launch| FanIn::All { launch, width: Some(8) };
+        let stored = |(first, wait, limit, width, chunk): crate::wire::fan_in::Fields| {
+            codec::pack(&(0, [0; 0], 0, 0, [0; 0], first, wait, limit, width, chunk))
+        };
+        for (fan_in, fields) in [
+            (all(Launch::AtOnce), (None, None, None, Some(8), None)),
+            (all(Launch::Limited(limit.clone())), (None, None, Some(limit), Some(8), None)),
+            (all(Launch::Chunks(4)), (None, None, None, Some(8), Some(4))),
+            (FanIn::FirstOk(2), (Some(2), None, None, None, None)),
+            (FanIn::Wait { wait, first: Some(1) }, (Some(1), Some(wait), None, None, None)),
+        ] {
+            let (frame, bytes) = (Frame { fan_in, ..Frame::default() }, stored(fields));
+            assert_eq!(codec::pack(&frame), bytes);
+            assert_eq!(codec::unpack::<Frame>(&bytes, "a frame").unwrap(), frame);
+        }
+        let refused = codec::unpack::<Frame>(&stored((Some(2), None, None, None, Some(4))), "a frame");
+        assert!(refused.unwrap_err().to_string().contains("no known kind"));
     }
 
     #[test]

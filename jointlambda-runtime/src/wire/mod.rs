@@ -2,6 +2,7 @@
 
 pub(crate) mod continuation;
 pub mod envelope;
+pub(crate) mod fan_in;
 pub mod keys;
 pub(crate) mod outcome;
 pub(crate) mod record;

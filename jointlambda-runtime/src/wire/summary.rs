@@ -7,7 +7,7 @@ use crate::{
     codec,
     definition::{Definition, NodeIndex},
     error::Fault,
-    wire::envelope::{Call, Continuation, Fork, Limit, MAX_LOOPS, Value, Wait},
+    wire::envelope::{Call, Continuation, FanIn, Fork, Limit, MAX_LOOPS, Value, Wait},
 };
 
 /// The maximum size of a summary that lists its branches, in bytes, because it is kept in a row.
@@ -79,10 +79,10 @@ impl Summary {
                     turns: fork.turns.clone(),
                     of: fork.branches.len() as u32,
                     branches,
-                    first: fork.first,
-                    wait: fork.wait,
-                    at_once: fork.limit.as_ref().map(|limit| limit.at_once),
-                    width: fork.width,
+                    first: fork.fan_in.first(),
+                    wait: fork.fan_in.wait(),
+                    at_once: fork.fan_in.limit().map(|limit| limit.at_once),
+                    width: fork.fan_in.width(),
                 }
             }
         }
@@ -147,8 +147,9 @@ impl Summary {
                 *whole &= all.len() == *of as usize;
                 all.resize(*of as usize, Continuation::Return(nothing()));
                 let limit = at_once.map(|at_once| Limit { at_once, rest: Vec::new() });
-                let (join, turns, first, wait, width) = (*join, turns.clone(), *first, *wait, *width);
-                Fork { join, turns, branches: all, first, wait, limit, width, ..Fork::default() }.into()
+                let fan_in = FanIn::from_fields((*first, *wait, limit, *width, None));
+                let fan_in = fan_in.map_err(|why| Fault::Poison(format!("refused a row: {why}")))?;
+                Fork { join: *join, turns: turns.clone(), vars: Vec::new(), branches: all, fan_in }.into()
             }
         })
     }

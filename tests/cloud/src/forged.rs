@@ -14,7 +14,8 @@ use jointlambda_runtime::{
     backend::Backend,
     definition::{Definition, FunctionIndex, NodeIndex, NodeKind},
     envelope::{
-        Batch, Call, Chunk, CloudSet, Continuation, Envelope, EventId, Frame, Relay, Task, Term, Value, Wake,
+        Batch, Call, Chunk, CloudSet, Continuation, Envelope, EventId, FanIn, Frame, Launch, Relay, Task,
+        Term, Value, Wake,
     },
     id::{DeploymentId, Incarnation, RowKey},
 };
@@ -235,7 +236,10 @@ impl Victim {
 
     fn chunk(&self) -> Task {
         let calls = (0..2).map(|index| (index, self.call_of("square"))).collect();
-        Task::Chunk(Chunk { frame: Frame { chunk: Some(2), ..self.frame(2) }, calls })
+        Task::Chunk(Chunk {
+            frame: Frame { fan_in: FanIn::All { launch: Launch::Chunks(2), width: None }, ..self.frame(2) },
+            calls,
+        })
     }
 }
 

@@ -8,6 +8,7 @@ use jointlambda::{
     runs::{InstanceReport, InstanceState},
 };
 use jointlambda_local::{LocalClouds, virtual_time};
+use jointlambda_runtime::envelope::FanIn;
 
 use crate::unfused;
 
@@ -360,7 +361,10 @@ fn a_report_tells_of_a_fan_in_that_waits_and_of_one_that_is_decided() {
 #[test]
 fn whoever_sends_what_no_branch_can_is_refused() {
     use jointlambda_runtime::envelope::{Envelope, Frame};
-    let frame = |first, of| Frame { join: first_node(), of, first, ..Frame::default() };
+    let frame = |first: Option<u32>, of| {
+        let fan_in = first.map_or_else(FanIn::default, FanIn::FirstOk);
+        Frame { join: first_node(), of, fan_in, ..Frame::default() }
+    };
     let refused = |frame: Frame| {
         let definition = costs::Costs::definition();
         let mut envelope = Envelope::peek(&sent()).unwrap();

@@ -10,7 +10,7 @@ use crate::{
         wait::{Awaited, Begin, Span, Until, Waited},
     },
     time::Timestamp,
-    wire::envelope::{Continuation, Fork, Limit, Vars, Wait},
+    wire::envelope::{Continuation, FanIn, Fork, Launch, Limit, Vars, Wait},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -157,7 +157,16 @@ impl Machine {
         });
         // If the limit is not below the number of branches, all start at once.
         let at_once = at_once.filter(|&at_once| (at_once as usize) < branches.len());
-        let limit = at_once.map(|at_once| Limit { at_once, rest: Vec::new() });
-        Ok(Step::Next(Fork { join, turns, vars, branches, first, wait, limit, width: None, chunk }.into()))
+        let launch = match (at_once, chunk) {
+            (Some(at_once), _) => Launch::Limited(Limit { at_once, rest: Vec::new() }),
+            (None, Some(size)) => Launch::Chunks(size),
+            (None, None) => Launch::AtOnce,
+        };
+        let fan_in = match (wait, first) {
+            (Some(wait), first) => FanIn::Wait { wait, first },
+            (None, Some(first)) => FanIn::FirstOk(first),
+            (None, None) => FanIn::All { launch, width: None },
+        };
+        Ok(Step::Next(Fork { join, turns, vars, branches, fan_in }.into()))
     }
 }

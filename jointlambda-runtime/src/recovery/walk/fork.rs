@@ -18,14 +18,14 @@ use crate::{
 
 impl RepairVisitor<'_> {
     pub(super) async fn fork(&self, around: At, fan_out: FanOut, found: &mut Found) -> Result<(), Fault> {
-        let first = fan_out.frame.first;
+        let first = fan_out.frame.fan_in.first();
         let node = self.runtime.node(fan_out.frame.join)?;
         let instance = fan_out.fan_in(self.actor, &around);
         let mut is_decided = false;
         if let Some(settled) = self.decider.settled(&instance).await? {
             // If the fan-in ends its branch or the run, its slot may show how one part ended, while other
             // parts are still under way. After a wait for answers, nothing is under way.
-            let may_be_late = first.is_some() && fan_out.frame.wait.is_none();
+            let may_be_late = first.is_some() && fan_out.frame.fan_in.wait().is_none();
             let is_loose = may_be_late || self.loops.branches(instance.node) || ended_without_value(&settled);
             // There may also have been waits in its branches.
             if self.runtime.has_waits() {
@@ -38,7 +38,7 @@ impl RepairVisitor<'_> {
             }
             is_decided = true;
         }
-        if fan_out.frame.wait.is_some() && !self.stops_everything() {
+        if fan_out.frame.fan_in.wait().is_some() && !self.stops_everything() {
             return self.wait(around, fan_out, found).await;
         }
         if !is_decided && self.follows_bare(&instance, node, found).await? {
@@ -65,7 +65,7 @@ impl RepairVisitor<'_> {
         // fire too.
         let full = (is_due && !is_decided).then(|| self.decider.full_of(instance, &frame, &arrived));
         // Branches that wait for their turn must be stopped, too, because a copy may be about to start them.
-        let limit = frame.limit.as_ref().filter(|_| !self.stops_everything());
+        let limit = frame.fan_in.limit().filter(|_| !self.stops_everything());
         let started = at_most::started(&fan_out.branches, limit, frame.width(), &arrived);
         let mut open = Vec::new();
         for (((mut at, mut continuation), arrived), started) in
@@ -117,7 +117,8 @@ impl RepairVisitor<'_> {
 
     /// Whether something may still be open in a branch with this end, and has to be stopped.
     fn stops_in(&self, ended: &Ended, frame: &Frame) -> bool {
-        let ends_early = frame.first.is_some() && matches!(ended, Ended::Failed(_) | Ended::Cancelled);
+        let ends_early =
+            frame.fan_in.first().is_some() && matches!(ended, Ended::Failed(_) | Ended::Cancelled);
         self.stops_everything() && (ends_early || self.loops.branches(frame.join))
     }
 

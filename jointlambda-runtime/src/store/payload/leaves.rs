@@ -11,7 +11,10 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     store::instance::join_home,
-    wire::continuation::{Continuation, Fork},
+    wire::{
+        continuation::{Continuation, Fork},
+        envelope::{FanIn, Launch},
+    },
 };
 use jointlambda_providers::{Prices, bounds::SLOTS};
 
@@ -26,17 +29,21 @@ impl Values<'_> {
     /// Decides in which rows the branches of a fan-out arrive. A fan-in that waits for the first `Ok`
     /// branches, for a time or for answers has a single row, which counts them.
     pub(super) fn lay_out(self, fork: &mut Fork) -> Result<(), Fault> {
-        if fork.first.is_some() || fork.wait.is_some() {
-            (fork.width, fork.chunk) = (None, None);
+        if fork.fan_in.may_leave_branches() {
             return Ok(());
         }
         let home = join_home(self.runtime.definition, fork.join);
         let most = self.runtime.cloud(home)?.provider.limits().slots_per_write;
         let calls: BTreeSet<_> = fork.branches.iter().filter_map(called).collect();
-        let chunk = fork.chunk.map(|chunk| chunk.min(most)).filter(|&chunk| chunk > 1);
-        fork.chunk = chunk.filter(|_| !calls.iter().any(|&call| self.waits_long(call)));
+        let chunk = fork.fan_in.chunk().map(|chunk| chunk.min(most)).filter(|&chunk| chunk > 1);
+        let chunk = chunk.filter(|_| !calls.iter().any(|&call| self.waits_long(call)));
         let slot = SLOT + calls.iter().map(|&call| self.told_of_line(call)).max().unwrap_or(0);
-        fork.width = width(self.runtime.prices(home), fork.branches.len(), fork.chunk.unwrap_or(1), slot);
+        let launch = match fork.fan_in.limit() {
+            Some(limit) => Launch::Limited(limit.clone()),
+            None => chunk.map_or(Launch::AtOnce, Launch::Chunks),
+        };
+        let width = width(self.runtime.prices(home), fork.branches.len(), chunk.unwrap_or(1), slot);
+        fork.fan_in = FanIn::All { launch, width };
         Ok(())
     }
 

@@ -12,7 +12,7 @@ use crate::{
     flow::at_most,
     runtime::actor::Actor,
     store::instance::join_home,
-    wire::envelope::{CloudSet, Continuation, Fork, Limit, Place, Stored, Value},
+    wire::envelope::{CloudSet, Continuation, FanIn, Fork, Launch, Limit, Place, Stored, Value},
 };
 
 /// The maximum number of parts for one fan-out. Each of its branches carries references to all of them.
@@ -44,10 +44,10 @@ impl Values<'_> {
 
     /// Records in a fan-out which branch each arrival starts. Adds the parts to store to `stored`.
     fn line_up(self, fork: &mut Fork, stored: &mut Vec<(Bytes, Stored)>) -> Result<(), Fault> {
-        let Some(at_once) = fork.limit.as_ref().map(|limit| limit.at_once) else { return Ok(()) };
-        let width = fork.width.unwrap_or(SLOTS);
+        let Some(at_once) = fork.fan_in.limit().map(|limit| limit.at_once) else { return Ok(()) };
+        let width = fork.fan_in.width().unwrap_or(SLOTS);
         let Some(all) = at_most::successors(&fork.branches, at_once, width) else {
-            fork.limit = None;
+            fork.fan_in.unlimit();
             return Ok(());
         };
         // It is read where branches end. Most of them end on the home cloud of the fan-in.
@@ -69,7 +69,8 @@ impl Values<'_> {
             rest.push(Value::Stored(name));
             stored.push((bytes, name));
         }
-        fork.limit = Some(Limit { at_once, rest });
+        fork.fan_in =
+            FanIn::All { launch: Launch::Limited(Limit { at_once, rest }), width: fork.fan_in.width() };
         Ok(())
     }
 }

@@ -2,7 +2,8 @@
 //! checked before it is used.
 
 use super::{
-    Batch, Call, Chunk, Continuation, Envelope, Fork, Frame, Limit, MAX_DEPTH, Task, Vars, Wait, Wake,
+    Batch, Call, Chunk, Continuation, Envelope, FanIn, Fork, Frame, Launch, Limit, MAX_DEPTH, Task, Vars,
+    Wait, Wake,
 };
 use crate::{
     definition::{Definition, NodeIndex, NodeKind, WaitKind},
@@ -27,7 +28,9 @@ impl Envelope {
         }
         match &self.task {
             Task::Call(call) => call.check(definition),
-            Task::Relay(relay) if relay.frame.first.is_some() => Err("a few branches are not relayed"),
+            Task::Relay(relay) if relay.frame.fan_in.first().is_some() => {
+                Err("a few branches are not relayed")
+            }
             Task::Relay(relay) => relay.frame.check(definition),
             Task::Batch(batch) => batch.check(definition),
             Task::Chunk(chunk) => chunk.check(definition),
@@ -60,7 +63,7 @@ impl Chunk {
     fn check(&self, definition: &Definition) -> Result<(), &'static str> {
         let Chunk { frame, calls } = self;
         frame.check(definition)?;
-        if frame.chunk.is_none() {
+        if frame.fan_in.chunk().is_none() {
             return Err("its fan-out starts each branch by itself");
         }
         let row = |index: u32| index / frame.width();
@@ -91,75 +94,59 @@ impl Frame {
             return Err("its fan-outs are nested too deep");
         }
         around.iter().try_for_each(|frame| frame.check(definition))?;
-        if self.wait.is_none() {
+        if self.fan_in.wait().is_none() {
             return Err("it waits for nothing");
         }
         self.check_fan_in(definition)
     }
 
     fn check_fan_in(&self, definition: &Definition) -> Result<(), &'static str> {
-        let Frame { first, wait, limit, width, chunk, .. } = self;
-        let gate = Gate { first: *first, wait: *wait, limit: limit.as_ref(), width: *width, chunk: *chunk };
-        check_fan_out(definition, self.join, &self.turns, self.of as usize, &self.vars, gate)
+        check_fan_out(definition, self.join, &self.turns, self.of as usize, &self.vars, &self.fan_in)
     }
 }
 
-/// When a fan-in is due, and how its branches start and arrive.
-#[derive(Clone, Copy)]
-struct Gate<'g> {
-    first: Option<u32>,
-    wait: Option<Wait>,
-    limit: Option<&'g Limit>,
-    width: Option<u32>,
-    chunk: Option<u32>,
-}
-
-impl Gate<'_> {
-    /// Whether a fan-in with this definition and number of branches can wait like this.
-    fn check(self, first: Option<&str>, wait: Option<WaitKind>, of: usize) -> Result<(), &'static str> {
-        let waits_for_answers = wait == Some(WaitKind::Answers);
-        if self.first.is_some() != (first.is_some() || waits_for_answers) {
+impl FanIn {
+    /// Whether a fan-in with this definition and number of branches can be of this kind.
+    fn check(&self, first: Option<&str>, kind: Option<WaitKind>, of: usize) -> Result<(), &'static str> {
+        let waits_for_answers = kind == Some(WaitKind::Answers);
+        if self.first().is_some() != (first.is_some() || waits_for_answers) {
             return Err("its fan-in waits for other branches");
         }
-        let Some(Wait { until, ticket, precise, .. }) = self.wait else {
-            return if wait.is_none() { self.check_limit(of) } else { Err("its fan-in waits for nothing") };
-        };
-        let is_so = match wait {
-            Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
-            Some(WaitKind::Call) => of == 1 && until.is_some(),
-            Some(WaitKind::Answers) => true,
-            None => false,
-        };
-        let is_so = is_so && precise == (wait == Some(WaitKind::PreciseTime));
-        if !is_so || ticket.is_some() != waits_for_answers || self.limit.is_some() {
-            return Err("its fan-in waits for something else");
+        match self {
+            FanIn::Wait { wait: Wait { until, ticket, precise, .. }, .. } => {
+                let is_so = match kind {
+                    Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
+                    Some(WaitKind::Call) => of == 1 && until.is_some(),
+                    Some(WaitKind::Answers) => true,
+                    None => false,
+                };
+                let is_so = is_so && *precise == (kind == Some(WaitKind::PreciseTime));
+                if is_so && ticket.is_some() == waits_for_answers {
+                    Ok(())
+                } else {
+                    Err("its fan-in waits for something else")
+                }
+            }
+            _ if kind.is_some() => Err("its fan-in waits for nothing"),
+            FanIn::FirstOk(_) => Ok(()),
+            FanIn::All { launch, width } => launch.check(width.unwrap_or(SLOTS), of),
         }
-        Ok(())
     }
+}
 
-    /// Whether this many branches can arrive in such rows.
-    fn check_rows(self, of: usize) -> Result<(), &'static str> {
-        let (width, chunk) = (self.width.unwrap_or(SLOTS), self.chunk.unwrap_or(1));
-        let has_one_row = self.first.is_some() || self.wait.is_some();
-        if has_one_row && (self.width.is_some() || self.chunk.is_some()) {
-            return Err("its fan-in has several rows, and counts in one");
-        }
+impl Launch {
+    /// Whether this many branches can start like this, and arrive in rows of this width.
+    fn check(&self, width: u32, of: usize) -> Result<(), &'static str> {
+        let chunk = if let Launch::Chunks(chunk) = *self { chunk } else { 1 };
         if !(1..=SLOTS).contains(&width) || !(1..=SLOTS).contains(&chunk) {
             return Err("its rows have a number of slots that is out of range");
         }
-        if self.chunk.is_some() && (self.limit.is_some() || of > width as usize && width % chunk != 0) {
-            return Err("it starts its branches in a way that no workflow does");
-        }
-        Ok(())
-    }
-
-    fn check_limit(self, of: usize) -> Result<(), &'static str> {
-        match self.limit {
-            Some(Limit { at_once, rest }) if *at_once == 0 || rest.len() > of || self.first.is_some() => {
-                Err("it starts its branches in a way that no workflow does")
-            }
-            _ => Ok(()),
-        }
+        let is_so = match self {
+            Launch::AtOnce => true,
+            Launch::Limited(Limit { at_once, rest }) => *at_once > 0 && rest.len() <= of,
+            Launch::Chunks(_) => of <= width as usize || width.is_multiple_of(chunk),
+        };
+        if is_so { Ok(()) } else { Err("it starts its branches in a way that no workflow does") }
     }
 }
 
@@ -169,15 +156,14 @@ fn check_fan_out(
     turns: &[u32],
     of: usize,
     vars: &Vars,
-    gate: Gate<'_>,
+    fan_in: &FanIn,
 ) -> Result<(), &'static str> {
     let node = definition.node(join).ok_or("it names an unknown fan-in")?;
     let NodeKind::Join { first: waits_for_first, wait, .. } = node.kind else {
         return Err("it names a call where a fan-in belongs");
     };
-    gate.check(waits_for_first, wait, of)?;
-    gate.check_rows(of)?;
-    let first = gate.first;
+    fan_in.check(waits_for_first, wait, of)?;
+    let first = fan_in.first();
     if first.is_some_and(|first| first as usize > of || of > SLOTS as usize || (first == 0) != (of == 0)) {
         return Err("its fan-in waits for a number of branches that is out of range");
     }
@@ -201,21 +187,20 @@ impl Continuation {
             Part::Call(call) => call.check(definition),
             Part::End { is_err } => {
                 // An `Err` can only end the run, or a branch whose fan-in counts `Ok` branches.
-                let may_err = around.last().map_or(is_counted || depth == 0, |fork| fork.first.is_some());
+                let may_err =
+                    around.last().map_or(is_counted || depth == 0, |fork| fork.fan_in.first().is_some());
                 if is_err && !may_err { Err("it ends in an `Err` that nobody counts") } else { Ok(()) }
             }
             Part::Failure if depth + around.len() > 0 => Err("a branch begins with its failure"),
             Part::Failure => Ok(()),
             Part::Answer => {
-                let is_asked = |fork: &&&Fork| fork.wait.is_some_and(|wait| wait.ticket.is_some());
+                let is_asked = |fork: &&&Fork| fork.fan_in.wait().is_some_and(|wait| wait.ticket.is_some());
                 let is_asked = around.last().filter(is_asked).is_some();
                 if is_asked { Ok(()) } else { Err("an answer is waited for that has no ticket") }
             }
             Part::FanOut(_) if depth + around.len() >= MAX_DEPTH => Err("its fan-outs are nested too deep"),
-            Part::FanOut(Fork { join, turns, vars, branches, first, wait, limit, width, chunk }) => {
-                let (limit, width, chunk) = (limit.as_ref(), *width, *chunk);
-                let gate = Gate { first: *first, wait: *wait, limit, width, chunk };
-                check_fan_out(definition, *join, turns, branches.len(), vars, gate)
+            Part::FanOut(Fork { join, turns, vars, branches, fan_in }) => {
+                check_fan_out(definition, *join, turns, branches.len(), vars, fan_in)
             }
         })
     }
@@ -285,10 +270,14 @@ mod tests {
         Call { node: NodeIndex(node), turns: vec![], args, vars: vec![], gathers: None }
     }
 
+    fn in_rows(launch: Launch, width: u32) -> FanIn {
+        FanIn::All { launch, width: Some(width) }
+    }
+
     /// A chunk of a fan-out with 100 branches, which arrive in rows of 24.
     fn chunk(calls: &[(u32, u16)]) -> Chunk {
         let index = calls.first().map_or(0, |(index, _)| *index);
-        let frame = Frame { index, of: 100, width: Some(24), chunk: Some(8), ..Frame::default() };
+        let frame = Frame { index, of: 100, fan_in: in_rows(Launch::Chunks(8), 24), ..Frame::default() };
         Chunk { frame, calls: calls.iter().map(|&(index, node)| (index, call(node))).collect() }
     }
 
@@ -312,10 +301,10 @@ mod tests {
         }
         let sound = chunk(&[(16, 1), (17, 1)]);
         for frame in [
-            Frame { chunk: None, ..sound.frame.clone() },
-            Frame { width: Some(20), ..sound.frame.clone() },
-            Frame { width: Some(0), ..sound.frame.clone() },
-            Frame { first: Some(1), ..sound.frame.clone() },
+            Frame { fan_in: in_rows(Launch::AtOnce, 24), ..sound.frame.clone() },
+            Frame { fan_in: in_rows(Launch::Chunks(8), 20), ..sound.frame.clone() },
+            Frame { fan_in: in_rows(Launch::Chunks(8), 0), ..sound.frame.clone() },
+            Frame { fan_in: FanIn::FirstOk(1), ..sound.frame.clone() },
         ] {
             assert!(!is_one(&Chunk { frame: frame.clone(), ..sound.clone() }), "{frame:?}");
         }

@@ -1,0 +1,128 @@
+//! The kinds of fan-in. In rows and envelopes a kind is five optional fields, in the order of [`Fields`].
+
+use serde::{Deserialize, Serialize};
+
+use super::value::Value;
+use crate::{id::TicketId, time::Timestamp};
+
+/// What a fan-in waits for.
+#[derive(Clone, Debug, PartialEq)]
+pub enum FanIn {
+    /// All branches.
+    All {
+        /// How the branches start.
+        launch: Launch,
+        /// How many branches arrive in one row, if that is fewer than a row can hold: see
+        /// `store/payload/leaves.rs`.
+        width: Option<u32>,
+    },
+    /// This many branches that are `Ok`.
+    FirstOk(u32),
+    /// A time, signals, or a call with a time limit.
+    Wait {
+        /// Until when, and for which ticket.
+        wait: Wait,
+        /// How many signals are enough, if it waits for signals.
+        first: Option<u32>,
+    },
+}
+
+/// How the branches of a fan-out start.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Launch {
+    /// All at once, each by an event of its own.
+    AtOnce,
+    /// Only some at a time.
+    Limited(Limit),
+    /// All at once, up to this many by one event.
+    Chunks(u32),
+}
+
+/// What a fan-in waits for besides its branches. Its join row is then in the run index of the home cloud,
+/// with everything that is needed to continue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Wait {
+    /// When the fan-in continues, whatever has arrived by then.
+    pub until: Option<Timestamp>,
+    /// The ticket id. It names the join row, where answers from outside arrive.
+    pub ticket: Option<TicketId>,
+    /// Whether the fan-in continues within about a second of that time, by an event that the platform delays.
+    pub precise: bool,
+    /// How long the fan-in waits for a call, in milliseconds. The call's failure names it. 0 for other waits.
+    pub lasts_ms: u64,
+}
+
+/// The limit on how many branches of a fan-out are under way at once. A branch that calls nothing is never
+/// under way.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Limit {
+    /// The limit. This many branches start at once, and each arrival starts one more.
+    pub at_once: u32,
+    /// For each arrival, the branch that it starts, with that branch's continuation: an encoded list, cut
+    /// into parts of equal size. See `flow/at_most.rs`.
+    pub rest: Vec<Value>,
+}
+
+/// A fan-in as it is stored: `first`, `wait`, `limit`, `width` and `chunk`.
+pub(super) type Fields = (Option<u32>, Option<Wait>, Option<Limit>, Option<u32>, Option<u32>);
+
+impl Default for FanIn {
+    fn default() -> Self {
+        FanIn::All { launch: Launch::AtOnce, width: None }
+    }
+}
+
+impl FanIn {
+    /// Reads the stored form. Refuses a combination that no workflow writes.
+    pub(super) fn from_fields(fields: Fields) -> Result<Self, &'static str> {
+        Ok(match fields {
+            (None, None, None, width, None) => FanIn::All { launch: Launch::AtOnce, width },
+            (None, None, Some(limit), width, None) => FanIn::All { launch: Launch::Limited(limit), width },
+            (None, None, None, width, Some(size)) => FanIn::All { launch: Launch::Chunks(size), width },
+            (Some(first), None, None, None, None) => FanIn::FirstOk(first),
+            (first, Some(wait), None, None, None) => FanIn::Wait { wait, first },
+            _ => return Err("its fan-in is of no known kind"),
+        })
+    }
+
+    /// How many `Ok` branches are enough, if the fan-in does not wait for all.
+    pub fn first(&self) -> Option<u32> {
+        match *self {
+            FanIn::All { .. } => None,
+            FanIn::FirstOk(first) => Some(first),
+            FanIn::Wait { first, .. } => first,
+        }
+    }
+
+    /// What the fan-in waits for besides its branches.
+    pub fn wait(&self) -> Option<Wait> {
+        if let FanIn::Wait { wait, .. } = *self { Some(wait) } else { None }
+    }
+
+    /// The limit on the branches that are in flight at once.
+    pub fn limit(&self) -> Option<&Limit> {
+        if let FanIn::All { launch: Launch::Limited(limit), .. } = self { Some(limit) } else { None }
+    }
+
+    /// How many branches arrive in one row, if that is fewer than a row can hold.
+    pub fn width(&self) -> Option<u32> {
+        if let FanIn::All { width, .. } = *self { width } else { None }
+    }
+
+    /// How many branches one event brings at most, if it brings several.
+    pub fn chunk(&self) -> Option<u32> {
+        if let FanIn::All { launch: Launch::Chunks(size), .. } = *self { Some(size) } else { None }
+    }
+
+    /// Whether the fan-in may continue while a branch still runs.
+    pub(crate) fn may_leave_branches(&self) -> bool {
+        !matches!(self, FanIn::All { .. })
+    }
+
+    /// Lifts the limit, if there is one.
+    pub(crate) fn unlimit(&mut self) {
+        if let FanIn::All { launch: launch @ Launch::Limited(_), .. } = self {
+            *launch = Launch::AtOnce;
+        }
+    }
+}
