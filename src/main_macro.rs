@@ -2,37 +2,40 @@
 
 use jointlambda_cli::{Program, show::Show};
 use jointlambda_runtime::Workflow;
+#[cfg(feature = "server")]
+use jointlambda_runtime::untyped::AnyWorkflow;
 
 /// The command of the workflow `W`, for all clouds whose features the program has.
 pub fn program<W: Workflow>(show: Show<W::Output>) -> Program<W> {
     let program = Program::new(show, crate::private::PLATFORMS);
     #[cfg(feature = "server")]
-    let program = program.workers(|address| Box::pin(workers::<W>(address)));
+    let program = program.workers(start_workers);
     program
 }
 
 /// Workers that run beside a command, with the database at `address`.
 #[cfg(feature = "server")]
-async fn workers<W: Workflow>(
-    address: String,
-) -> Result<jointlambda_cli::workers::Workers, Box<dyn std::error::Error + Send + Sync>> {
-    use crate::server::{Ended, Settings, Workers};
-    // The run has ended by then, so nothing waits for the workers. No other workers exist for large
-    // functions.
-    let grace = std::time::Duration::from_secs(1);
-    let workers = std::sync::Arc::new(
-        Workers::start::<W>(Settings::database(address).grace(grace).memory_mb(u64::MAX)).await?,
-    );
-    let same = workers.clone();
-    let ended = async move {
-        match same.ended().await {
-            Ended::Stuck => "a function has not returned in its time, and never awaits".to_owned(),
-            _ => "they were stopped".to_owned(),
-        }
-    };
-    Ok(jointlambda_cli::workers::Workers {
-        ended: Box::pin(ended),
-        stop: Box::pin(async move { workers.stop().await }),
+fn start_workers(workflow: AnyWorkflow, address: String) -> jointlambda_cli::workers::Starting {
+    Box::pin(async move {
+        use crate::server::{Ended, Settings, Workers};
+        // The run has ended by then, so nothing waits for the workers. No other workers exist for large
+        // functions.
+        let grace = std::time::Duration::from_secs(1);
+        let workers = std::sync::Arc::new(
+            Workers::start_any(workflow, Settings::database(address).grace(grace).memory_mb(u64::MAX))
+                .await?,
+        );
+        let same = workers.clone();
+        let ended = async move {
+            match same.ended().await {
+                Ended::Stuck => "a function has not returned in its time, and never awaits".to_owned(),
+                _ => "they were stopped".to_owned(),
+            }
+        };
+        Ok(jointlambda_cli::workers::Workers {
+            ended: Box::pin(ended),
+            stop: Box::pin(async move { workers.stop().await }),
+        })
     })
 }
 

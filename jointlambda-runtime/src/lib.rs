@@ -2,6 +2,9 @@
 //!
 //! This crate touches no network and no disk: clouds are behind the traits of [`backend`]. Users depend on
 //! the crate `jointlambda`, which re-exports what they need.
+//!
+//! A large `async fn` that other modules call is written as a function that returns a `BoxFuture`. rustc compiles
+//! an unboxed future again in every codegen unit, and in every user's crate, that awaits it.
 
 // The layers, from the bottom. A module imports only from its own group and the groups before it.
 pub mod backoff;

@@ -4,7 +4,7 @@
 use std::{panic::AssertUnwindSafe, time::Duration};
 
 use bytes::Bytes;
-use futures_util::FutureExt;
+use futures_util::{FutureExt, future::BoxFuture};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
@@ -16,7 +16,8 @@ use crate::{
     lang::{
         answers,
         current::{About, CurrentCall},
-        machine::{Start, Workflow},
+        machine::Start,
+        untyped::AnyWorkflow,
     },
     wire::{
         envelope::{Arrived, CloudSet, Ended, EventId, Stamp, Value},
@@ -139,22 +140,24 @@ pub fn cancels(slot: u32, value: &Bytes) -> bool {
 
 /// Calls a `pure` function twice with the same encoded arguments, as copies of one call do. Returns whether
 /// both gave the same result.
-pub async fn is_repeatable<W: Workflow>(function: FunctionIndex, args: &Bytes) -> bool {
-    let index = usize::from(function);
-    let (Some(Start::Pure(start, encode)), Some(def)) =
-        (W::code().functions.get(index), W::definition().functions.get(index))
-    else {
-        return true;
-    };
-    let limit = Duration::from_millis(def.timeout_ms);
-    let once = async || {
-        // All copies of a call have the same id.
-        let call = CurrentCall::new(About::of_batch(vec!["0".repeat(32)]), 1, Instant::now() + limit);
-        let run = AssertUnwindSafe(call.scope(async { encode(&*start(args).ok()?.await.value).ok() }));
-        tokio::time::timeout(limit, run.catch_unwind()).await.ok()?.ok()?
-    };
-    match (once().await, once().await) {
-        (Some(one), Some(other)) => codec::are_alike(&one, &other),
-        (one, other) => one.is_none() && other.is_none(),
-    }
+pub fn is_repeatable(workflow: AnyWorkflow, function: FunctionIndex, args: &Bytes) -> BoxFuture<'_, bool> {
+    Box::pin(async move {
+        let index = usize::from(function);
+        let (Some(Start::Pure(start, encode)), Some(def)) =
+            (workflow.code.functions.get(index), workflow.definition.functions.get(index))
+        else {
+            return true;
+        };
+        let limit = Duration::from_millis(def.timeout_ms);
+        let once = async || {
+            // All copies of a call have the same id.
+            let call = CurrentCall::new(About::of_batch(vec!["0".repeat(32)]), 1, Instant::now() + limit);
+            let run = AssertUnwindSafe(call.scope(async { encode(&*start(args).ok()?.await.value).ok() }));
+            tokio::time::timeout(limit, run.catch_unwind()).await.ok()?.ok()?
+        };
+        match (once().await, once().await) {
+            (Some(one), Some(other)) => codec::are_alike(&one, &other),
+            (one, other) => one.is_none() && other.is_none(),
+        }
+    })
 }

@@ -36,7 +36,9 @@ use jointlambda_deploy::{
     handler::{Done, Function, Unhandled},
 };
 use jointlambda_providers::Provider;
-use jointlambda_runtime::{backend::Handler, error::message_of, machine::Workflow, runtime::Runtime};
+use jointlambda_runtime::{
+    backend::Handler, error::message_of, machine::Workflow, runtime::Runtime, untyped::AnyWorkflow,
+};
 
 /// The variables with the port to listen on, in order of priority.
 const PORTS: [&str; 2] = ["FC_CUSTOM_LISTEN_PORT", "FC_SERVER_PORT"];
@@ -59,12 +61,20 @@ pub fn main_with<W: Workflow>(
     platforms: &[Platform],
     receive: impl FnOnce(Runtime) -> Arc<dyn Handler>,
 ) -> ExitCode {
-    if let Some(code) = deployment::answer::<W>(platforms, Provider::ALIYUN) {
+    start(AnyWorkflow::of::<W>(), platforms, Box::new(receive))
+}
+
+fn start(
+    workflow: AnyWorkflow,
+    platforms: &[Platform],
+    receive: Box<dyn FnOnce(Runtime) -> Arc<dyn Handler> + '_>,
+) -> ExitCode {
+    if let Some(code) = deployment::answer(workflow, platforms, Provider::ALIYUN) {
         return code;
     }
     let started = secret::restart_with_secret().and_then(|()| {
         client::expect_credentials_in_events();
-        Function::of_environment::<W>(platforms, receive)
+        Function::of_environment(workflow, platforms, receive)
     });
     let function = match started {
         Err(error) => {
@@ -73,7 +83,7 @@ pub fn main_with<W: Workflow>(
         }
         Ok(function) => Arc::new(function),
     };
-    deployment::log::<W>();
+    deployment::log(workflow);
     // Use several threads: there may be several events at once, and one of them may keep a thread busy.
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     match threads.and_then(|threads| threads.block_on(serve(function))) {

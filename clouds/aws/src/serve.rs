@@ -15,7 +15,7 @@ use jointlambda_deploy::{
     handler::{Function, Unhandled},
 };
 use jointlambda_providers::{Provider, deployed::ON_LAMBDA};
-use jointlambda_runtime::{backend::Handler, machine::Workflow, runtime::Runtime};
+use jointlambda_runtime::{backend::Handler, machine::Workflow, runtime::Runtime, untyped::AnyWorkflow};
 
 use super::{secret, url};
 
@@ -30,12 +30,20 @@ pub fn main_with<W: Workflow>(
     platforms: &[Platform],
     receive: impl FnOnce(Runtime) -> Arc<dyn Handler>,
 ) -> ExitCode {
-    if let Some(code) = deployment::answer::<W>(platforms, Provider::AWS) {
+    start(AnyWorkflow::of::<W>(), platforms, Box::new(receive))
+}
+
+fn start(
+    workflow: AnyWorkflow,
+    platforms: &[Platform],
+    receive: Box<dyn FnOnce(Runtime) -> Arc<dyn Handler> + '_>,
+) -> ExitCode {
+    if let Some(code) = deployment::answer(workflow, platforms, Provider::AWS) {
         return code;
     }
     let function =
-        secret::restart_with_secret().and_then(|()| Function::of_environment::<W>(platforms, receive));
-    deployment::log::<W>();
+        secret::restart_with_secret().and_then(|()| Function::of_environment(workflow, platforms, receive));
+    deployment::log(workflow);
     match function {
         Err(error) => {
             eprintln!("error: {error}");

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use jointlambda_runtime::{
-    SignalError, Ticket, backend::Backend, client::Client, error::chain, machine::Workflow, runtime::Options,
+    SignalError, Ticket, backend::Backend, client::Client, error::chain, runtime::Options,
+    untyped::AnyWorkflow,
 };
 
 /// The longest answer, in bytes. A row holds less; the client then says how much.
@@ -46,9 +47,9 @@ type Signal = dyn Fn(Ticket, String) -> BoxFuture<'static, Result<(), SignalErro
 pub struct Callbacks(Box<Signal>);
 
 impl Callbacks {
-    /// Accepts answers for runs of the workflow `W` on these clouds.
-    pub fn of<W: Workflow>(clouds: Vec<Backend>, options: Options) -> Self {
-        let client = Arc::new(Client::<W>::new(clouds, options));
+    /// Accepts answers for runs of a workflow on these clouds.
+    pub fn of(workflow: AnyWorkflow, clouds: Vec<Backend>, options: Options) -> Self {
+        let client = Arc::new(Client::of(workflow, clouds, options));
         Callbacks(Box::new(move |ticket, json| {
             let client = client.clone();
             Box::pin(async move { client.signal_json(&ticket, &json).await })

@@ -19,8 +19,8 @@ use jointlambda_runtime::{
     Exporter,
     backend::{Delivery, Handler},
     error::{Cause, Fault, GivenUp, chain},
-    machine::Workflow,
     runtime::Runtime,
+    untyped::AnyWorkflow,
 };
 
 /// The part of an execution's time that is reserved to commit a failure and report it.
@@ -86,11 +86,12 @@ pub struct Done {
 impl Function {
     /// The function that the environment names. `receive` wraps the runtime in the handler that receives
     /// events.
-    pub fn of_environment<W: Workflow>(
+    pub fn of_environment(
+        workflow: AnyWorkflow,
         platforms: &[Platform],
         receive: impl FnOnce(Runtime) -> Arc<dyn Handler>,
     ) -> Result<Self, SettingsError> {
-        let definition = deployment::placed_by_environment(W::definition())?;
+        let definition = deployment::placed_by_environment(workflow.definition)?;
         let name = std::env::var(deployment::FUNCTION)
             .map_err(|_| SettingsError::NotDeployed(deployment::FUNCTION))?;
         let is_public = name == CALLBACKS && definition.public_callbacks;
@@ -107,8 +108,8 @@ impl Function {
                 Mistake::new(what, format!("set {KEYS}, as `cargo jointlambda key new` makes one")).into()
             );
         }
-        let callbacks = is_public.then(|| Callbacks::of::<W>(backends.clone(), options.clone()));
-        let runtime = Runtime::new::<W>(backends, options).on(here);
+        let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        let runtime = Runtime::of(workflow, backends.into(), options).on(here);
         let receiver = receive(runtime.clone());
         let exporter = if name == SWEEPER { exporter::of_environment(definition)? } else { None };
         let names = Names::of_deployment(definition, &clouds);

@@ -45,9 +45,9 @@ use jointlambda_runtime::{
         fusion_plan::{Needs, Processes},
     },
     id::DeploymentId,
-    machine::Workflow,
     placement::Misplaced,
     runtime::Options,
+    untyped::AnyWorkflow,
 };
 
 pub use jointlambda_providers::deployed::{
@@ -320,10 +320,10 @@ pub fn describe(
 }
 
 /// Answers `cargo jointlambda` if it started this program. Otherwise returns `None`.
-pub fn answer<W: Workflow>(platforms: &[Platform], provider: Provider) -> Option<ExitCode> {
+pub fn answer(workflow: AnyWorkflow, platforms: &[Platform], provider: Provider) -> Option<ExitCode> {
     let mut arguments = env::args().skip(1);
     (arguments.next()? == DESCRIBE).then(|| {
-        let described = described::<W>(platforms, provider, arguments);
+        let described = described(workflow, platforms, provider, arguments);
         match described {
             Ok(described) => {
                 println!("{}", serde_json::to_string(&described).expect("strings and numbers are JSON"));
@@ -338,15 +338,16 @@ pub fn answer<W: Workflow>(platforms: &[Platform], provider: Provider) -> Option
 }
 
 /// Describes the deployment that the arguments after [`DESCRIBE`] ask for.
-fn described<W: Workflow>(
+fn described(
+    workflow: AnyWorkflow,
     platforms: &[Platform],
     provider: Provider,
     mut arguments: impl Iterator<Item = String>,
 ) -> Result<Description, SettingsError> {
-    let clouds = arguments.next().map(|text| told(&text, W::definition())).transpose()?;
+    let clouds = arguments.next().map(|text| told(&text, workflow.definition)).transpose()?;
     let definition = match arguments.next() {
-        Some(text) => placed_as(&placement_of(&text, FILE)?, W::definition(), FILE)?,
-        None => W::definition(),
+        Some(text) => placed_as(&placement_of(&text, FILE)?, workflow.definition, FILE)?,
+        None => workflow.definition,
     };
     Ok(describe(definition, platforms, provider, clouds.as_deref()))
 }

@@ -2,10 +2,10 @@
 
 mod json;
 
-use std::{any, env, io};
+use std::{env, io};
 
 use jointlambda_providers::deployed::LOG_FORMAT;
-use jointlambda_runtime::machine::Workflow;
+use jointlambda_runtime::untyped::AnyWorkflow;
 use tracing::Level;
 use tracing_subscriber::{
     filter::{LevelFilter, Targets, filter_fn},
@@ -17,13 +17,13 @@ use tracing_subscriber::{
 ///
 /// - `RUST_LOG` sets the levels, such as `info` or `payments=debug,jointlambda_runtime=info,warn`. Without
 ///   it, `AWS_LAMBDA_LOG_LEVEL` does. The default is warnings.
-/// - A level without a name applies to jointlambda and to the crate of the workflow `W`. Other crates log
+/// - A level without a name applies to jointlambda and to the crate of the workflow. Other crates log
 ///   only warnings, unless they are named.
 /// - If `JOINTLAMBDA_LOG_FORMAT` or `AWS_LAMBDA_LOG_FORMAT` is `JSON`, each line is JSON. Lines written while
 ///   a function runs then name the run and the call.
-pub fn log<W: Workflow>() {
+pub fn log(workflow: AnyWorkflow) {
     let given = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
-    let own = any::type_name::<W>().split("::").next().unwrap_or_default();
+    let own = workflow.type_name.split("::").next().unwrap_or_default();
     let (wanted, wrong) = Wanted::read(given("RUST_LOG").or_else(|| given("AWS_LAMBDA_LOG_LEVEL")), own);
     let finest = wanted.finest();
     let filter = filter_fn(move |metadata| wanted.has(metadata.target(), *metadata.level()));

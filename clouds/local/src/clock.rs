@@ -2,6 +2,7 @@
 
 use std::{
     future::Future,
+    pin::{Pin, pin},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::SeqCst},
@@ -79,11 +80,13 @@ impl Clock {
 /// # Panics
 /// When called from within an asynchronous context.
 pub fn virtual_time<F: Future>(seed: u64, future: F) -> F::Output {
-    fastrand::seed(seed);
-    tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .build()
-        .expect("a current-thread runtime without I/O needs nothing from the system")
-        .block_on(future)
+    /// Not generic, so that tokio's scheduler is not compiled again for each test.
+    fn run(seed: u64, future: Pin<&mut dyn Future<Output = ()>>) {
+        fastrand::seed(seed);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        runtime.expect("a current-thread runtime without I/O needs nothing from the system").block_on(future);
+    }
+    let mut output = None;
+    run(seed, pin!(async { output = Some(future.await) }));
+    output.expect("the future has ended")
 }

@@ -2,6 +2,7 @@
 
 use std::{convert::Infallible, fmt, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use crate::{CloudConfig, Config, FunctionConfig, LocalClouds, OpenError, Storage};
@@ -15,6 +16,7 @@ use jointlambda_runtime::{
     id::RunId,
     machine::Workflow,
     runtime::{Options, Runtime},
+    untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
 };
 
 /// How often embedded clouds are swept. Runs with a short deadline are swept more often.
@@ -23,9 +25,15 @@ const SWEEP_EVERY: Duration = Duration::from_secs(30);
 /// The workflow `W` on clouds of its own in this process.
 ///
 /// Every cloud that the workflow names is there, with the functions that are placed on it.
-pub struct Embedded<W> {
-    clouds: LocalClouds,
+pub struct Embedded<W = Untyped> {
+    deployed: Deployed,
     client: Client<W>,
+}
+
+/// The part of [`Embedded`] that does not know the workflow's types, and is compiled once.
+struct Deployed {
+    clouds: LocalClouds,
+    client: Client,
     /// The workflow's runtime on its home cloud, for sweeps.
     sweeper: Runtime,
     sweep_every: Duration,
@@ -57,8 +65,8 @@ pub enum EmbeddedError {
 
 /// The tables of all clouds except the workflow's home. A store on disk may hold run rows there, from a time
 /// when another cloud was the home.
-pub fn tables_beside<W: Workflow>(backends: &[Backend]) -> Vec<Arc<dyn Table>> {
-    let home = usize::from(W::definition().home);
+pub fn tables_beside(definition: &Definition, backends: &[Backend]) -> Vec<Arc<dyn Table>> {
+    let home = usize::from(definition.home);
     let others = backends.iter().enumerate().filter(|(index, _)| *index != home);
     others.map(|(_, backend)| backend.table.clone()).collect()
 }
@@ -79,60 +87,14 @@ impl<W: Workflow> Embedded<W> {
         Self::config_of(W::definition())
     }
 
-    /// Like [`config`](Embedded::config), with functions placed as another definition says.
-    /// [`Options::placed`] names that definition.
-    pub fn config_of(definition: &Definition) -> Config {
-        let clouds = definition.clouds.iter().enumerate().map(|(index, def)| {
-            let here = |cloud| usize::from(cloud) == index;
-            let functions = definition.functions.iter().filter(|f| f.placements().any(here));
-            CloudConfig {
-                region: def.cloud.region.to_owned(),
-                functions: Some(
-                    functions
-                        .map(|f| FunctionConfig {
-                            memory_mb: f.delivery_mb(),
-                            gpu_gb: f.gpu_gb,
-                            cpu_milli: f.cpu_milli,
-                            ..FunctionConfig::new(f.name)
-                        })
-                        .collect(),
-                ),
-                ..CloudConfig::new(def.name, def.cloud.provider)
-            }
-        });
-        Config { owner: Some(definition.name.to_owned()), ..Config::of(clouds) }
-    }
-
     /// Deploys on clouds made of `config`, which has the clouds of the definition in their order. Objects
     /// stay at least as long as a run may need them, even if `config` sets a shorter time.
     ///
     /// # Errors
     /// The clouds' store cannot be opened.
-    pub fn new(mut config: Config, options: Options) -> Result<Self, OpenError> {
-        let needed = objects_kept(options.deadline, options.retention);
-        for cloud in &mut config.clouds {
-            cloud.object_lifetime = cloud.object_lifetime.max(needed);
-        }
-        if options.fusion == Fusion::On {
-            give_memory(options.definition_of::<W>(), &mut config);
-        }
-        let is_kept = !matches!(config.storage, Storage::Memory);
-        let clouds = LocalClouds::new(config)?;
-        let home = usize::from(W::definition().home);
-        let backends = clouds.backends_for_client();
-        // Events are always in memory, even with rows on disk. So no execution from before this moment is
-        // left.
-        let opened_at = backends[home].table.now();
-        for index in 0..W::definition().clouds.len() {
-            let runtime = Runtime::new::<W>(clouds.backends_from(index), options.clone());
-            let runtime = runtime.on(index).ended_before(opened_at);
-            clouds.serve(index, Arc::new(runtime));
-        }
-        let sweeper = Runtime::new::<W>(clouds.backends_from(home), options.clone());
-        let sweep_every = options.deadline.clamp(Duration::from_secs(1), SWEEP_EVERY);
-        let old = if is_kept { tables_beside::<W>(&backends) } else { Vec::new() };
-        let client = Client::new(backends, options).events_lost_before(opened_at).moved_from(old);
-        Ok(Embedded { clouds, client, sweeper, sweep_every })
+    pub fn new(config: Config, options: Options) -> Result<Self, OpenError> {
+        let Embedded { deployed, client } = Embedded::of(AnyWorkflow::of::<W>(), config, options)?;
+        Ok(Embedded { deployed, client: client.cast() })
     }
 
     /// Starts the run with this `key`, or resumes it, and waits for its result. Sweeps late runs meanwhile.
@@ -158,31 +120,21 @@ impl<W: Workflow> Embedded<W> {
     /// # Errors
     /// The errors of [`Client::result`], and [`EmbeddedError::Store`] when the store on disk broke.
     pub async fn follow(&self, run: &RunId) -> Result<W::Output, EmbeddedError> {
-        tokio::select! {
-            biased;
-            error = self.clouds.broken() => Err(EmbeddedError::Store(error)),
-            result = self.client.result(run) => Ok(result?),
-            never = self.sweep_every(self.sweep_every) => match never {},
-        }
+        Ok(self.deployed.follow(run).await?.decode().map_err(RunError::from)?)
+    }
+}
+
+impl<W> Embedded<W> {
+    /// Like [`config`](Embedded::config), with functions placed as another definition says.
+    /// [`Options::placed`] names that definition.
+    pub fn config_of(definition: &Definition) -> Config {
+        config_of(definition)
     }
 
     /// Sweeps for ever, as a timer on the home cloud does: sends late runs on, and removes expired rows.
     /// Sweeps at once when another process answers a run, or when time is skipped ([`Config::skips_waits`]).
     pub async fn sweep_every(&self, pause: Duration) -> Infallible {
-        loop {
-            tokio::select! {
-                biased;
-                () = tokio::time::sleep(pause) => {}
-                () = self.clouds.answered() => {}
-                () = self.clouds.skip_wait() => {}
-            }
-            if let Err(fault) = self.sweeper.sweep_for(pause).await {
-                tracing::warn!(fault = chain(&fault), "the sweep failed");
-            }
-            if let Err(error) = self.clouds.sweep_expired().await {
-                tracing::warn!(error = chain(&error), "expired rows were not removed");
-            }
-        }
+        self.deployed.sweep_every(pause).await
     }
 
     /// The client. It does not sweep the runs that it starts. [`follow`](Self::follow) sweeps while it waits,
@@ -194,8 +146,105 @@ impl<W: Workflow> Embedded<W> {
 
     /// The clouds.
     pub fn clouds(&self) -> &LocalClouds {
-        &self.clouds
+        &self.deployed.clouds
     }
+
+    /// Like [`follow`](Embedded::follow), with the result still encoded.
+    #[doc(hidden)]
+    pub async fn follow_any(&self, run: &RunId) -> Result<AnyOutput, EmbeddedError> {
+        self.deployed.follow(run).await
+    }
+}
+
+#[doc(hidden)]
+impl Embedded {
+    /// Like [`Embedded::new`], for a workflow whose type is not known.
+    pub fn of(workflow: AnyWorkflow, mut config: Config, options: Options) -> Result<Self, OpenError> {
+        let needed = objects_kept(options.deadline, options.retention);
+        for cloud in &mut config.clouds {
+            cloud.object_lifetime = cloud.object_lifetime.max(needed);
+        }
+        if options.fusion == Fusion::On {
+            give_memory(options.placement_of(workflow), &mut config);
+        }
+        let is_kept = !matches!(config.storage, Storage::Memory);
+        let clouds = LocalClouds::new(config)?;
+        let home = usize::from(workflow.definition.home);
+        let backends = clouds.backends_for_client();
+        // Events are always in memory, even with rows on disk. So no execution from before this moment is
+        // left.
+        let opened_at = backends[home].table.now();
+        for index in 0..workflow.definition.clouds.len() {
+            let runtime = Runtime::of(workflow, clouds.backends_from(index).into(), options.clone());
+            let runtime = runtime.on(index).ended_before(opened_at);
+            clouds.serve(index, Arc::new(runtime));
+        }
+        let sweeper = Runtime::of(workflow, clouds.backends_from(home).into(), options.clone());
+        let sweep_every = options.deadline.clamp(Duration::from_secs(1), SWEEP_EVERY);
+        let old = if is_kept { tables_beside(workflow.definition, &backends) } else { Vec::new() };
+        let client = Client::of(workflow, backends, options).events_lost_before(opened_at).moved_from(old);
+        Ok(Embedded { client: client.clone(), deployed: Deployed { clouds, client, sweeper, sweep_every } })
+    }
+
+    /// Like [`Embedded::run`].
+    pub async fn run_any(&self, key: &str, input: AnyInput) -> Result<AnyOutput, EmbeddedError> {
+        self.follow_any(&self.client.start_any(key, input).await?).await
+    }
+}
+
+impl Deployed {
+    fn follow<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<AnyOutput, EmbeddedError>> {
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                error = self.clouds.broken() => Err(EmbeddedError::Store(error)),
+                result = self.client.any_result(run) => Ok(result?),
+                never = self.sweep_every(self.sweep_every) => match never {},
+            }
+        })
+    }
+
+    fn sweep_every(&self, pause: Duration) -> BoxFuture<'_, Infallible> {
+        Box::pin(async move {
+            loop {
+                tokio::select! {
+                    biased;
+                    () = tokio::time::sleep(pause) => {}
+                    () = self.clouds.answered() => {}
+                    () = self.clouds.skip_wait() => {}
+                }
+                if let Err(fault) = self.sweeper.sweep_for(pause).await {
+                    tracing::warn!(fault = chain(&fault), "the sweep failed");
+                }
+                if let Err(error) = self.clouds.sweep_expired().await {
+                    tracing::warn!(error = chain(&error), "expired rows were not removed");
+                }
+            }
+        })
+    }
+}
+
+/// The clouds of a definition with their functions, in memory and without latencies.
+pub fn config_of(definition: &Definition) -> Config {
+    let clouds = definition.clouds.iter().enumerate().map(|(index, def)| {
+        let here = |cloud| usize::from(cloud) == index;
+        let functions = definition.functions.iter().filter(|f| f.placements().any(here));
+        CloudConfig {
+            region: def.cloud.region.to_owned(),
+            functions: Some(
+                functions
+                    .map(|f| FunctionConfig {
+                        memory_mb: f.delivery_mb(),
+                        gpu_gb: f.gpu_gb,
+                        cpu_milli: f.cpu_milli,
+                        ..FunctionConfig::new(f.name)
+                    })
+                    .collect(),
+            ),
+            ..CloudConfig::new(def.name, def.cloud.provider)
+        }
+    });
+    Config { owner: Some(definition.name.to_owned()), ..Config::of(clouds) }
 }
 
 /// Gives each function the memory of the largest that its processes may run, as a deployment does.

@@ -4,7 +4,11 @@ use crate::{
     embedded::{Embedded, EmbeddedError},
     meter::Usage,
 };
-use jointlambda_runtime::{client::RunReport, machine::Workflow};
+use jointlambda_runtime::{
+    client::{Client, RunReport},
+    machine::Workflow,
+    untyped::AnyInput,
+};
 
 /// Measurements of many runs.
 #[derive(Clone, Debug)]
@@ -60,18 +64,31 @@ impl<W: Workflow> Embedded<W> {
         inputs: impl IntoIterator<Item = W::Input>,
         reports: usize,
     ) -> Result<Sample, EmbeddedError> {
+        self.sample_any(inputs.into_iter().map(AnyInput::of), reports).await
+    }
+}
+
+impl<W> Embedded<W> {
+    /// Like [`sample`](Embedded::sample), with inputs whose type is not known.
+    #[doc(hidden)]
+    pub async fn sample_any(
+        &self,
+        inputs: impl IntoIterator<Item = AnyInput>,
+        reports: usize,
+    ) -> Result<Sample, EmbeddedError> {
+        let client: Client = self.client().cast();
         let mut inputs = inputs.into_iter().enumerate();
         let (_, first) = inputs.next().expect("there is an input");
-        self.run("first", first).await?;
+        self.follow_any(&client.start_any("first", first).await?).await?;
         self.clouds().idle().await;
         let before = self.clouds().meter();
         let mut runs = Vec::new();
         // One at a time, so that no run waits for another. The warm-up has made all instances.
         for (index, input) in inputs {
-            let run = self.client().start(&index.to_string(), input).await?;
+            let run = client.start_any(&index.to_string(), input).await?;
             // Wait first. Then the client reads the row only once, unless the run waits for something.
             self.clouds().idle().await;
-            self.follow(&run).await?;
+            self.follow_any(&run).await?;
             self.clouds().idle().await;
             runs.push(run);
         }
@@ -79,12 +96,12 @@ impl<W: Workflow> Embedded<W> {
         let usage = self.clouds().meter().since(&before);
         let mut times_ms = Vec::with_capacity(runs.len());
         for run in &runs {
-            let run = self.client().summary(run).await?;
+            let run = client.summary(run).await?;
             times_ms.extend(run.ended_at.map(|ended_at| ended_at.saturating_sub(run.started_at)));
         }
         let mut told = Vec::with_capacity(reports);
         for run in runs.iter().take(reports) {
-            told.push(self.client().report(run).await?);
+            told.push(client.report(run).await?);
         }
         Ok(Sample { reports: told, ..Sample::of(times_ms, usage) })
     }

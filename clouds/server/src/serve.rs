@@ -12,7 +12,7 @@ use crate::{
 };
 use jointlambda_deploy::{self as deployment, FILE, Platform};
 use jointlambda_providers::{Provider, span};
-use jointlambda_runtime::machine::Workflow;
+use jointlambda_runtime::{machine::Workflow, untyped::AnyWorkflow};
 
 /// Runs the functions of a workflow on a server of your own.
 #[derive(Debug, Parser)]
@@ -68,7 +68,11 @@ fn time(text: &str) -> Result<Duration, String> {
 ///
 /// Its exit code is 0 after SIGTERM, 2 for wrong settings or arguments, and 1 if a restart may help.
 pub fn main<W: Workflow>(platforms: &[Platform]) -> ExitCode {
-    if let Some(code) = deployment::answer::<W>(platforms, Provider::SERVER) {
+    start(AnyWorkflow::of::<W>(), platforms)
+}
+
+fn start(workflow: AnyWorkflow, platforms: &[Platform]) -> ExitCode {
+    if let Some(code) = deployment::answer(workflow, platforms, Provider::SERVER) {
         return code;
     }
     let arguments = Arguments::parse();
@@ -76,7 +80,7 @@ pub fn main<W: Workflow>(platforms: &[Platform]) -> ExitCode {
         print!("{ROLES}{SCHEMA}");
         return ExitCode::SUCCESS;
     }
-    deployment::log::<W>();
+    deployment::log(workflow);
     let settings = match &arguments.database {
         Some(address) => Settings::database(address),
         None => match fs::read_to_string(&arguments.settings) {
@@ -97,7 +101,7 @@ pub fn main<W: Workflow>(platforms: &[Platform]) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let code = threads.block_on(run::<W>(settings));
+    let code = threads.block_on(run(workflow, settings));
     // Do not wait for functions: one that never awaits would block the exit for ever.
     threads.shutdown_background();
     code
@@ -127,7 +131,7 @@ impl Arguments {
     }
 }
 
-async fn run<W: Workflow>(settings: Settings) -> ExitCode {
+async fn run(workflow: AnyWorkflow, settings: Settings) -> ExitCode {
     // Listen before anything else, so that an early signal counts too.
     let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
     let (Ok(mut terminated), Ok(mut interrupted)) = signals else {
@@ -142,7 +146,7 @@ async fn run<W: Workflow>(settings: Settings) -> ExitCode {
     };
     let mut told_to_end = std::pin::pin!(told_to_end);
     let started = tokio::select! {
-        started = Workers::start::<W>(settings) => started,
+        started = Workers::start_any(workflow, settings) => started,
         // The parent of a child process gets the signal too, and decides.
         () = &mut told_to_end, if !is_child() => return ExitCode::SUCCESS,
     };

@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use thiserror::Error;
 use tokio::{runtime::Handle, sync::watch};
 
@@ -38,6 +39,7 @@ use jointlambda_runtime::{
     definition::{Definition, fusion_plan::Processes},
     machine::Workflow,
     runtime::Runtime,
+    untyped::AnyWorkflow,
 };
 
 /// The reason why workers cannot start.
@@ -123,53 +125,66 @@ impl Workers {
     /// The settings do not fit the workflow, or the database cannot be reached, or it may lose confirmed
     /// writes in a crash.
     pub async fn start<W: Workflow>(settings: Settings) -> Result<Self, StartError> {
-        let (definition, clouds, mut options) = match &settings.source {
-            Source::Toml(text) => {
-                let definition = deployment::placed(text, W::definition())?;
-                let clouds = deployment::from_toml(text, definition)?;
-                (definition, clouds, deployment::options(text)?.placed(definition))
+        Workers::start_any(AnyWorkflow::of::<W>(), settings).await
+    }
+
+    /// Like [`start`](Self::start), for a workflow whose type is not known.
+    #[doc(hidden)]
+    pub fn start_any(
+        workflow: AnyWorkflow,
+        settings: Settings,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(async move {
+            let (definition, clouds, mut options) = match &settings.source {
+                Source::Toml(text) => {
+                    let definition = deployment::placed(text, workflow.definition)?;
+                    let clouds = deployment::from_toml(text, definition)?;
+                    (definition, clouds, deployment::options(text)?.placed(definition))
+                }
+                Source::Database(address) => {
+                    let clouds = deployment::on_database(workflow.definition, address)?;
+                    (workflow.definition, clouds, deployment::options("")?)
+                }
+            };
+            options = options.keys(deployment::keys_of_environment()?);
+            // Otherwise a process could go on with a function that it must not take.
+            if !settings.only.is_empty() {
+                options = options.fusion(Fusion::Off);
             }
-            Source::Database(address) => {
-                let clouds = deployment::on_database(W::definition(), address)?;
-                (W::definition(), clouds, deployment::options("")?)
+            if let Some(check_after) = settings.check_after {
+                options = options.check_after(check_after);
             }
-        };
-        options = options.keys(deployment::keys_of_environment()?);
-        // Otherwise a process could go on with a function that it must not take.
-        if !settings.only.is_empty() {
-            options = options.fusion(Fusion::Off);
-        }
-        if let Some(check_after) = settings.check_after {
-            options = options.check_after(check_after);
-        }
-        let here = which(&clouds, settings.cloud.as_deref())?;
-        let names = Names::of_deployment(definition, &clouds);
-        let connections = if isolated::is_child() { 2 } else { settings.connections };
-        let own = Connected::with(&clouds[here], names.clone(), connections)?;
-        let backends = all_backends(&settings, definition, &clouds, here, &own)?;
-        let kept = objects_kept(options.deadline, options.retention);
-        let exporter = match &settings.source {
-            Source::Toml(text) => exporter::of_settings(definition, text)?,
-            Source::Database(_) => None,
-        };
-        let (fusion, callbacks) = (options.fusion, definition.public_callbacks && !options.keys.is_empty());
-        let callbacks = callbacks.then(|| Callbacks::of::<W>(backends.clone(), options.clone()));
-        let runtime = Runtime::new::<W>(backends, options).on(here);
-        if isolated::is_child() {
-            isolated::be_child(&runtime).await;
-        }
-        schema::prepare(&own.pool, settings.durability).await?;
-        let functions = functions(&runtime, definition, &clouds, here, fusion);
-        if let Some(unknown) =
-            settings.only.iter().find(|name| !functions.iter().any(|one| one.name == **name))
-        {
-            let all: Vec<_> = functions.iter().map(|one| format!("`{}`", one.name)).collect();
-            let what = format!("the workflow has no function `{unknown}` on this server");
-            return Err(Mistake::new(what, format!("name some of {}", all.join(", "))).into());
-        }
-        let sweeps = queue_worker::Sweeps { runtime: runtime.clone(), exporter, every: settings.sweep_every };
-        let upkeep = Upkeep { sweeps: Some(sweeps), callbacks, kept };
-        Workers::begin(&settings, own, names, functions, Arc::new(runtime), upkeep).await
+            let here = which(&clouds, settings.cloud.as_deref())?;
+            let names = Names::of_deployment(definition, &clouds);
+            let connections = if isolated::is_child() { 2 } else { settings.connections };
+            let own = Connected::with(&clouds[here], names.clone(), connections)?;
+            let backends = all_backends(&settings, definition, &clouds, here, &own)?;
+            let kept = objects_kept(options.deadline, options.retention);
+            let exporter = match &settings.source {
+                Source::Toml(text) => exporter::of_settings(definition, text)?,
+                Source::Database(_) => None,
+            };
+            let (fusion, callbacks) =
+                (options.fusion, definition.public_callbacks && !options.keys.is_empty());
+            let callbacks = callbacks.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+            let runtime = Runtime::of(workflow, backends.into(), options).on(here);
+            if isolated::is_child() {
+                isolated::be_child(&runtime).await;
+            }
+            schema::prepare(&own.pool, settings.durability).await?;
+            let functions = functions(&runtime, definition, &clouds, here, fusion);
+            if let Some(unknown) =
+                settings.only.iter().find(|name| !functions.iter().any(|one| one.name == **name))
+            {
+                let all: Vec<_> = functions.iter().map(|one| format!("`{}`", one.name)).collect();
+                let what = format!("the workflow has no function `{unknown}` on this server");
+                return Err(Mistake::new(what, format!("name some of {}", all.join(", "))).into());
+            }
+            let sweeps =
+                queue_worker::Sweeps { runtime: runtime.clone(), exporter, every: settings.sweep_every };
+            let upkeep = Upkeep { sweeps: Some(sweeps), callbacks, kept };
+            Workers::begin(&settings, own, names, functions, Arc::new(runtime), upkeep).await
+        })
     }
 
     /// Starts workers that pass events to any handler. Tests of the queue use this.

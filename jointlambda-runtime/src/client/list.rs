@@ -1,13 +1,14 @@
 //! Lists runs.
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use super::Core;
 use crate::{
     backend::{Band, Page, Row},
-    client::{Client, RunError, Status, ended, record_of, status_of},
+    client::{RunError, Status, ended, record_of, status_of},
     error::Fault,
     id::{RowKey, RunId},
-    lang::machine::Workflow,
     store::timers::Timers,
     time::Timestamp,
     wire::record::{END, REDRIVEN, RunRecord},
@@ -17,6 +18,9 @@ use crate::{
 pub const MAX_LISTED: usize = 10_000;
 /// How many rows one request reads.
 const PAGE: usize = 1_000;
+
+/// Whether a run belongs in a list.
+type Matches<'a> = &'a (dyn Fn(&RunSummary) -> bool + Send + Sync);
 
 /// Which runs to list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,62 +75,47 @@ pub struct RunList {
     pub truncated: bool,
 }
 
-impl<W: Workflow> Client<W> {
-    /// The newest runs: `most` of them, and at most [`MAX_LISTED`]. A redriven run counts as one run.
-    ///
-    /// # Errors
-    /// [`RunError::Fault`] if the stores failed.
-    pub async fn list(&self, which: Which, most: usize) -> Result<RunList, RunError> {
-        self.list_matching(which, most, |_| true).await
-    }
-
-    /// Like [`list`](Self::list), but only runs that match, for example by status, key or time. To get the
-    /// next page, match the runs that, according to [`is_before`](RunSummary::is_before), come after the last
-    /// run of this page.
-    ///
-    /// This always reads all runs. For [`Which::Open`] it reads only the open ones, if there are at most
-    /// [`MAX_LISTED`].
-    ///
-    /// # Errors
-    /// [`RunError::Fault`] if the stores failed.
-    pub async fn list_matching(
-        &self,
+impl Core {
+    pub(super) fn list_matching<'a>(
+        &'a self,
         which: Which,
         most: usize,
-        matches: impl Fn(&RunSummary) -> bool + Send + Sync,
-    ) -> Result<RunList, RunError> {
-        let most = most.clamp(1, MAX_LISTED);
-        let mut list = RunList::default();
-        let open = match which {
-            Which::Open => self.open(MAX_LISTED + 1).await?,
-            Which::All => Vec::new(),
-        };
-        // The index is ordered by due time, not by start time. So a cut list of its entries could miss the
-        // newest runs.
-        let is_indexed = which == Which::Open && open.len() <= MAX_LISTED;
-        let mut from_index = is_indexed.then_some(open);
-        let mut after = None;
-        loop {
-            let page = match from_index.take() {
-                Some(keys) => Page { keys, next: None },
-                None => self.rows().runs(after.as_ref(), PAGE).await?,
+        matches: Matches<'a>,
+    ) -> BoxFuture<'a, Result<RunList, RunError>> {
+        Box::pin(async move {
+            let most = most.clamp(1, MAX_LISTED);
+            let mut list = RunList::default();
+            let open = match which {
+                Which::Open => self.open(MAX_LISTED + 1).await?,
+                Which::All => Vec::new(),
             };
-            for keys in page.keys.chunks(PAGE) {
-                self.read_into(&mut list, which, keys).await?;
-                list.runs.retain(&matches);
-                list.runs.sort_by(|a, b| (b.started_at, &a.key).cmp(&(a.started_at, &b.key)));
-                list.truncated |= list.runs.len() > most;
-                list.runs.truncate(most);
-            }
-            after = page.next;
-            if after.is_none() {
-                // An unreadable row may belong to any workflow, and have any status.
-                if which == Which::Open && !is_indexed {
-                    list.unreadable = 0;
+            // The index is ordered by due time, not by start time. So a cut list of its entries could miss the
+            // newest runs.
+            let is_indexed = which == Which::Open && open.len() <= MAX_LISTED;
+            let mut from_index = is_indexed.then_some(open);
+            let mut after = None;
+            loop {
+                let page = match from_index.take() {
+                    Some(keys) => Page { keys, next: None },
+                    None => self.rows().runs(after.as_ref(), PAGE).await?,
+                };
+                for keys in page.keys.chunks(PAGE) {
+                    self.read_into(&mut list, which, keys).await?;
+                    list.runs.retain(matches);
+                    list.runs.sort_by(|a, b| (b.started_at, &a.key).cmp(&(a.started_at, &b.key)));
+                    list.truncated |= list.runs.len() > most;
+                    list.runs.truncate(most);
                 }
-                return Ok(list);
+                after = page.next;
+                if after.is_none() {
+                    // An unreadable row may belong to any workflow, and have any status.
+                    if which == Which::Open && !is_indexed {
+                        list.unreadable = 0;
+                    }
+                    return Ok(list);
+                }
             }
-        }
+        })
     }
 
     /// The keys of the runs of this deployment that have not ended.
@@ -169,14 +158,12 @@ impl<W: Workflow> Client<W> {
         Ok(())
     }
 
-    /// What a run is doing, as an entry of a list.
-    ///
-    /// # Errors
-    /// [`RunError::NoSuchRun`] if no run was started with its key.
-    pub async fn summary(&self, run: &RunId) -> Result<RunSummary, RunError> {
-        self.check_moved::<RunError>(run).await?;
-        let (_, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
-        Ok(self.summary_of(record_of(&row)?, &row)?)
+    pub(super) fn summary<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<RunSummary, RunError>> {
+        Box::pin(async move {
+            self.check_moved::<RunError>(run).await?;
+            let (_, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+            Ok(self.summary_of(record_of(&row)?, &row)?)
+        })
     }
 
     fn summary_of(&self, record: RunRecord, row: &Row) -> Result<RunSummary, Fault> {

@@ -1,16 +1,16 @@
 //! Deletes what is stored for a run, before it expires.
 
-use super::{Client, PurgeError, ended, record_of, redrive::redriven_as, status_of};
+use super::{Core, PurgeError, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
     definition::CloudIndex,
     error::Fault,
     id::{Incarnation, ObjectsOf, RunId},
-    lang::machine::Workflow,
     runtime::clocks::EVENTS_LEFT_FOR,
     store::payload::Values,
     time::Timestamp,
     wire::envelope::CloudSet,
 };
+use futures_util::future::BoxFuture;
 
 /// One of the runs that a key leads to: the first run, or a redrive of it.
 struct Link {
@@ -18,39 +18,30 @@ struct Link {
     started_at: Timestamp,
 }
 
-impl<W: Workflow> Client<W> {
-    /// Deletes everything that is stored for an ended run: its input, its values and its result, in tables
-    /// and object stores. Its key can then be used again. (Rows of batches are shared with other runs, and
-    /// expire later.)
-    ///
-    /// This reads the whole tables. It is refused for a day after the end of the run, because a late event
-    /// would find no outcome, and run its function again. On embedded clouds, a process that was started
-    /// after the end of the run need not wait. If a purge fails half-way, repeat it.
-    ///
-    /// # Errors
-    /// [`PurgeError::NotEnded`] for a run that has not ended. [`PurgeError::TooEarly`] for a run that ended
-    /// less than a day ago.
-    pub async fn purge(&self, run: &RunId) -> Result<(), PurgeError> {
-        self.check_moved::<PurgeError>(run).await?;
-        let mut links = Vec::new();
-        let mut next = Some(run.clone());
-        while let Some(run) = next.take() {
-            let Some(row) = self.rows().run(&run).await? else { break };
-            let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
-            self.of_this_deployment(record_of(&row)?)?;
-            let started_at = row.inc.unwrap_or_default();
-            self.check_late(started_at.saturating_add(end.stamp.at_ms)).await?;
-            next = redriven_as(&row)?;
-            links.push(Link { run, started_at });
-        }
-        if links.is_empty() {
-            return Err(PurgeError::NoSuchRun(run.clone()));
-        }
-        // The key leads to the first run, so that one is purged last.
-        for link in links.iter().rev() {
-            self.purge_one(link).await?;
-        }
-        Ok(())
+impl Core {
+    pub(super) fn purge<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<(), PurgeError>> {
+        Box::pin(async move {
+            self.check_moved::<PurgeError>(run).await?;
+            let mut links = Vec::new();
+            let mut next = Some(run.clone());
+            while let Some(run) = next.take() {
+                let Some(row) = self.rows().run(&run).await? else { break };
+                let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
+                self.of_this_deployment(record_of(&row)?)?;
+                let started_at = row.inc.unwrap_or_default();
+                self.check_late(started_at.saturating_add(end.stamp.at_ms)).await?;
+                next = redriven_as(&row)?;
+                links.push(Link { run, started_at });
+            }
+            if links.is_empty() {
+                return Err(PurgeError::NoSuchRun(run.clone()));
+            }
+            // The key leads to the first run, so that one is purged last.
+            for link in links.iter().rev() {
+                self.purge_one(link).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Returns an error if an event of a run that ended at this time may still be delivered.

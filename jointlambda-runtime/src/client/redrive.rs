@@ -1,8 +1,9 @@
 //! Redrives: continues a run that ended without the wanted result, and links it to the run that continues it.
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use super::{Client, RedriveError, Status, record_of, status_of};
+use super::{Core, RedriveError, Status, record_of, status_of};
 use crate::{
     backend::Row,
     codec,
@@ -11,7 +12,6 @@ use crate::{
     error::{Fault, StoreError},
     flow::bounds::check_calls,
     id::{ObjectsOf, RunId},
-    lang::machine::Workflow,
     recovery::{redrive, repair::Repair},
     runtime::actor::Actor,
     store::payload::Values,
@@ -24,96 +24,86 @@ use crate::{
 
 /// How often a run can be redriven.
 pub const MAX_REDRIVES: usize = 100;
-impl<W: Workflow> Client<W> {
-    /// Continues a run that failed, returned an `Err`, or was cancelled. Committed outcomes are kept, and
-    /// everything else is called again, including the functions that returned the `Err`. The redriven run has
-    /// its own id and deadline. The deadline is no earlier than the first run's. From then on the key and the
-    /// id of the first run lead to the new one. Returns its id. Idempotent.
-    ///
-    /// The new deadline is before the rows of the first run expire, see
-    /// [`Options::retention`](crate::runtime::Options::retention).
-    ///
-    /// # Errors
-    /// [`RedriveError::NotFailed`] if the run is still going on or has returned a value.
-    /// [`RedriveError::OwnErr`] if the `Err` came from the workflow's own code, not from a function.
-    /// [`RedriveError::Gone`] if a cancelled run had values in an object store, which a cancellation deletes.
-    /// [`RedriveError::TooLate`] if the rows of the run expire soon.
-    pub async fn redrive(&self, run: &RunId) -> Result<RunId, RedriveError> {
-        self.check_moved::<RedriveError>(run).await?;
-        let latest = self.latest(run).await?;
-        let (run, row, redrives) = latest.ok_or_else(|| RedriveError::NoSuchRun(run.clone()))?;
-        let status = status_of(&row)?;
-        match status {
-            Status::Failed(_) | Status::Err | Status::Cancelled => {}
-            // The client that redrove the run before may have crashed before it dispatched it.
-            Status::Running if redrives > 0 => {
-                let record = self.of_this_deployment(record_of(&row)?)?;
-                let actor = Actor::client_or_sweep(run.clone(), record.term);
-                self.send_again(&actor, &record, &row).await?;
-                return Ok(run);
+impl Core {
+    pub(super) fn redrive<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<RunId, RedriveError>> {
+        Box::pin(async move {
+            self.check_moved::<RedriveError>(run).await?;
+            let latest = self.latest(run).await?;
+            let (run, row, redrives) = latest.ok_or_else(|| RedriveError::NoSuchRun(run.clone()))?;
+            let status = status_of(&row)?;
+            match status {
+                Status::Failed(_) | Status::Err | Status::Cancelled => {}
+                // The client that redrove the run before may have crashed before it dispatched it.
+                Status::Running if redrives > 0 => {
+                    let record = self.of_this_deployment(record_of(&row)?)?;
+                    let actor = Actor::client_or_sweep(run.clone(), record.term);
+                    self.send_again(&actor, &record, &row).await?;
+                    return Ok(run);
+                }
+                status => return Err(RedriveError::NotFailed(status)),
             }
-            status => return Err(RedriveError::NotFailed(status)),
-        }
-        if redrives >= MAX_REDRIVES {
-            return Err(RedriveError::TooOften);
-        }
-        let record = self.of_this_deployment(record_of(&row)?)?;
-        self.rows().learn_time().await?;
-        let now = self.rows().now();
-        let term = self.runtime.term_within(now, record.kept_until).ok_or(RedriveError::TooLate)?;
-        // A wait of the first run may last until that run's deadline.
-        let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
-        let failed = Actor::client_or_sweep(run.clone(), record.term);
-        // The client that cancelled the run may have crashed before it deleted the stored values. Delete them
-        // first, so that none of them is taken over.
-        if status == Status::Cancelled {
-            Cleaner::of(&self.runtime).clear_ended(&failed, &row).await?;
-        }
-        let mut left = match self
-            .take_over(&failed, &record, status == Status::Err)
-            .await
-            .and_then(|left| check_calls(self.runtime.definition, &[], &left).map(|()| left))
-        {
-            Ok(left) if status == Status::Err && left.first_call().is_none() => {
-                return Err(RedriveError::OwnErr);
+            if redrives >= MAX_REDRIVES {
+                return Err(RedriveError::TooOften);
             }
-            Ok(left) => left,
-            // Another client may redrive the run at the same time, and be faster. Then the stored values are
-            // gone.
-            Err(_) if matches!(self.latest(&run).await, Ok(Some((latest, ..))) if latest != run) => {
-                return Box::pin(self.redrive(&run)).await;
+            let record = self.of_this_deployment(record_of(&row)?)?;
+            self.rows().learn_time().await?;
+            let now = self.rows().now();
+            let term = self.runtime.term_within(now, record.kept_until).ok_or(RedriveError::TooLate)?;
+            // A wait of the first run may last until that run's deadline.
+            let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
+            let failed = Actor::client_or_sweep(run.clone(), record.term);
+            // The client that cancelled the run may have crashed before it deleted the stored values. Delete them
+            // first, so that none of them is taken over.
+            if status == Status::Cancelled {
+                Cleaner::of(&self.runtime).clear_ended(&failed, &row).await?;
             }
-            Err(Fault::Store(StoreError::Corrupt(_))) if status == Status::Cancelled => {
-                return Err(RedriveError::Gone);
+            let mut left = match self
+                .take_over(&failed, &record, status == Status::Err)
+                .await
+                .and_then(|left| check_calls(self.runtime.definition, &[], &left).map(|()| left))
+            {
+                Ok(left) if status == Status::Err && left.first_call().is_none() => {
+                    return Err(RedriveError::OwnErr);
+                }
+                Ok(left) => left,
+                // Another client may redrive the run at the same time, and be faster. Then the stored values are
+                // gone.
+                Err(_) if matches!(self.latest(&run).await, Ok(Some((latest, ..))) if latest != run) => {
+                    return self.redrive(&run).await;
+                }
+                Err(Fault::Store(StoreError::Corrupt(_))) if status == Status::Cancelled => {
+                    return Err(RedriveError::Gone);
+                }
+                Err(fault) => return Err(fault.into()),
+            };
+            // The link comes first, so that the key leads to every run that continues. It also holds the start
+            // time of the new run, so that all clients that redrive this run use the same names for what they
+            // store.
+            let link = Link { run: failed.of.redriven(), started_at: term.started_at };
+            if !self.rows().mark_run(&failed, REDRIVEN, codec::pack_row(&link)).await? {
+                return Err(RedriveError::NoSuchRun(run));
             }
-            Err(fault) => return Err(fault.into()),
-        };
-        // The link comes first, so that the key leads to every run that continues. It also holds the start
-        // time of the new run, so that all clients that redrive this run use the same names for what they
-        // store.
-        let link = Link { run: failed.of.redriven(), started_at: term.started_at };
-        if !self.rows().mark_run(&failed, REDRIVEN, codec::pack_row(&link)).await? {
-            return Err(RedriveError::NoSuchRun(run));
-        }
-        let linked = self.rows().run_of(&failed).await?.unwrap_or_default();
-        let Link { run: next, started_at } = link_of(&linked)?.unwrap_or(link);
-        let origin = Some(record.term.origin.unwrap_or(failed.of));
-        // A call that is made again has its full time again.
-        left.begin_times(started_at, term.deadline);
-        let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
-        if let Some(row) =
-            start::create(&self.runtime, &again, &record.key, record.input, left, record.kept_until).await?
-        {
-            // The new run may have ended since another client redrove this one.
-            if !row.slots.contains_key(&END) && !row.slots.contains_key(&CANCEL) {
-                let record = record_of(&row)?;
-                let again = Actor::client_or_sweep(again.run.clone(), record.term);
-                self.send_again(&again, &record, &row).await?;
+            let linked = self.rows().run_of(&failed).await?.unwrap_or_default();
+            let Link { run: next, started_at } = link_of(&linked)?.unwrap_or(link);
+            let origin = Some(record.term.origin.unwrap_or(failed.of));
+            // A call that is made again has its full time again.
+            left.begin_times(started_at, term.deadline);
+            let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
+            if let Some(row) =
+                start::create(&self.runtime, &again, &record.key, record.input, left, record.kept_until)
+                    .await?
+            {
+                // The new run may have ended since another client redrove this one.
+                if !row.slots.contains_key(&END) && !row.slots.contains_key(&CANCEL) {
+                    let record = record_of(&row)?;
+                    let again = Actor::client_or_sweep(again.run.clone(), record.term);
+                    self.send_again(&again, &record, &row).await?;
+                }
             }
-        }
-        // The new run has taken over what the old one stored.
-        Values::of(&self.runtime).delete(&failed.of, ObjectsOf::Work, CloudSet::ALL).await?;
-        Ok(again.run)
+            // The new run has taken over what the old one stored.
+            Values::of(&self.runtime).delete(&failed.of, ObjectsOf::Work, CloudSet::ALL).await?;
+            Ok(again.run)
+        })
     }
 
     /// Collects what is left to do in an ended run, with its values. First it decides every open part as
@@ -132,18 +122,23 @@ impl<W: Workflow> Client<W> {
     }
 
     /// The run that continues `run`, its row, and how often the run was redriven.
-    pub(super) async fn latest(&self, run: &RunId) -> Result<Option<(RunId, Row, usize)>, Fault> {
-        let Some(mut row) = self.rows().run(run).await? else { return Ok(None) };
-        let (mut run, mut redrives) = (run.clone(), 0);
-        while let Some(next) = redriven_as(&row)? {
-            // A link without a run: the client that redrove it crashed before it created the run.
-            let Some(there) = self.rows().run(&next).await? else { break };
-            (run, row, redrives) = (next, there, redrives + 1);
-            if redrives > MAX_REDRIVES {
-                return Err(Fault::Bound(format!("{run} has been redriven over {MAX_REDRIVES} times")));
+    pub(super) fn latest<'a>(
+        &'a self,
+        run: &'a RunId,
+    ) -> BoxFuture<'a, Result<Option<(RunId, Row, usize)>, Fault>> {
+        Box::pin(async move {
+            let Some(mut row) = self.rows().run(run).await? else { return Ok(None) };
+            let (mut run, mut redrives) = (run.clone(), 0);
+            while let Some(next) = redriven_as(&row)? {
+                // A link without a run: the client that redrove it crashed before it created the run.
+                let Some(there) = self.rows().run(&next).await? else { break };
+                (run, row, redrives) = (next, there, redrives + 1);
+                if redrives > MAX_REDRIVES {
+                    return Err(Fault::Bound(format!("{run} has been redriven over {MAX_REDRIVES} times")));
+                }
             }
-        }
-        Ok(Some((run, row, redrives)))
+            Ok(Some((run, row, redrives)))
+        })
     }
 }
 

@@ -1,11 +1,11 @@
 //! The report of a run and every instance of it, read from its rows.
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use super::{Client, MAX_REDRIVES, RunError, Status, ended, record_of, redrive::redriven_as, status_of};
+use super::{Core, MAX_REDRIVES, RunError, Status, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
     id::RunId,
-    lang::machine::Workflow,
     recovery::report::{self, FoundInstances, InstanceReport, InstanceState, UnseenCloud},
     runtime::actor::Actor,
     time::Timestamp,
@@ -48,63 +48,61 @@ pub struct RunReport {
     pub unseen: Vec<UnseenCloud>,
 }
 
-impl<W: Workflow> Client<W> {
-    /// Reports what a run is doing, with every instance of it. It reads only rows, one for each instance.
-    ///
-    /// # Errors
-    /// [`RunError::NoSuchRun`] if no run was started with its key. [`RunError::OtherDeployment`] if the run
-    /// belongs to another deployment of the workflow.
-    pub async fn report(&self, run: &RunId) -> Result<RunReport, RunError> {
-        self.check_moved::<RunError>(run).await?;
-        let mut instances = Vec::new();
-        let (mut truncated, mut unseen) = (false, Vec::new());
-        let mut run = run.clone();
-        let mut redrives = 0;
-        loop {
-            let row = self.rows().run(&run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
-            let record = self.of_this_deployment(record_of(&row)?)?;
-            let actor = Actor::client_or_sweep(run.clone(), record.term);
-            let room = MAX_REPORTED.saturating_sub(instances.len()).max(1);
-            let returned = matches!(status_of(&row)?, Status::Returned | Status::Err);
-            let told = report::instances(&self.runtime, &actor, &record, returned, room).await?;
-            let FoundInstances { instances: found, is_cut, unseen: of_run } = told;
-            truncated |= is_cut;
-            if !of_run.is_empty() {
-                // If the run has gone meanwhile, with all of its clouds, this read returns the error.
-                self.rows().run(&run).await?;
-            }
-            unseen.extend(
-                of_run.into_iter().filter(|one: &UnseenCloud| !unseen.contains(one)).collect::<Vec<_>>(),
-            );
-            let next = match redriven_as(&row)? {
-                Some(next) if self.rows().run(&next).await?.is_some() => Some(next),
-                // A link without a run: the client that redrove it crashed before it created the run.
-                _ => None,
-            };
-            // Only the committed instances of a redriven run count. The new run has the others.
-            let counts =
-                |one: &InstanceReport| next.is_none() || matches!(one.state, InstanceState::Committed { .. });
-            instances.extend(found.into_iter().filter(counts));
-            match next {
-                Some(next) if redrives < MAX_REDRIVES => (run, redrives) = (next, redrives + 1),
-                _ => {
-                    let ended_at =
-                        ended(&row)?.map(|end| record.term.started_at.saturating_add(end.stamp.at_ms));
-                    return Ok(RunReport {
-                        key: record.key,
-                        status: status_of(&row)?,
-                        started_at: record.term.started_at,
-                        deadline: record.term.deadline,
-                        ended_at,
-                        redrives,
-                        trace_id: TraceId::of(&actor.of),
-                        instances,
-                        truncated,
-                        bytes: record.first.len(),
-                        unseen,
-                    });
+impl Core {
+    pub(super) fn report<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<RunReport, RunError>> {
+        Box::pin(async move {
+            self.check_moved::<RunError>(run).await?;
+            let mut instances = Vec::new();
+            let (mut truncated, mut unseen) = (false, Vec::new());
+            let mut run = run.clone();
+            let mut redrives = 0;
+            loop {
+                let row = self.rows().run(&run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+                let record = self.of_this_deployment(record_of(&row)?)?;
+                let actor = Actor::client_or_sweep(run.clone(), record.term);
+                let room = MAX_REPORTED.saturating_sub(instances.len()).max(1);
+                let returned = matches!(status_of(&row)?, Status::Returned | Status::Err);
+                let told = report::instances(&self.runtime, &actor, &record, returned, room).await?;
+                let FoundInstances { instances: found, is_cut, unseen: of_run } = told;
+                truncated |= is_cut;
+                if !of_run.is_empty() {
+                    // If the run has gone meanwhile, with all of its clouds, this read returns the error.
+                    self.rows().run(&run).await?;
+                }
+                unseen.extend(
+                    of_run.into_iter().filter(|one: &UnseenCloud| !unseen.contains(one)).collect::<Vec<_>>(),
+                );
+                let next = match redriven_as(&row)? {
+                    Some(next) if self.rows().run(&next).await?.is_some() => Some(next),
+                    // A link without a run: the client that redrove it crashed before it created the run.
+                    _ => None,
+                };
+                // Only the committed instances of a redriven run count. The new run has the others.
+                let counts = |one: &InstanceReport| {
+                    next.is_none() || matches!(one.state, InstanceState::Committed { .. })
+                };
+                instances.extend(found.into_iter().filter(counts));
+                match next {
+                    Some(next) if redrives < MAX_REDRIVES => (run, redrives) = (next, redrives + 1),
+                    _ => {
+                        let ended_at =
+                            ended(&row)?.map(|end| record.term.started_at.saturating_add(end.stamp.at_ms));
+                        return Ok(RunReport {
+                            key: record.key,
+                            status: status_of(&row)?,
+                            started_at: record.term.started_at,
+                            deadline: record.term.deadline,
+                            ended_at,
+                            redrives,
+                            trace_id: TraceId::of(&actor.of),
+                            instances,
+                            truncated,
+                            bytes: record.first.len(),
+                            unseen,
+                        });
+                    }
                 }
             }
-        }
+        })
     }
 }

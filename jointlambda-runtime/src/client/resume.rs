@@ -2,13 +2,12 @@
 
 use std::sync::PoisonError;
 
-use super::{Client, RunError, StartError, Status, record_of, status_of};
+use super::{Core, RunError, StartError, Status, record_of, status_of};
 use crate::{
     backend::Row,
     commit::finish::Cleaner,
     error::Fault,
     id::{Digest, RunId},
-    lang::machine::Workflow,
     recovery::repair::Repair,
     runtime::actor::Actor,
     wire::{
@@ -16,8 +15,9 @@ use crate::{
         record::{CANCEL, END, RunRecord, SENT_AGAIN},
     },
 };
+use futures_util::future::BoxFuture;
 
-impl<W: Workflow> Client<W> {
+impl Core {
     /// Resumes a run that was started before, from any machine, unless it has ended.
     pub(super) async fn start_again(
         &self,
@@ -45,33 +45,37 @@ impl<W: Workflow> Client<W> {
         Ok(run)
     }
 
-    /// Resumes a run that stopped half-way, as [`start`](Self::start) does with the same key and input.
-    /// Returns what the run is doing.
-    ///
-    /// # Errors
-    /// [`RunError::NoSuchRun`] if no run was started with its key.
-    pub async fn resume(&self, run: &RunId) -> Result<Status, RunError> {
-        self.check_moved::<RunError>(run).await?;
-        let (run, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
-        let status = status_of(&row)?;
-        if status == Status::Running {
-            let record = self.of_this_deployment(record_of(&row)?)?;
-            self.send_again(&Actor::client_or_sweep(run, record.term), &record, &row).await?;
-        }
-        Ok(status)
+    pub(super) fn resume<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Status, RunError>> {
+        Box::pin(async move {
+            self.check_moved::<RunError>(run).await?;
+            let (run, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+            let status = status_of(&row)?;
+            if status == Status::Running {
+                let record = self.of_this_deployment(record_of(&row)?)?;
+                self.send_again(&Actor::client_or_sweep(run, record.term), &record, &row).await?;
+            }
+            Ok(status)
+        })
     }
 
     /// Sends the open calls of a run again, because the client that started or redrove it may have crashed
     /// before it sent them. This happens only once for each run, because it starts the functions again each
     /// time. It happens once more if events were lost.
-    pub(super) async fn send_again(&self, actor: &Actor, record: &RunRecord, row: &Row) -> Result<(), Fault> {
-        let is_of_before = actor.term.started_at <= self.events_lost_before;
-        let lost_events = is_of_before
-            && self.sent_again.lock().unwrap_or_else(PoisonError::into_inner).insert(actor.run.clone());
-        if row.slots.contains_key(&SENT_AGAIN) && !lost_events {
-            return Ok(());
-        }
-        Repair::of(&self.runtime).resume(actor, record, None, None).await?.done?;
-        self.rows().mark_run(actor, SENT_AGAIN, bytes::Bytes::new()).await.map(drop)
+    pub(super) fn send_again<'a>(
+        &'a self,
+        actor: &'a Actor,
+        record: &'a RunRecord,
+        row: &'a Row,
+    ) -> BoxFuture<'a, Result<(), Fault>> {
+        Box::pin(async move {
+            let is_of_before = actor.term.started_at <= self.events_lost_before;
+            let lost_events = is_of_before
+                && self.sent_again.lock().unwrap_or_else(PoisonError::into_inner).insert(actor.run.clone());
+            if row.slots.contains_key(&SENT_AGAIN) && !lost_events {
+                return Ok(());
+            }
+            Repair::of(&self.runtime).resume(actor, record, None, None).await?.done?;
+            self.rows().mark_run(actor, SENT_AGAIN, bytes::Bytes::new()).await.map(drop)
+        })
     }
 }

@@ -7,8 +7,9 @@
 use std::iter;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
-use super::{Client, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, status_of};
+use super::{Core, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, status_of};
 use crate::{
     backend::{Arrival, ArrivalMode, Row},
     codec,
@@ -16,11 +17,8 @@ use crate::{
     definition::StateIndex,
     error::{Fault, StoreError, chain},
     id::{Incarnation, RowKey, RunId},
-    lang::{
-        answers::{self, shape_of},
-        machine::{Input, Machine, SHAPES, Step, Travel, Types, Workflow},
-    },
-    runtime::actor::Actor,
+    lang::machine::{Input, Machine, SHAPES, Step, Types},
+    runtime::{Runtime, actor::Actor},
     store::{
         payload::{ROW_INLINE_MAX, Values},
         rows::Rows,
@@ -67,72 +65,46 @@ enum Slot {
     Closed,
 }
 
-impl<W: Workflow> Client<W> {
-    /// Answers what a run waits for, see [`callback`](crate::lang::wait::callback). The first answer to a ticket
-    /// counts. The same answer again is `Ok` again. The answer may come before the run waits for it. If a run
-    /// needs only the first few answers, a later one is accepted, too, and changes nothing.
-    ///
-    /// The run continues at once. A run of another deployment of the workflow continues within a minute.
-    ///
-    /// # Errors
-    /// See [`SignalError`]. It is safe to answer again.
-    pub async fn signal<T: Travel>(&self, ticket: &Ticket, answer: T) -> Result<(), SignalError> {
-        let claims = ticket.claims(&self.runtime.options.keys)?;
-        if claims.shape != shape_of::<T>() {
-            return Err(SignalError::OtherType);
-        }
-        self.answer(&claims, &answers::encode(&answer)?).await
+impl Core {
+    pub(super) fn signal_json<'a>(
+        &'a self,
+        ticket: &'a Ticket,
+        json: &'a str,
+    ) -> BoxFuture<'a, Result<(), SignalError>> {
+        Box::pin(async move {
+            let claims = ticket.claims(&self.runtime.options.keys)?;
+            let answer = read(&self.runtime, claims.shape, json)?;
+            self.answer(&claims, &answer).await
+        })
     }
 
-    /// Like [`signal`](Self::signal), with an answer as JSON. It is read as the type that the workflow waits
-    /// for.
-    ///
-    /// # Errors
-    /// The errors of [`signal`](Self::signal), and [`SignalError::NotOfItsType`].
-    pub async fn signal_json(&self, ticket: &Ticket, json: &str) -> Result<(), SignalError> {
-        let claims = ticket.claims(&self.runtime.options.keys)?;
-        let answer = read::<W>(claims.shape, json)?;
-        self.answer(&claims, &answer).await
-    }
-
-    /// Like [`signal`](Self::signal), with an answer that is already encoded.
-    ///
-    /// # Errors
-    /// The errors of [`signal`](Self::signal).
-    #[cfg(feature = "testing")]
-    #[doc(hidden)]
-    pub async fn signal_encoded(&self, ticket: &Ticket, answer: &Bytes) -> Result<(), SignalError> {
-        self.answer(&ticket.claims(&self.runtime.options.keys)?, answer).await
-    }
-
-    /// Makes [`signal`](Self::signal) leave the run to the next sweep instead of continuing it. Embedded
-    /// clouds need this: their functions run only in the process that sweeps them.
-    #[must_use]
-    pub fn leaves_runs_to_sweeps(self) -> Self {
-        Client { goes_on: false, ..self }
-    }
-
-    async fn answer(&self, claims: &Claims, answer: &Bytes) -> Result<(), SignalError> {
-        // All answers of a wait share one row.
-        let limit = ROW_INLINE_MAX / claims.of.max(1) as usize;
-        if answer.len() > limit {
-            return Err(SignalError::TooLarge { bytes: answer.len(), limit });
-        }
-        let mut asked = self.asked(claims).await?;
-        loop {
-            let taken = self.answer_in(&asked, claims, answer).await?;
-            if taken == AnswerResult::ByTheWait {
-                return Ok(());
+    pub(super) fn answer<'a>(
+        &'a self,
+        claims: &'a Claims,
+        answer: &'a Bytes,
+    ) -> BoxFuture<'a, Result<(), SignalError>> {
+        Box::pin(async move {
+            // All answers of a wait share one row.
+            let limit = ROW_INLINE_MAX / claims.of.max(1) as usize;
+            if answer.len() > limit {
+                return Err(SignalError::TooLarge { bytes: answer.len(), limit });
             }
-            // The run may have been redriven since it was read. Then the run that continues it may have
-            // looked for the answer before it came.
-            let now = self.asked(claims).await?;
-            match taken {
-                _ if now.run != asked.run => asked = now,
-                AnswerResult::Not => return Err(SignalError::Ended(status_of(&now.row)?)),
-                AnswerResult::ByTheWait | AnswerResult::Early => return Ok(()),
+            let mut asked = self.asked(claims).await?;
+            loop {
+                let taken = self.answer_in(&asked, claims, answer).await?;
+                if taken == AnswerResult::ByTheWait {
+                    return Ok(());
+                }
+                // The run may have been redriven since it was read. Then the run that continues it may have
+                // looked for the answer before it came.
+                let now = self.asked(claims).await?;
+                match taken {
+                    _ if now.run != asked.run => asked = now,
+                    AnswerResult::Not => return Err(SignalError::Ended(status_of(&now.row)?)),
+                    AnswerResult::ByTheWait | AnswerResult::Early => return Ok(()),
+                }
             }
-        }
+        })
     }
 
     /// Finds the run that waits for the answer to a ticket.
@@ -307,9 +279,9 @@ fn waiting_in(gate: &Row) -> Option<Waiting> {
 }
 
 /// Reads an answer from JSON, as the type that belongs to the `shape` of its ticket.
-fn read<W: Workflow>(shape: u32, json: &str) -> Result<Bytes, SignalError> {
-    let code = W::code();
-    let mut machine = Machine::new(W::definition(), code, StateIndex(SHAPES), Input::Branches(Vec::new()));
+fn read(runtime: &Runtime, shape: u32, json: &str) -> Result<Bytes, SignalError> {
+    let code = runtime.code;
+    let mut machine = Machine::new(runtime.definition, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
     let Ok(Step::Types(Types { answers, .. })) = (code.glue)(&mut machine) else {
         return Err(SignalError::OtherType);
     };

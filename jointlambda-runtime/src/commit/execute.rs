@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::{
     FutureExt,
-    future::{Either, select, try_join_all},
+    future::{BoxFuture, Either, select, try_join_all},
 };
 use tokio::time::Instant;
 
@@ -108,8 +108,7 @@ impl<'r> Executor<'r> {
             }
             Start::Batch(_) => {
                 let outcomes =
-                    Box::pin(self.batch(index, std::slice::from_ref(args), delivery.remaining, about))
-                        .await?;
+                    self.batch(index, std::slice::from_ref(args), delivery.remaining, about).await?;
                 let outcome = outcomes.into_iter().next();
                 return outcome.map(Answer::Returned).ok_or_else(|| Fault::Poison("no outcome".to_owned()));
             }
@@ -174,47 +173,51 @@ impl<'r> Executor<'r> {
     }
 
     /// Runs a batch function on the arguments of several calls. Returns one outcome for each call.
-    pub(crate) async fn batch(
+    pub(crate) fn batch(
         self,
         function: FunctionIndex,
-        args: &[Bytes],
+        args: &'r [Bytes],
         remaining: Duration,
-        about: &About,
-    ) -> Result<Vec<Outcome>, Fault> {
-        let (def, _) = self.runtime.batch_function(function)?;
-        let Start::Batch(start) = self.runtime.code.functions[usize::from(function)] else {
-            return Err(Fault::Poison(format!("`{}` runs on one call", def.name)));
-        };
-        self.pace(def).await;
-        let limit = Duration::from_millis(def.timeout_ms).min(remaining);
-        let outcomes = attempt(def, limit, (about, 1), || start(args)).await?;
-        if outcomes.len() != args.len() {
-            return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
-        }
-        Ok(outcomes)
+        about: &'r About,
+    ) -> BoxFuture<'r, Result<Vec<Outcome>, Fault>> {
+        Box::pin(async move {
+            let (def, _) = self.runtime.batch_function(function)?;
+            let Start::Batch(start) = self.runtime.code.functions[usize::from(function)] else {
+                return Err(Fault::Poison(format!("`{}` runs on one call", def.name)));
+            };
+            self.pace(def).await;
+            let limit = Duration::from_millis(def.timeout_ms).min(remaining);
+            let outcomes = attempt(def, limit, (about, 1), || start(args)).await?;
+            if outcomes.len() != args.len() {
+                return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
+            }
+            Ok(outcomes)
+        })
     }
 
     /// Fetches the stored variables that the glue will read. Variables that it only passes on stay stored.
-    pub(crate) async fn load(
+    pub(crate) fn load(
         self,
-        of: &Incarnation,
+        of: &'r Incarnation,
         state: StateIndex,
-        frames: &[Frame],
+        frames: &'r [Frame],
         mut vars: Vars,
-    ) -> Result<Loaded, Fault> {
-        let mut frames = frames.to_vec();
-        let reads = self.runtime.code.reads.get(usize::from(state)).copied().unwrap_or(&[]);
-        let all = frames.iter_mut().flat_map(|frame| frame.vars.iter_mut()).chain(vars.iter_mut());
-        let stored = all.filter_map(|(index, value)| match *value {
-            Value::Stored(stored) if reads.contains(&index.0) => Some((stored, value)),
-            _ => None,
-        });
-        try_join_all(stored.map(async |(stored, value)| {
-            *value = Value::Lasting(self.values.fetch(of, value).await?, Some(stored));
-            Ok::<_, Fault>(())
-        }))
-        .await?;
-        Ok((frames, vars))
+    ) -> BoxFuture<'r, Result<Loaded, Fault>> {
+        Box::pin(async move {
+            let mut frames = frames.to_vec();
+            let reads = self.runtime.code.reads.get(usize::from(state)).copied().unwrap_or(&[]);
+            let all = frames.iter_mut().flat_map(|frame| frame.vars.iter_mut()).chain(vars.iter_mut());
+            let stored = all.filter_map(|(index, value)| match *value {
+                Value::Stored(stored) if reads.contains(&index.0) => Some((stored, value)),
+                _ => None,
+            });
+            try_join_all(stored.map(async |(stored, value)| {
+                *value = Value::Lasting(self.values.fetch(of, value).await?, Some(stored));
+                Ok::<_, Fault>(())
+            }))
+            .await?;
+            Ok((frames, vars))
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The end of a run: records one end in the run row, and then deletes what was stored for the run.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use crate::{
     backend::Row,
@@ -32,17 +33,19 @@ impl<'r> Cleaner<'r> {
     /// Whether the run has ended, is being cancelled, or does not exist. Callers ask only if they suspect a
     /// duplicate. If the run has ended as it should, this also deletes its objects: the copy that ended it
     /// may have crashed before it did so, and a late copy may have stored more, on the clouds `objects`.
-    pub(crate) async fn is_over(self, actor: &Actor, objects: CloudSet) -> Result<bool, Fault> {
-        let Some(row) = self.rows.run_of(actor).await? else {
-            self.values.delete(&actor.of, ObjectsOf::Run, objects).await?;
-            return Ok(true);
-        };
-        let Some(end) = row.slots.get(&END) else { return Ok(row.slots.contains_key(&CANCEL)) };
-        let end: Arrived = codec::unpack_row(end, "the end of a run")?;
-        let may_be_redriven = matches!(end.ended, Ended::Failed(_) | Ended::Err(_));
-        let late = if may_be_redriven { CloudSet::NONE } else { objects };
-        self.values.delete(&actor.of, end.leaves(), end.objects_left() | late).await?;
-        Ok(true)
+    pub(crate) fn is_over(self, actor: &'r Actor, objects: CloudSet) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let Some(row) = self.rows.run_of(actor).await? else {
+                self.values.delete(&actor.of, ObjectsOf::Run, objects).await?;
+                return Ok(true);
+            };
+            let Some(end) = row.slots.get(&END) else { return Ok(row.slots.contains_key(&CANCEL)) };
+            let end: Arrived = codec::unpack_row(end, "the end of a run")?;
+            let may_be_redriven = matches!(end.ended, Ended::Failed(_) | Ended::Err(_));
+            let late = if may_be_redriven { CloudSet::NONE } else { objects };
+            self.values.delete(&actor.of, end.leaves(), end.objects_left() | late).await?;
+            Ok(true)
+        })
     }
 
     /// Whether the run has ended, or does not exist.
@@ -57,8 +60,8 @@ impl<'r> Cleaner<'r> {
     pub(crate) async fn unless_ended(self, actor: &Actor, done: Result<(), Fault>) -> Result<(), Fault> {
         let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
         match done {
-            Err(_) if matches!(Box::pin(self.is_over(actor, stored)).await, Ok(true)) => Ok(()),
-            Ok(()) if !stored.is_empty() => Box::pin(self.is_over(actor, stored)).await.map(drop),
+            Err(_) if matches!(self.is_over(actor, stored).await, Ok(true)) => Ok(()),
+            Ok(()) if !stored.is_empty() => self.is_over(actor, stored).await.map(drop),
             done => done,
         }
     }
@@ -69,36 +72,46 @@ impl<'r> Cleaner<'r> {
     }
 
     /// Ends the run like [`end`](Self::end), with an end that was decided before.
-    pub(crate) async fn end_as(self, actor: &Actor, arrived: Arrived) -> Result<(), Fault> {
-        timing::point!("committing", event = actor.event.0);
-        // A run that is exported keeps its timer until the export.
-        let then = if self.runtime.options.is_exported { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
-        let answer = self.rows.end_run(actor, codec::pack_row(&arrived), then).await;
-        timing::point!("committed", event = actor.event.0);
-        let answer = answer?;
-        if answer.gone || !answer.fresh {
-            // The run has ended before, perhaps differently. That end decides what is deleted.
-            return Box::pin(self.is_over(actor, arrived.objects_left())).await.map(drop);
-        }
-        self.values.delete(&actor.of, arrived.leaves(), arrived.objects_left()).await
+    pub(crate) fn end_as(self, actor: &'r Actor, arrived: Arrived) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            timing::point!("committing", event = actor.event.0);
+            // A run that is exported keeps its timer until the export.
+            let then = if self.runtime.options.is_exported { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
+            let answer = self.rows.end_run(actor, codec::pack_row(&arrived), then).await;
+            timing::point!("committed", event = actor.event.0);
+            let answer = answer?;
+            if answer.gone || !answer.fresh {
+                // The run has ended before, perhaps differently. That end decides what is deleted.
+                return self.is_over(actor, arrived.objects_left()).await.map(drop);
+            }
+            self.values.delete(&actor.of, arrived.leaves(), arrived.objects_left()).await
+        })
     }
 
     /// Ends a run as cancelled, unless it has ended before. No event is left that would delete what is stored
     /// for the run, so the run stays in the run index until this is done.
-    pub(crate) async fn end_cancelled(self, actor: &Actor, objects: CloudSet) -> Result<(), Fault> {
-        let arrived = Arrived::of(Ended::Cancelled, objects, self.runtime.stamp(actor));
-        let end = codec::pack_row(&arrived);
-        if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
-            return self.clear(actor, end).await;
-        }
-        let row = self.rows.run_of(actor).await?.unwrap_or_default();
-        self.clear_ended(actor, &row).await
+    pub(crate) fn end_cancelled(
+        self,
+        actor: &'r Actor,
+        objects: CloudSet,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let arrived = Arrived::of(Ended::Cancelled, objects, self.runtime.stamp(actor));
+            let end = codec::pack_row(&arrived);
+            if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
+                return self.clear(actor, end).await;
+            }
+            let row = self.rows.run_of(actor).await?.unwrap_or_default();
+            self.clear_ended(actor, &row).await
+        })
     }
 
     /// Finishes the cleanup of a run that has ended, because the process that ended it may have crashed.
-    pub(crate) async fn clear_ended(self, actor: &Actor, row: &Row) -> Result<(), Fault> {
-        let Some(end) = row.slots.get(&END) else { return Ok(()) };
-        self.clear(actor, end.clone()).await
+    pub(crate) fn clear_ended(self, actor: &'r Actor, row: &'r Row) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let Some(end) = row.slots.get(&END) else { return Ok(()) };
+            self.clear(actor, end.clone()).await
+        })
     }
 
     /// Removes an ended run from the run index.

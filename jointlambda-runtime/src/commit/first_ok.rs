@@ -21,6 +21,7 @@ use crate::{
     timing,
     wire::envelope::{Arrived, Ended, Frame},
 };
+use futures_util::future::BoxFuture;
 
 /// The innermost fan-out around an instance whose branches may fail.
 pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
@@ -61,57 +62,60 @@ fn is_ok(arrived: &Arrived) -> bool {
     matches!(arrived.ended, Ended::Returned(_))
 }
 
-impl Decider<'_> {
+impl<'r> Decider<'r> {
     /// Ends a branch of a fan-in that waits for the `first` branches that are `Ok`. Returns the fan-in, if
     /// this copy is to continue from it.
-    pub(crate) async fn arrive_first(
+    pub(crate) fn arrive_first(
         self,
-        actor: &Actor,
-        around: &[Frame],
-        frame: &Frame,
+        actor: &'r Actor,
+        around: &'r [Frame],
+        frame: &'r Frame,
         first: u32,
         arrived: Arrived,
-    ) -> Result<Option<Full>, Fault> {
-        let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
-        let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
-        let (ok, value) = (is_ok(&arrived), codec::pack_row(&arrived));
-        let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
-        let arrival = Arrival { ok, first: Some(first), value, ..arrival };
-        timing::point!("committing", event = actor.event.0);
-        let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await;
-        timing::point!("committed", event = actor.event.0);
-        let answer = answer?;
-        match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
-            Verdict::Waits | Verdict::Late => return Ok(None),
-            Verdict::Due | Verdict::Repeated => {}
-        }
-        let row = match answer.row {
-            Some(row) => row,
-            None => self.runtime.rows(home)?.get(&key).await?.unwrap_or_default(),
-        };
-        let slot = |index| row.slots.get(&index).map(|slot| codec::unpack_row(slot, "a slot")).transpose();
-        let all: Vec<Option<Arrived>> = (0..frame.of).map(slot).collect::<Result<_, _>>()?;
-        // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
-        if !answer.fresh && !actor.continues_any_outcome {
-            let theirs = all[frame.index as usize].as_ref();
-            if theirs.is_some_and(|theirs| theirs.stamp.event != actor.event) {
-                return Ok(None);
+    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+        Box::pin(async move {
+            let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
+            let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
+            let (ok, value) = (is_ok(&arrived), codec::pack_row(&arrived));
+            let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
+            let arrival = Arrival { ok, first: Some(first), value, ..arrival };
+            timing::point!("committing", event = actor.event.0);
+            let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await;
+            timing::point!("committed", event = actor.event.0);
+            let answer = answer?;
+            match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
+                Verdict::Waits | Verdict::Late => return Ok(None),
+                Verdict::Due | Verdict::Repeated => {}
             }
-            if self.cleaner.is_over(actor, arrived.objects).await? {
-                return Ok(None);
+            let row = match answer.row {
+                Some(row) => row,
+                None => self.runtime.rows(home)?.get(&key).await?.unwrap_or_default(),
+            };
+            let slot =
+                |index| row.slots.get(&index).map(|slot| codec::unpack_row(slot, "a slot")).transpose();
+            let all: Vec<Option<Arrived>> = (0..frame.of).map(slot).collect::<Result<_, _>>()?;
+            // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
+            if !answer.fresh && !actor.continues_any_outcome {
+                let theirs = all[frame.index as usize].as_ref();
+                if theirs.is_some_and(|theirs| theirs.stamp.event != actor.event) {
+                    return Ok(None);
+                }
+                if self.cleaner.is_over(actor, arrived.objects).await? {
+                    return Ok(None);
+                }
             }
-        }
-        let objects = self.runtime.objects_of(&all);
-        let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-        if !is_due(Some(first), &all) {
-            if frame.fan_in.wait().is_some() {
-                // The run had ended. A slot that is counted took the wait out of the run index.
-                return Ok(None);
+            let objects = self.runtime.objects_of(&all);
+            let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+            if !is_due(Some(first), &all) {
+                if frame.fan_in.wait().is_some() {
+                    // The run had ended. A slot that is counted took the wait out of the run index.
+                    return Ok(None);
+                }
+                return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
             }
-            return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
-        }
-        let count = that_count(first, &all);
-        Ok(Some(Full::of(join, frame.clone(), count, || self.runtime.stamp(actor))))
+            let count = that_count(first, &all);
+            Ok(Some(Full::of(join, frame.clone(), count, || self.runtime.stamp(actor))))
+        })
     }
 }
 

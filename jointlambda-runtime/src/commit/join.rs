@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use futures_util::future;
+use futures_util::future::{self, BoxFuture};
 
 use crate::{
     backend::{self, Arrival, ArrivalMode, Row, rule::Verdict},
@@ -49,7 +49,7 @@ struct Freed {
     objects: CloudSet,
 }
 
-impl Decider<'_> {
+impl<'r> Decider<'r> {
     /// Ends the innermost branch, or the run if there is none. Idempotent. Returns the fan-in, if all its
     /// branches have arrived and this copy is to continue from it.
     pub(crate) async fn arrive(
@@ -63,19 +63,21 @@ impl Decider<'_> {
 
     /// Like [`arrive`](Self::arrive), for branches that may wait for their turn. It also returns the branch
     /// that starts now.
-    pub(crate) async fn arrive_and_start(
+    pub(crate) fn arrive_and_start(
         self,
-        actor: &Actor,
-        frames: &[Frame],
+        actor: &'r Actor,
+        frames: &'r [Frame],
         arrived: Arrived,
-    ) -> Result<ArrivalResult, Fault> {
-        let mut freed = None;
-        let full = self.fill(actor, frames, arrived, &mut freed).await?;
-        let next = match freed {
-            Some(freed) if full.is_none() => self.next_branch(actor, frames, freed).await?,
-            _ => None,
-        };
-        Ok(ArrivalResult { full, next })
+    ) -> BoxFuture<'r, Result<ArrivalResult, Fault>> {
+        Box::pin(async move {
+            let mut freed = None;
+            let full = self.fill(actor, frames, arrived, &mut freed).await?;
+            let next = match freed {
+                Some(freed) if full.is_none() => self.next_branch(actor, frames, freed).await?,
+                _ => None,
+            };
+            Ok(ArrivalResult { full, next })
+        })
     }
 
     /// The branch that starts in the place of an ended one, if any. In a run that is over, none starts.
@@ -108,122 +110,130 @@ impl Decider<'_> {
     /// Ends several branches of a fan-out at once. All of them arrive in one row. Idempotent, even if some of
     /// them have arrived before, together with other branches. Returns the fan-in as [`arrive`](Self::arrive)
     /// does.
-    pub(crate) async fn arrive_together(
+    pub(crate) fn arrive_together(
         self,
-        actor: &Actor,
+        actor: &'r Actor,
         mut ended: Vec<(Vec<Frame>, Arrived)>,
-    ) -> Result<Option<Full>, Fault> {
-        let fitted: Vec<_> =
-            ended.iter_mut().map(|(frames, arrived)| self.values.fit_slot(actor, frames, arrived)).collect();
-        future::try_join_all(fitted).await?;
-        let ended: Vec<_> = ended.iter().map(|(frames, arrived)| (&frames[..], arrived)).collect();
-        self.fill_slots(actor, &ended, &mut None).await
+    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+        Box::pin(async move {
+            let fitted: Vec<_> = ended
+                .iter_mut()
+                .map(|(frames, arrived)| self.values.fit_slot(actor, frames, arrived))
+                .collect();
+            future::try_join_all(fitted).await?;
+            let ended: Vec<_> = ended.iter().map(|(frames, arrived)| (&frames[..], arrived)).collect();
+            self.fill_slots(actor, &ended, &mut None).await
+        })
     }
 
     /// Fills the slot of a branch, and the slots above it if this completes their rows. Records whether
     /// another branch can start.
-    async fn fill(
+    fn fill(
         self,
-        actor: &Actor,
-        frames: &[Frame],
+        actor: &'r Actor,
+        frames: &'r [Frame],
         mut arrived: Arrived,
-        freed: &mut Option<Freed>,
-    ) -> Result<Option<Full>, Fault> {
-        let Some((frame, around)) = frames.split_last() else {
-            self.cleaner.end_as(actor, arrived).await?;
-            return Ok(None);
-        };
-        self.values.fit_slot(actor, frames, &mut arrived).await?;
-        if let Some(first) = frame.fan_in.first() {
-            return Box::pin(self.arrive_first(actor, around, frame, first, arrived)).await;
-        }
-        self.fill_slots(actor, &[(frames, &arrived)], freed).await
+        freed: &'r mut Option<Freed>,
+    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+        Box::pin(async move {
+            let Some((frame, around)) = frames.split_last() else {
+                self.cleaner.end_as(actor, arrived).await?;
+                return Ok(None);
+            };
+            self.values.fit_slot(actor, frames, &mut arrived).await?;
+            if let Some(first) = frame.fan_in.first() {
+                return self.arrive_first(actor, around, frame, first, arrived).await;
+            }
+            self.fill_slots(actor, &[(frames, &arrived)], freed).await
+        })
     }
 
     /// Fills the slots of branches that arrive in one row, and the slots above them if this completes their
     /// rows.
-    async fn fill_slots(
+    fn fill_slots(
         self,
-        actor: &Actor,
-        ended: &[(&[Frame], &Arrived)],
-        freed: &mut Option<Freed>,
-    ) -> Result<Option<Full>, Fault> {
-        let Some(&(frames, arrived)) = ended.first() else { return Ok(None) };
-        let Some((frame, around)) = frames.split_last() else { return Ok(None) };
-        let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
-        let home = rows.cloud;
-        let (mut level, mut of, mut width) = (0, frame.of, rows.slots(0));
-        let mut row = frame.index / width;
-        let objects = ended.iter().fold(CloudSet::NONE, |all, (_, arrived)| all | arrived.objects);
-        let slot = |&(frames, arrived): &(&[Frame], &Arrived)| {
-            (frames.last().map_or(0, |frame| frame.index % width), codec::pack_row(arrived))
-        };
-        let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
-        let top = loop {
-            let key = rows.at(level, row);
-            let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
-            // Only branches that were under way are counted.
-            let counts = level == 0 && frame.fan_in.limit().is_some();
-            let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
-            let arrival = Arrival { ok: counts, mode, ..arrival };
-            timing::point!("committing", event = actor.event.0);
-            let answer = self.fill_row(home, &key, &arrival, &slots).await;
-            timing::point!("committed", event = actor.event.0);
-            let mut answer = answer?;
-            if counts {
-                if !answer.fresh && answer.row.is_none() {
+        actor: &'r Actor,
+        ended: &'r [(&'r [Frame], &'r Arrived)],
+        freed: &'r mut Option<Freed>,
+    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+        Box::pin(async move {
+            let Some(&(frames, arrived)) = ended.first() else { return Ok(None) };
+            let Some((frame, around)) = frames.split_last() else { return Ok(None) };
+            let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
+            let home = rows.cloud;
+            let (mut level, mut of, mut width) = (0, frame.of, rows.slots(0));
+            let mut row = frame.index / width;
+            let objects = ended.iter().fold(CloudSet::NONE, |all, (_, arrived)| all | arrived.objects);
+            let slot = |&(frames, arrived): &(&[Frame], &Arrived)| {
+                (frames.last().map_or(0, |frame| frame.index % width), codec::pack_row(arrived))
+            };
+            let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
+            let top = loop {
+                let key = rows.at(level, row);
+                let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
+                // Only branches that were under way are counted.
+                let counts = level == 0 && frame.fan_in.limit().is_some();
+                let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
+                let arrival = Arrival { ok: counts, mode, ..arrival };
+                timing::point!("committing", event = actor.event.0);
+                let answer = self.fill_row(home, &key, &arrival, &slots).await;
+                timing::point!("committed", event = actor.event.0);
+                let mut answer = answer?;
+                if counts {
+                    if !answer.fresh && answer.row.is_none() {
+                        answer.row = self.runtime.rows(home)?.get(&key).await?;
+                    }
+                    let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
+                    *freed = made.map(|(number, at_ms)| {
+                        let place = at_most::place(row, number, width);
+                        Freed { place, at_ms, objects }
+                    });
+                }
+                // This copy may have stored values after the end of the run.
+                let stored =
+                    if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
+                if !stored.is_empty() && self.cleaner.is_over(actor, stored).await? {
+                    return Ok(None);
+                }
+                // A full row has no late arrivals, because each slot is filled once.
+                if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
+                    return Ok(None);
+                }
+                let is_top = of <= width;
+                if answer.row.is_none() && (is_top || !answer.fresh) {
                     answer.row = self.runtime.rows(home)?.get(&key).await?;
                 }
-                let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
-                *freed = made.map(|(number, at_ms)| {
-                    let place = at_most::place(row, number, width);
-                    Freed { place, at_ms, objects }
-                });
-            }
-            // This copy may have stored values after the end of the run.
-            let stored =
-                if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
-            if !stored.is_empty() && Box::pin(self.cleaner.is_over(actor, stored)).await? {
-                return Ok(None);
-            }
-            // A full row has no late arrivals, because each slot is filled once.
-            if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
-                return Ok(None);
-            }
-            let is_top = of <= width;
-            if answer.row.is_none() && (is_top || !answer.fresh) {
-                answer.row = self.runtime.rows(home)?.get(&key).await?;
-            }
-            let there = answer.row.unwrap_or_default();
-            // The event that filled the slot continues, with this or its next delivery, unless the run has
-            // ended. (Above the leaves, a slot stands for a full row, so any copy may continue.)
-            if !answer.fresh && !actor.continues_any_outcome {
-                let filled =
-                    slots.iter().filter_map(|(slot, _)| there.slots.get(slot)).filter(|_| level == 0);
-                let theirs = filled.map(|slot| codec::unpack_row::<Arrived>(slot, "a slot"));
-                let theirs = theirs.collect::<Result<Vec<_>, _>>()?;
-                if !theirs.is_empty() && theirs.iter().all(|theirs| theirs.stamp.event != actor.event) {
-                    return Ok(None);
+                let there = answer.row.unwrap_or_default();
+                // The event that filled the slot continues, with this or its next delivery, unless the run has
+                // ended. (Above the leaves, a slot stands for a full row, so any copy may continue.)
+                if !answer.fresh && !actor.continues_any_outcome {
+                    let filled =
+                        slots.iter().filter_map(|(slot, _)| there.slots.get(slot)).filter(|_| level == 0);
+                    let theirs = filled.map(|slot| codec::unpack_row::<Arrived>(slot, "a slot"));
+                    let theirs = theirs.collect::<Result<Vec<_>, _>>()?;
+                    if !theirs.is_empty() && theirs.iter().all(|theirs| theirs.stamp.event != actor.event) {
+                        return Ok(None);
+                    }
+                    if self.cleaner.is_over(actor, objects).await? {
+                        return Ok(None);
+                    }
                 }
-                if Box::pin(self.cleaner.is_over(actor, objects)).await? {
-                    return Ok(None);
+                if is_top {
+                    break there;
                 }
-            }
-            if is_top {
-                break there;
-            }
-            (level, of, width) = (level + 1, of.div_ceil(width), rows.slots(level + 1));
-            slots = vec![(row % width, Bytes::new())];
-            row /= width;
-        };
-        let leaves = match level {
-            0 => vec![Some(top)],
-            _ => self.runtime.rows(home)?.get_many(&rows.leaves(frame.of)).await?,
-        };
-        let arrived = collect(frame, leaves)?;
-        let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
-        let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-        Ok(Some(Full::of(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
+                (level, of, width) = (level + 1, of.div_ceil(width), rows.slots(level + 1));
+                slots = vec![(row % width, Bytes::new())];
+                row /= width;
+            };
+            let leaves = match level {
+                0 => vec![Some(top)],
+                _ => self.runtime.rows(home)?.get_many(&rows.leaves(frame.of)).await?,
+            };
+            let arrived = collect(frame, leaves)?;
+            let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
+            let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+            Ok(Some(Full::of(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
+        })
     }
 
     /// Fills slots of a row in one step. If some are already filled, it repeats the step with the others.
@@ -256,39 +266,47 @@ impl Decider<'_> {
     }
 
     /// Decides that an instance ends without an outcome, unless it is already decided. Returns what counts.
-    pub(crate) async fn commit_end(self, instance: &Instance, ended: Ended) -> Result<Settled, Fault> {
-        let stamp = self.stamp_of(instance);
-        let arrived = Arrived::of(ended, instance.objects, stamp);
-        let home = instance.home(self.runtime.definition)?;
-        if home.slot.is_some() {
-            // The slot is the outcome; another copy may have filled it meanwhile.
-            self.arrive(&instance.actor, &instance.frames, arrived.clone()).await?;
-            return Ok(self.settled(instance).await?.unwrap_or(Settled::Ended(arrived)));
-        }
-        let body = codec::pack_row(&Committed::Ended(arrived.clone()));
-        match self.create(instance, &home, body).await? {
-            Some(row) => self.read(&instance.actor.of, row).await,
-            None => Ok(Settled::Ended(arrived)),
-        }
+    pub(crate) fn commit_end(
+        self,
+        instance: &'r Instance,
+        ended: Ended,
+    ) -> BoxFuture<'r, Result<Settled, Fault>> {
+        Box::pin(async move {
+            let stamp = self.stamp_of(instance);
+            let arrived = Arrived::of(ended, instance.objects, stamp);
+            let home = instance.home(self.runtime.definition)?;
+            if home.slot.is_some() {
+                // The slot is the outcome; another copy may have filled it meanwhile.
+                self.arrive(&instance.actor, &instance.frames, arrived.clone()).await?;
+                return Ok(self.settled(instance).await?.unwrap_or(Settled::Ended(arrived)));
+            }
+            let body = codec::pack_row(&Committed::Ended(arrived.clone()));
+            match self.create(instance, &home, body).await? {
+                Some(row) => self.read(&instance.actor.of, row).await,
+                None => Ok(Settled::Ended(arrived)),
+            }
+        })
     }
 
     /// Reads which branches of a fan-out have arrived. Returns their arrivals, by branch.
-    pub(crate) async fn arrived(
+    pub(crate) fn arrived(
         self,
-        of: &Incarnation,
-        around: &[Frame],
-        frame: &Frame,
-    ) -> Result<Vec<Option<Arrived>>, Fault> {
-        let rows = JoinRows::of(self.runtime.definition, of, around, frame);
-        let rows = self.runtime.rows(rows.cloud)?.get_many(&rows.leaves(frame.of)).await?;
-        let width = frame.width();
-        let slot = |index: u32| {
-            let row = rows[(index / width) as usize].as_ref()?;
-            row.slots.get(&(index % width))
-        };
-        (0..frame.of)
-            .map(|index| slot(index).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose())
-            .collect()
+        of: &'r Incarnation,
+        around: &'r [Frame],
+        frame: &'r Frame,
+    ) -> BoxFuture<'r, Result<Vec<Option<Arrived>>, Fault>> {
+        Box::pin(async move {
+            let rows = JoinRows::of(self.runtime.definition, of, around, frame);
+            let rows = self.runtime.rows(rows.cloud)?.get_many(&rows.leaves(frame.of)).await?;
+            let width = frame.width();
+            let slot = |index: u32| {
+                let row = rows[(index / width) as usize].as_ref()?;
+                row.slots.get(&(index % width))
+            };
+            (0..frame.of)
+                .map(|index| slot(index).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose())
+                .collect()
+        })
     }
 
     /// A fan-in that is due, with these arrivals.
@@ -308,32 +326,34 @@ impl Decider<'_> {
 
     /// Runs the glue after a fan-in, and decides what follows. Returns `None` if the copy of another event
     /// was first.
-    pub(crate) async fn fan_in(self, full: Full) -> Result<Option<(Instance, Settled)>, Fault> {
-        let node = self.runtime.node(full.join.node)?;
-        match without_value(&full) {
-            None => {}
-            // Another copy may have seen one more branch, which has a value.
-            Some(ended) if full.frame.fan_in.first().is_some() => {
-                let settled = self.commit_end(&full.join, ended.ended).await?;
-                let goes_on = self.should_continue(&full.join, &settled).await?;
-                return Ok(goes_on.then_some((full.join, settled)));
+    pub(crate) fn fan_in(self, full: Full) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
+        Box::pin(async move {
+            let node = self.runtime.node(full.join.node)?;
+            match without_value(&full) {
+                None => {}
+                // Another copy may have seen one more branch, which has a value.
+                Some(ended) if full.frame.fan_in.first().is_some() => {
+                    let settled = self.commit_end(&full.join, ended.ended).await?;
+                    let goes_on = self.should_continue(&full.join, &settled).await?;
+                    return Ok(goes_on.then_some((full.join, settled)));
+                }
+                Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
             }
-            Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
-        }
-        let mut continuation = self.glue_after(&full, node).await?;
-        let Full { mut join, last, .. } = full;
-        check_calls(self.runtime.definition, &join.frames, &continuation)?;
-        let is_bare = self.is_bare(node, &continuation);
-        if !is_bare {
-            place_in_batches(self.runtime, &join.actor, &join.frames, &mut continuation);
-        }
-        self.values.fit(&join.actor, &join.frames, &mut continuation, &mut join.objects).await?;
-        let settled = if is_bare {
-            Some(Settled::Next(Next { continuation, objects: join.objects, stamp: last }))
-        } else {
-            self.commit(&join, continuation).await?.map(|(settled, _)| settled)
-        };
-        Ok(settled.map(|settled| (join, settled)))
+            let mut continuation = self.glue_after(&full, node).await?;
+            let Full { mut join, last, .. } = full;
+            check_calls(self.runtime.definition, &join.frames, &continuation)?;
+            let is_bare = self.is_bare(node, &continuation);
+            if !is_bare {
+                place_in_batches(self.runtime, &join.actor, &join.frames, &mut continuation);
+            }
+            self.values.fit(&join.actor, &join.frames, &mut continuation, &mut join.objects).await?;
+            let settled = if is_bare {
+                Some(Settled::Next(Next { continuation, objects: join.objects, stamp: last }))
+            } else {
+                self.commit(&join, continuation).await?.map(|(settled, _)| settled)
+            };
+            Ok(settled.map(|settled| (join, settled)))
+        })
     }
 
     /// What follows a fan-in that has no row to decide, or that cannot continue. Returns `None` for a fan-in
@@ -400,23 +420,27 @@ impl Decider<'_> {
     }
 
     /// Runs the glue after a full fan-in whose branches all have values.
-    async fn glue_after(self, full: &Full, node: &NodeDef) -> Result<Continuation, Fault> {
-        let Full { join, frame, arrived, .. } = full;
-        let values: Vec<_> = arrived
-            .iter()
-            .filter_map(|arrived| match &arrived.ended {
-                Ended::Returned(value) | Ended::Err(value) => Some(value.clone()),
-                Ended::Failed(_) | Ended::Cancelled => None,
-            })
-            .collect();
-        let of = &join.actor.of;
-        let runtime = self.runtime;
-        let home = join_home(runtime.definition, join.node);
-        let branches = self.values.fetch_outputs(of, home, values).await?;
-        let (frames, vars) = self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
-        let machine = Machine::new(runtime.definition, runtime.code, node.resume, Input::Branches(branches))
-            .with_context(&frames, join.turns.clone(), vars);
-        glue(runtime, &join.actor, node.name, machine)
+    fn glue_after(self, full: &'r Full, node: &'r NodeDef) -> BoxFuture<'r, Result<Continuation, Fault>> {
+        Box::pin(async move {
+            let Full { join, frame, arrived, .. } = full;
+            let values: Vec<_> = arrived
+                .iter()
+                .filter_map(|arrived| match &arrived.ended {
+                    Ended::Returned(value) | Ended::Err(value) => Some(value.clone()),
+                    Ended::Failed(_) | Ended::Cancelled => None,
+                })
+                .collect();
+            let of = &join.actor.of;
+            let runtime = self.runtime;
+            let home = join_home(runtime.definition, join.node);
+            let branches = self.values.fetch_outputs(of, home, values).await?;
+            let (frames, vars) =
+                self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
+            let machine =
+                Machine::new(runtime.definition, runtime.code, node.resume, Input::Branches(branches))
+                    .with_context(&frames, join.turns.clone(), vars);
+            glue(runtime, &join.actor, node.name, machine)
+        })
     }
 }
 

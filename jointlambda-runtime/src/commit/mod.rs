@@ -126,74 +126,87 @@ impl<'r> Decider<'r> {
 
     /// Reads the outcomes of several instances of one node. If they end branches that arrive in one row, this
     /// reads only that row.
-    pub(crate) async fn all_settled(self, instances: &[Instance]) -> Result<Vec<Option<Settled>>, Fault> {
-        let homes = instances.iter().map(|instance| instance.home(self.runtime.definition));
-        let homes = homes.collect::<Result<Vec<_>, _>>()?;
-        let Some(cloud) = homes.first().map(|home| home.cloud) else { return Ok(Vec::new()) };
-        let mut keys: Vec<_> = homes.iter().map(|home| home.key.clone()).collect();
-        keys.dedup();
-        let rows = match &keys[..] {
-            [key] => vec![self.runtime.rows(cloud)?.get(key).await?],
-            keys => self.runtime.rows(cloud)?.get_many(keys).await?,
-        };
-        let mut settled = Vec::with_capacity(homes.len());
-        for ((instance, home), row) in instances.iter().zip(&homes).zip(rows.iter().cycle()) {
-            let decided = decided_by(row.clone().unwrap_or_default(), home)?;
-            settled.push(self.settled_by(&instance.actor.of, decided).await?);
-        }
-        Ok(settled)
+    pub(crate) fn all_settled(
+        self,
+        instances: &'r [Instance],
+    ) -> BoxFuture<'r, Result<Vec<Option<Settled>>, Fault>> {
+        Box::pin(async move {
+            let homes = instances.iter().map(|instance| instance.home(self.runtime.definition));
+            let homes = homes.collect::<Result<Vec<_>, _>>()?;
+            let Some(cloud) = homes.first().map(|home| home.cloud) else { return Ok(Vec::new()) };
+            let mut keys: Vec<_> = homes.iter().map(|home| home.key.clone()).collect();
+            keys.dedup();
+            let rows = match &keys[..] {
+                [key] => vec![self.runtime.rows(cloud)?.get(key).await?],
+                keys => self.runtime.rows(cloud)?.get_many(keys).await?,
+            };
+            let mut settled = Vec::with_capacity(homes.len());
+            for ((instance, home), row) in instances.iter().zip(&homes).zip(rows.iter().cycle()) {
+                let decided = decided_by(row.clone().unwrap_or_default(), home)?;
+                settled.push(self.settled_by(&instance.actor.of, decided).await?);
+            }
+            Ok(settled)
+        })
     }
 
     /// Finds the first of these instances that is decided, with its outcome. None of them has a tail node.
-    pub(crate) async fn first_settled(
+    pub(crate) fn first_settled(
         self,
         instances: Vec<Instance>,
-    ) -> Result<Option<(Instance, Settled)>, Fault> {
-        let mut homes = Vec::with_capacity(instances.len());
-        for instance in &instances {
-            homes.push(instance.home(self.runtime.definition)?);
-        }
-        let mut rows: Vec<Option<Row>> = vec![None; homes.len()];
-        for cloud in 0..self.runtime.clouds.len() {
-            let here: Vec<_> = (0..homes.len()).filter(|&at| usize::from(homes[at].cloud) == cloud).collect();
-            let keys: Vec<_> = here.iter().map(|&at| homes[at].key.clone()).collect();
-            if !keys.is_empty() {
-                let read = self.runtime.rows(cloud.into())?.get_many(&keys).await?;
-                here.into_iter().zip(read).for_each(|(at, row)| rows[at] = row);
+    ) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
+        Box::pin(async move {
+            let mut homes = Vec::with_capacity(instances.len());
+            for instance in &instances {
+                homes.push(instance.home(self.runtime.definition)?);
             }
-        }
-        for ((instance, home), row) in instances.into_iter().zip(homes).zip(rows) {
-            match decided_by(row.unwrap_or_default(), &home)? {
-                Some(Decided::Committed(committed)) => {
-                    let settled = self.settled_as(&instance.actor.of, committed).await?;
-                    return Ok(Some((instance, settled)));
+            let mut rows: Vec<Option<Row>> = vec![None; homes.len()];
+            for cloud in 0..self.runtime.clouds.len() {
+                let here: Vec<_> =
+                    (0..homes.len()).filter(|&at| usize::from(homes[at].cloud) == cloud).collect();
+                let keys: Vec<_> = here.iter().map(|&at| homes[at].key.clone()).collect();
+                if !keys.is_empty() {
+                    let read = self.runtime.rows(cloud.into())?.get_many(&keys).await?;
+                    here.into_iter().zip(read).for_each(|(at, row)| rows[at] = row);
                 }
-                Some(Decided::Arrived(_) | Decided::Gone) | None => {}
             }
-        }
-        Ok(None)
+            for ((instance, home), row) in instances.into_iter().zip(homes).zip(rows) {
+                match decided_by(row.unwrap_or_default(), &home)? {
+                    Some(Decided::Committed(committed)) => {
+                        let settled = self.settled_as(&instance.actor.of, committed).await?;
+                        return Ok(Some((instance, settled)));
+                    }
+                    Some(Decided::Arrived(_) | Decided::Gone) | None => {}
+                }
+            }
+            Ok(None)
+        })
     }
 
     /// Like [`settled`](Self::settled), but without the values, which may no longer exist.
-    pub(crate) async fn summarised(self, instance: &Instance) -> Result<Option<Summarised>, Fault> {
-        Ok(match self.decided(instance).await? {
-            None => None,
-            Some(Decided::Gone) => {
-                Some(Summarised { settled: Settled::Gone, is_whole: true, line: Vec::new(), bytes: 0 })
-            }
-            Some(Decided::Arrived(arrived) | Decided::Committed(Committed::Ended(arrived))) => {
-                Some(Summarised::of(arrived))
-            }
-            Some(Decided::Committed(Committed::Next { continuation, objects, stamp, line })) => {
-                let bytes = continuation.bytes();
-                let settled = Settled::Next(Next { continuation, objects, stamp });
-                Some(Summarised { settled, is_whole: true, line, bytes })
-            }
-            Some(Decided::Committed(Committed::Stored { value, summary, objects, stamp, line })) => {
-                let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
-                let settled = Settled::Next(Next { continuation, objects, stamp });
-                Some(Summarised { settled, is_whole, line, bytes: value.len() })
-            }
+    pub(crate) fn summarised(
+        self,
+        instance: &'r Instance,
+    ) -> BoxFuture<'r, Result<Option<Summarised>, Fault>> {
+        Box::pin(async move {
+            Ok(match self.decided(instance).await? {
+                None => None,
+                Some(Decided::Gone) => {
+                    Some(Summarised { settled: Settled::Gone, is_whole: true, line: Vec::new(), bytes: 0 })
+                }
+                Some(Decided::Arrived(arrived) | Decided::Committed(Committed::Ended(arrived))) => {
+                    Some(Summarised::of(arrived))
+                }
+                Some(Decided::Committed(Committed::Next { continuation, objects, stamp, line })) => {
+                    let bytes = continuation.bytes();
+                    let settled = Settled::Next(Next { continuation, objects, stamp });
+                    Some(Summarised { settled, is_whole: true, line, bytes })
+                }
+                Some(Decided::Committed(Committed::Stored { value, summary, objects, stamp, line })) => {
+                    let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
+                    let settled = Settled::Next(Next { continuation, objects, stamp });
+                    Some(Summarised { settled, is_whole, line, bytes: value.len() })
+                }
+            })
         })
     }
 
@@ -253,15 +266,17 @@ impl<'r> Decider<'r> {
         Ok(continuation)
     }
 
-    async fn settle(
+    fn settle(
         self,
-        instance: &mut Instance,
+        instance: &'r mut Instance,
         mut continuation: Continuation,
-    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
-        place_in_batches(self.runtime, &instance.actor, &instance.frames, &mut continuation);
-        let Instance { actor, frames, objects, .. } = instance;
-        self.values.fit(actor, frames, &mut continuation, objects).await?;
-        self.commit(instance, continuation).await
+    ) -> BoxFuture<'r, Result<Option<(Settled, CreatedBy)>, Fault>> {
+        Box::pin(async move {
+            place_in_batches(self.runtime, &instance.actor, &instance.frames, &mut continuation);
+            let Instance { actor, frames, objects, .. } = instance;
+            self.values.fit(actor, frames, &mut continuation, objects).await?;
+            self.commit(instance, continuation).await
+        })
     }
 
     /// Decides the outcome of an instance. Returns the outcome that counts, if this copy is to continue from
@@ -271,46 +286,53 @@ impl<'r> Decider<'r> {
     /// continued. If the platform loses the event, a sweep continues. If every losing copy continued, each
     /// duplicate of a long function would start all successors once more. Returns `None` also if the
     /// successor was sent with the row (`send/outbox.rs`).
-    pub(crate) async fn commit(
+    pub(crate) fn commit(
         self,
-        instance: &Instance,
+        instance: &'r Instance,
         continuation: Continuation,
-    ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
-        let mut objects = instance.objects;
-        let home = instance.home(self.runtime.definition)?;
-        let (stamp, line) = (self.stamp_of(instance), instance.line.clone());
-        if home.slot.is_some() {
-            // The arrival is the commit: `dispatch` makes it, and the first one counts.
-            let ended = match continuation {
-                Continuation::Return(value) => Ended::Returned(value),
-                Continuation::Err(value) => Ended::Err(value),
-                _ => {
-                    let node = self.runtime.node(instance.node)?;
-                    let why = format!("`{}` is a tail node, but something follows it", node.name);
-                    return Err(Fault::Poison(why));
-                }
-            };
-            return Ok(Some((Settled::Ended(Arrived { ended, objects, stamp, line }), CreatedBy::ThisCopy)));
-        }
-        let committed = Committed::Next { continuation, objects, stamp, line };
-        let mut body = codec::pack_row(&committed);
-        let Committed::Next { continuation, line, .. } = committed else { unreachable!("it was made above") };
-        if !self.values.fits_row(&body, home.cloud) {
-            let stored = Box::pin(self.values.store(&instance.actor, body, home.cloud, Place::Object));
-            let value = stored.await?;
-            objects |= CloudSet::of(home.cloud);
-            let summary = Summary::of(&continuation);
-            body = codec::pack_row(&Committed::Stored { value, summary, objects, stamp, line });
-        }
-        let around = (&instance.actor, &*instance.frames, objects);
-        let with = outbox::events_with_row(self.runtime, home.cloud, self.process, around, &continuation);
-        match self.create_with(instance, &home, body, &with).await? {
-            (None, Sent::Yes) => Ok(None),
-            (None, Sent::No) => {
-                Ok(Some((Settled::Next(Next { continuation, objects, stamp }), CreatedBy::ThisCopy)))
+    ) -> BoxFuture<'r, Result<Option<(Settled, CreatedBy)>, Fault>> {
+        Box::pin(async move {
+            let mut objects = instance.objects;
+            let home = instance.home(self.runtime.definition)?;
+            let (stamp, line) = (self.stamp_of(instance), instance.line.clone());
+            if home.slot.is_some() {
+                // The arrival is the commit: `dispatch` makes it, and the first one counts.
+                let ended = match continuation {
+                    Continuation::Return(value) => Ended::Returned(value),
+                    Continuation::Err(value) => Ended::Err(value),
+                    _ => {
+                        let node = self.runtime.node(instance.node)?;
+                        let why = format!("`{}` is a tail node, but something follows it", node.name);
+                        return Err(Fault::Poison(why));
+                    }
+                };
+                return Ok(Some((
+                    Settled::Ended(Arrived { ended, objects, stamp, line }),
+                    CreatedBy::ThisCopy,
+                )));
             }
-            (Some(row), _) => Box::pin(self.outcome_of_another_copy(instance, objects, row)).await,
-        }
+            let committed = Committed::Next { continuation, objects, stamp, line };
+            let mut body = codec::pack_row(&committed);
+            let Committed::Next { continuation, line, .. } = committed else {
+                unreachable!("it was made above")
+            };
+            if !self.values.fits_row(&body, home.cloud) {
+                let stored = self.values.store(&instance.actor, body, home.cloud, Place::Object);
+                let value = stored.await?;
+                objects |= CloudSet::of(home.cloud);
+                let summary = Summary::of(&continuation);
+                body = codec::pack_row(&Committed::Stored { value, summary, objects, stamp, line });
+            }
+            let around = (&instance.actor, &*instance.frames, objects);
+            let with = outbox::events_with_row(self.runtime, home.cloud, self.process, around, &continuation);
+            match self.create_with(instance, &home, body, &with).await? {
+                (None, Sent::Yes) => Ok(None),
+                (None, Sent::No) => {
+                    Ok(Some((Settled::Next(Next { continuation, objects, stamp }), CreatedBy::ThisCopy)))
+                }
+                (Some(row), _) => Box::pin(self.outcome_of_another_copy(instance, objects, row)).await,
+            }
+        })
     }
 
     /// Returns what another copy committed, if this copy is to continue from it.
@@ -350,21 +372,27 @@ impl<'r> Decider<'r> {
     }
 
     /// Whether a copy continues from an outcome that it finds decided.
-    pub(crate) async fn should_continue(self, instance: &Instance, settled: &Settled) -> Result<bool, Fault> {
-        let Some(stamp) = settled.stamp() else { return Ok(false) };
-        let is_ours = stamp.event == instance.actor.event;
-        // Once the run has ended, nothing is left to continue with. This copy may also have stored values
-        // after the end.
-        let has_failed = matches!(settled, Settled::Ended(Arrived { ended: Ended::Failed(_), .. }));
-        // An earlier delivery may have stored something after the run was cancelled, and crashed.
-        let was_cancelled = matches!(settled, Settled::Ended(Arrived { ended: Ended::Cancelled, .. }));
-        let needs_run_check = is_ours || has_failed || was_cancelled || !instance.objects.is_empty();
-        let is_over = needs_run_check && self.cleaner.is_over(&instance.actor, instance.objects).await?;
-        Ok(match settled {
-            // Any copy that finds a failure fails the run, or the branch that may fail.
-            _ if has_failed => !is_over,
-            _ if was_cancelled => false,
-            _ => instance.actor.continues_any_outcome || is_ours && !is_over,
+    pub(crate) fn should_continue(
+        self,
+        instance: &'r Instance,
+        settled: &'r Settled,
+    ) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let Some(stamp) = settled.stamp() else { return Ok(false) };
+            let is_ours = stamp.event == instance.actor.event;
+            // Once the run has ended, nothing is left to continue with. This copy may also have stored values
+            // after the end.
+            let has_failed = matches!(settled, Settled::Ended(Arrived { ended: Ended::Failed(_), .. }));
+            // An earlier delivery may have stored something after the run was cancelled, and crashed.
+            let was_cancelled = matches!(settled, Settled::Ended(Arrived { ended: Ended::Cancelled, .. }));
+            let needs_run_check = is_ours || has_failed || was_cancelled || !instance.objects.is_empty();
+            let is_over = needs_run_check && self.cleaner.is_over(&instance.actor, instance.objects).await?;
+            Ok(match settled {
+                // Any copy that finds a failure fails the run, or the branch that may fail.
+                _ if has_failed => !is_over,
+                _ if was_cancelled => false,
+                _ => instance.actor.continues_any_outcome || is_ours && !is_over,
+            })
         })
     }
 
@@ -423,32 +451,34 @@ impl<'r> Decider<'r> {
 
     /// Whether the work that a damaged envelope asks for is done: its run is over, or its instance is
     /// decided. The content of the envelope is unchecked, so its home is unknown. This asks every table.
-    pub(crate) async fn has_continued(self, envelope: &Envelope) -> Result<bool, Fault> {
-        let actor = crate::runtime::actor::Actor::copy(envelope, 1);
-        if self.cleaner.is_over(&actor, CloudSet::NONE).await? {
-            return Ok(true);
-        }
-        let mut homes = Vec::new();
-        if let Task::Call(call) = &envelope.task {
-            homes.push((Instance::of_call(&actor, envelope, call).row(), None));
-        }
-        if let Some((frame, around)) = envelope.frames.split_last() {
-            let (leaf, slot) =
-                JoinRows::of(self.runtime.definition, &actor.of, around, frame).of_branch(frame.index);
-            homes.push((leaf, Some(slot)));
-        }
-        for cloud in 0..self.runtime.clouds.len() {
-            for (key, slot) in &homes {
-                let row = self.runtime.rows(cloud.into())?.get(key).await?;
-                if row.is_some_and(|row| match slot {
-                    Some(slot) => row.slots.contains_key(slot),
-                    None => row.body.is_some(),
-                }) {
-                    return Ok(true);
+    pub(crate) fn has_continued(self, envelope: &'r Envelope) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let actor = crate::runtime::actor::Actor::copy(envelope, 1);
+            if self.cleaner.is_over(&actor, CloudSet::NONE).await? {
+                return Ok(true);
+            }
+            let mut homes = Vec::new();
+            if let Task::Call(call) = &envelope.task {
+                homes.push((Instance::of_call(&actor, envelope, call).row(), None));
+            }
+            if let Some((frame, around)) = envelope.frames.split_last() {
+                let (leaf, slot) =
+                    JoinRows::of(self.runtime.definition, &actor.of, around, frame).of_branch(frame.index);
+                homes.push((leaf, Some(slot)));
+            }
+            for cloud in 0..self.runtime.clouds.len() {
+                for (key, slot) in &homes {
+                    let row = self.runtime.rows(cloud.into())?.get(key).await?;
+                    if row.is_some_and(|row| match slot {
+                        Some(slot) => row.slots.contains_key(slot),
+                        None => row.body.is_some(),
+                    }) {
+                        return Ok(true);
+                    }
                 }
             }
-        }
-        Ok(false)
+            Ok(false)
+        })
     }
 
     /// The stamp of an outcome that is decided for an instance now.

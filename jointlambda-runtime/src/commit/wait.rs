@@ -6,6 +6,7 @@
 //! what follows has started. Clients and sweeps are not repeated like that. So the row stays in the index
 //! until they have started what follows.
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -134,40 +135,49 @@ impl<'r> Gates<'r> {
 
     /// Creates the row of a wait, unless it exists. Returns it with the answers that came earlier. A client
     /// that answers later finds the row, and continues the run.
-    pub(crate) async fn open(self, actor: &Actor, waiting: &Waiting) -> Result<Row, Fault> {
-        let (_, key) = waiting.row(self.runtime.definition);
-        let at = delayed::first_look(self.runtime, &waiting.wait(), waiting.ends_at());
-        let timers = Timers::of(self.runtime);
-        let existing = timers.start(&key, Timer::Wait, at, &waiting.term, codec::pack_row(waiting)).await?;
-        // Also if the row existed: the copy that created it may have crashed right after that.
-        delayed::send(self.runtime, actor, &key, &waiting.wait()).await;
-        if waiting.may_have_early_answers() {
-            self.bring_answers(actor, waiting).await?;
-            return self.read(waiting).await;
-        }
-        match existing {
-            Some(row) => Ok(row),
-            None if waiting.wait().ticket.is_some() => self.read(waiting).await,
-            // The call that will fill its slot has not been sent yet.
-            None => Ok(Row::default()),
-        }
+    pub(crate) fn open(self, actor: &'r Actor, waiting: &'r Waiting) -> BoxFuture<'r, Result<Row, Fault>> {
+        Box::pin(async move {
+            let (_, key) = waiting.row(self.runtime.definition);
+            let at = delayed::first_look(self.runtime, &waiting.wait(), waiting.ends_at());
+            let timers = Timers::of(self.runtime);
+            let existing =
+                timers.start(&key, Timer::Wait, at, &waiting.term, codec::pack_row(waiting)).await?;
+            // Also if the row existed: the copy that created it may have crashed right after that.
+            delayed::send(self.runtime, actor, &key, &waiting.wait()).await;
+            if waiting.may_have_early_answers() {
+                self.bring_answers(actor, waiting).await?;
+                return self.read(waiting).await;
+            }
+            match existing {
+                Some(row) => Ok(row),
+                None if waiting.wait().ticket.is_some() => self.read(waiting).await,
+                // The call that will fill its slot has not been sent yet.
+                None => Ok(Row::default()),
+            }
+        })
     }
 
     /// Copies the answers that came to the earlier runs which this run continues.
-    pub(crate) async fn bring_answers(self, actor: &Actor, waiting: &Waiting) -> Result<(), Fault> {
-        let home = self.runtime.definition.home;
-        let mut before = waiting.term.origin;
-        // Each run except the first has a row with its start time. The last of them is this run.
-        while let Some(of) = before {
-            self.bring_answers_of(&of, actor, waiting).await?;
-            let next = of.redriven();
-            if next == waiting.run {
-                break;
+    pub(crate) fn bring_answers(
+        self,
+        actor: &'r Actor,
+        waiting: &'r Waiting,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let home = self.runtime.definition.home;
+            let mut before = waiting.term.origin;
+            // Each run except the first has a row with its start time. The last of them is this run.
+            while let Some(of) = before {
+                self.bring_answers_of(&of, actor, waiting).await?;
+                let next = of.redriven();
+                if next == waiting.run {
+                    break;
+                }
+                let row = self.runtime.rows(home)?.get(&RowKey::run(&next)).await?;
+                before = row.and_then(|row| row.inc).map(|inc| Incarnation::of(&next, inc));
             }
-            let row = self.runtime.rows(home)?.get(&RowKey::run(&next)).await?;
-            before = row.and_then(|row| row.inc).map(|inc| Incarnation::of(&next, inc));
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     async fn bring_answers_of(self, of: &Incarnation, actor: &Actor, waiting: &Waiting) -> Result<(), Fault> {

@@ -13,23 +13,28 @@ use crate::{
     send::sender::{Outgoing, SendMode},
     wire::envelope::{Arrived, Call, Chunk, Continuation, Frame, Task},
 };
+use futures_util::future::BoxFuture;
 
 /// How many bytes a call takes in an envelope, without its values.
 const CALL_BYTES: usize = 24;
 
 /// Ends several branches of a fan-out that arrive in one row, and continues from the fan-in if this completes
 /// it.
-pub(crate) async fn end_together(
-    runtime: &Runtime,
-    actor: &Actor,
+pub(crate) fn end_together<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
     ended: Vec<(Vec<Frame>, Arrived)>,
-) -> Result<(), FaultAt> {
-    let Some((frames, _)) = ended.first() else { return Ok(()) };
-    let around = frames[..frames.len().saturating_sub(1)].to_vec();
-    let full = Decider::of(runtime).arrive_together(actor, ended).await;
-    let tasks =
-        Tasks { full: full.map_err(FaultAt::in_frames(&around))?.into_iter().collect(), ..Tasks::default() };
-    Dispatch::new(runtime, actor).finish(tasks).await
+) -> BoxFuture<'a, Result<(), FaultAt>> {
+    Box::pin(async move {
+        let Some((frames, _)) = ended.first() else { return Ok(()) };
+        let around = frames[..frames.len().saturating_sub(1)].to_vec();
+        let full = Decider::of(runtime).arrive_together(actor, ended).await;
+        let tasks = Tasks {
+            full: full.map_err(FaultAt::in_frames(&around))?.into_iter().collect(),
+            ..Tasks::default()
+        };
+        Dispatch::new(runtime, actor).finish(tasks).await
+    })
 }
 
 impl Dispatch<'_> {

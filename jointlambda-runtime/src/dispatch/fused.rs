@@ -11,6 +11,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::{
@@ -69,7 +70,7 @@ impl<'r> FusedCalls<'r> {
         (settled, made): (Settled, CreatedBy),
     ) -> Result<NextStep, Fault> {
         if made == CreatedBy::AnotherCopy {
-            let followed = Box::pin(follow(self.decider, instance, settled)).await?;
+            let followed = follow(self.decider, instance, settled).await?;
             return Ok(followed
                 .map_or(NextStep::Nothing, |(instance, settled)| NextStep::Dispatch(instance, settled)));
         }
@@ -97,7 +98,7 @@ impl<'r> FusedCalls<'r> {
         // If the run row cannot be read, the run continues.
         let checks_run = self.ran.is_multiple_of(CALLS_PER_RUN_CHECK);
         runtime.is_past(&actor.term).await
-            || checks_run && Box::pin(cleaner.is_over(actor, CloudSet::NONE)).await.unwrap_or(false)
+            || checks_run && cleaner.is_over(actor, CloudSet::NONE).await.unwrap_or(false)
     }
 }
 
@@ -111,27 +112,29 @@ pub(crate) fn may_be_decided(fault: &Fault) -> bool {
 /// Follows the outcomes that this event has decided, from one call to the next, as far as a crashed process
 /// may have gone. Returns the last outcome, from which this copy continues. Returns `None` if the copy of
 /// another event continues.
-pub(crate) async fn follow(
+pub(crate) fn follow(
     decider: Decider<'_>,
     mut instance: Instance,
     mut settled: Settled,
-) -> Result<Option<(Instance, Settled)>, Fault> {
-    // One check of the run is enough for all calls that this event decided.
-    let mut needs_run_check = false;
-    while let Settled::Next(Next { continuation: Continuation::Call(call), objects, .. }) = &settled
-        && may_have_continued(decider.runtime, instance.node, call.node)
-    {
-        let Instance { actor, frames, .. } = &instance;
-        let next = Instance::new(actor, frames.clone(), call.node, call.turns.clone(), *objects);
-        let Some(found) = decider.settled(&next).await? else { break };
-        let is_next = matches!(&found, Settled::Next(found) if found.stamp.event == next.actor.event);
-        if !is_next && !decider.should_continue(&next, &found).await? {
-            return Ok(None);
+) -> BoxFuture<'_, Result<Option<(Instance, Settled)>, Fault>> {
+    Box::pin(async move {
+        // One check of the run is enough for all calls that this event decided.
+        let mut needs_run_check = false;
+        while let Settled::Next(Next { continuation: Continuation::Call(call), objects, .. }) = &settled
+            && may_have_continued(decider.runtime, instance.node, call.node)
+        {
+            let Instance { actor, frames, .. } = &instance;
+            let next = Instance::new(actor, frames.clone(), call.node, call.turns.clone(), *objects);
+            let Some(found) = decider.settled(&next).await? else { break };
+            let is_next = matches!(&found, Settled::Next(found) if found.stamp.event == next.actor.event);
+            if !is_next && !decider.should_continue(&next, &found).await? {
+                return Ok(None);
+            }
+            (instance, settled, needs_run_check) = (next, found, is_next);
         }
-        (instance, settled, needs_run_check) = (next, found, is_next);
-    }
-    let goes_on = !needs_run_check || decider.should_continue(&instance, &settled).await?;
-    Ok(goes_on.then_some((instance, settled)))
+        let goes_on = !needs_run_check || decider.should_continue(&instance, &settled).await?;
+        Ok(goes_on.then_some((instance, settled)))
+    })
 }
 
 /// Whether the process of `call` may have run `next` after it, under any version of the functions'

@@ -10,7 +10,11 @@ mod waits;
 use std::{collections::HashSet, mem, pin::pin};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, future, stream};
+use futures_util::{
+    StreamExt, TryStreamExt,
+    future::{self, BoxFuture},
+    stream,
+};
 
 pub(crate) use chunks::end_together;
 
@@ -70,92 +74,105 @@ impl From<FaultAt> for Fault {
 }
 
 /// Dispatches the decided outcome of an instance, and every fan-in that this completes.
-pub(crate) async fn go_on(runtime: &Runtime, instance: Instance, settled: Settled) -> Result<(), FaultAt> {
-    Dispatch::new(runtime, &instance.actor).run(instance.frames, settled).await
+pub(crate) fn go_on(
+    runtime: &Runtime,
+    instance: Instance,
+    settled: Settled,
+) -> BoxFuture<'_, Result<(), FaultAt>> {
+    Box::pin(async move { Dispatch::new(runtime, &instance.actor).run(instance.frames, settled).await })
 }
 
 /// Continues from a due fan-in, for a sweep or a client. Neither has an event that would be delivered again.
 /// So if the code that follows is broken for good, this fails the innermost branch around it that may fail,
 /// or the run.
-pub(crate) async fn fire(runtime: &Runtime, full: Full) -> Result<(), Fault> {
-    let (join, node) = (full.join.clone(), runtime.node(full.join.node)?);
-    let tasks = Tasks { full: vec![full], ..Tasks::default() };
-    match Dispatch::new(runtime, &join.actor).finish(tasks).await {
-        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
-            let failure = join.failure(node, fault.to_string(), 1);
-            fail_around(runtime, &join.actor, frames, failure, join.objects).await
+pub(crate) fn fire(runtime: &Runtime, full: Full) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
+        let (join, node) = (full.join.clone(), runtime.node(full.join.node)?);
+        let tasks = Tasks { full: vec![full], ..Tasks::default() };
+        match Dispatch::new(runtime, &join.actor).finish(tasks).await {
+            Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+                let failure = join.failure(node, fault.to_string(), 1);
+                fail_around(runtime, &join.actor, frames, failure, join.objects).await
+            }
+            done => Ok(done?),
         }
-        done => Ok(done?),
-    }
+    })
 }
 
 /// Continues with an instance whose event is no longer delivered, or with what that event has decided since.
-pub(crate) async fn continue_abandoned(
+pub(crate) fn continue_abandoned(
     runtime: &Runtime,
     instance: Instance,
     settled: Settled,
     attempts: u32,
-) -> Result<(), Fault> {
-    let decider = Decider::of(runtime);
-    if !decider.should_continue(&instance, &settled).await? {
-        return Ok(());
-    }
-    let Some((instance, settled)) = follow(decider, instance, settled).await? else { return Ok(()) };
-    // If the instance already has an outcome, the fault is in what comes after, such as the glue of a fan-in.
-    // If that code is broken for good, this fails the innermost branch around it that may fail, or the run.
-    // If a store or cloud is down, the run waits.
-    match go_on(runtime, instance.clone(), settled).await {
-        Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
-            let failure = instance.failure(runtime.node(instance.node)?, fault.to_string(), attempts);
-            fail_around(runtime, &instance.actor, frames, failure, instance.objects).await
+) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
+        let decider = Decider::of(runtime);
+        if !decider.should_continue(&instance, &settled).await? {
+            return Ok(());
         }
-        done => Ok(done?),
-    }
+        let Some((instance, settled)) = follow(decider, instance, settled).await? else { return Ok(()) };
+        // If the instance already has an outcome, the fault is in what comes after, such as the glue of a fan-in.
+        // If that code is broken for good, this fails the innermost branch around it that may fail, or the run.
+        // If a store or cloud is down, the run waits.
+        match go_on(runtime, instance.clone(), settled).await {
+            Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
+                let failure = instance.failure(runtime.node(instance.node)?, fault.to_string(), attempts);
+                fail_around(runtime, &instance.actor, frames, failure, instance.objects).await
+            }
+            done => Ok(done?),
+        }
+    })
 }
 
 /// Fails the innermost branch that may fail, or the run if there is none. If the code after that branch is
 /// broken too, this fails the next branch around it.
-async fn fail_around(
-    runtime: &Runtime,
-    actor: &Actor,
+fn fail_around<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
     mut frames: Vec<Frame>,
     failure: Failure,
     objects: CloudSet,
-) -> Result<(), Fault> {
-    for _ in 0..MAX_DEPTH {
-        let ended = Ended::Failed(failure.clone());
-        let arrived = Arrived::of(ended, objects, runtime.stamp(actor));
-        match Dispatch::new(runtime, actor).run(frames, Settled::Ended(arrived)).await {
-            Err(stuck) if stuck.fault.is_of_the_code() => frames = stuck.frames,
-            done => return Ok(done?),
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        for _ in 0..MAX_DEPTH {
+            let ended = Ended::Failed(failure.clone());
+            let arrived = Arrived::of(ended, objects, runtime.stamp(actor));
+            match Dispatch::new(runtime, actor).run(frames, Settled::Ended(arrived)).await {
+                Err(stuck) if stuck.fault.is_of_the_code() => frames = stuck.frames,
+                done => return Ok(done?),
+            }
         }
-    }
-    Cleaner::of(runtime).end(actor, Ended::Failed(failure), objects).await
+        Cleaner::of(runtime).end(actor, Ended::Failed(failure), objects).await
+    })
 }
 
 /// Starts a part of a wide fan-out.
-pub(crate) async fn relay(
-    runtime: &Runtime,
-    actor: &Actor,
+pub(crate) fn relay<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
     envelope: Envelope,
     relay: Relay,
-) -> Result<(), Fault> {
-    let Envelope { objects, frames, .. } = envelope;
-    let bytes = Values::of(runtime).fetch(&actor.of, &relay.branches).await?;
-    let branches: Vec<Continuation> = codec::unpack(&bytes, "a part of a fan-out")?;
-    let room = (relay.frame.of - relay.frame.index) as usize;
-    if branches.len() > room {
-        return Err(Fault::Poison("refused an envelope: a part is larger than its fan-out".to_owned()));
-    }
-    for branch in &branches {
-        let checked = branch.check(runtime.definition, frames.len() + 1, false);
-        checked.map_err(|why| Fault::Poison(format!("refused an envelope: {why}")))?;
-    }
-    let (dispatch, mut tasks) = (Dispatch::new(runtime, actor), Tasks::default());
-    let (at, fan_out) = (At { frames, objects, since: relay.since }, FanOut { frame: relay.frame, branches });
-    tasks.positions = dispatch.start_branches(&at, fan_out, &mut tasks).await?;
-    dispatch.send_all(mem::take(&mut tasks.outgoing)).await?;
-    Ok(dispatch.finish(tasks).await?)
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        let Envelope { objects, frames, .. } = envelope;
+        let bytes = Values::of(runtime).fetch(&actor.of, &relay.branches).await?;
+        let branches: Vec<Continuation> = codec::unpack(&bytes, "a part of a fan-out")?;
+        let room = (relay.frame.of - relay.frame.index) as usize;
+        if branches.len() > room {
+            return Err(Fault::Poison("refused an envelope: a part is larger than its fan-out".to_owned()));
+        }
+        for branch in &branches {
+            let checked = branch.check(runtime.definition, frames.len() + 1, false);
+            checked.map_err(|why| Fault::Poison(format!("refused an envelope: {why}")))?;
+        }
+        let (dispatch, mut tasks) = (Dispatch::new(runtime, actor), Tasks::default());
+        let (at, fan_out) =
+            (At { frames, objects, since: relay.since }, FanOut { frame: relay.frame, branches });
+        tasks.positions = dispatch.start_branches(&at, fan_out, &mut tasks).await?;
+        dispatch.send_all(mem::take(&mut tasks.outgoing)).await?;
+        Ok(dispatch.finish(tasks).await?)
+    })
 }
 
 /// The visitor that starts what a continuation says.
@@ -304,50 +321,52 @@ impl<'a> Dispatch<'a> {
     }
 
     /// Sends messages, makes arrivals and fires fan-ins, until nothing is left to do.
-    async fn finish(self, mut tasks: Tasks) -> Result<(), FaultAt> {
-        // A fault in one part does not stop the others. The first fault is returned at the end.
-        let mut done = Ok(());
-        // If an event comes again, each branch that it ended before finds the fan-in due. It continues from there once, or a
-        // chain of such fan-outs would double the work at each of them.
-        let mut continued = HashSet::new();
-        while !tasks.is_empty() {
-            // The row of a wait must exist before a call is sent that fills it.
-            while !tasks.positions.is_empty() || !tasks.waits.is_empty() {
-                for position in mem::take(&mut tasks.positions) {
-                    tasks = self.split(position, tasks).await?;
+    fn finish(self, mut tasks: Tasks) -> BoxFuture<'a, Result<(), FaultAt>> {
+        Box::pin(async move {
+            // A fault in one part does not stop the others. The first fault is returned at the end.
+            let mut done = Ok(());
+            // If an event comes again, each branch that it ended before finds the fan-in due. It continues from there once, or a
+            // chain of such fan-outs would double the work at each of them.
+            let mut continued = HashSet::new();
+            while !tasks.is_empty() {
+                // The row of a wait must exist before a call is sent that fills it.
+                while !tasks.positions.is_empty() || !tasks.waits.is_empty() {
+                    for position in mem::take(&mut tasks.positions) {
+                        tasks = self.split(position, tasks).await?;
+                    }
+                    done = done.and(self.open_waits(&mut tasks).await);
                 }
-                done = done.and(self.open_waits(&mut tasks).await);
-            }
-            let (outgoing, arrivals) = (mem::take(&mut tasks.outgoing), mem::take(&mut tasks.arrivals));
-            let (sent, (led_to, arrived)) =
-                future::join(self.send_all(outgoing), self.arrive_all(arrivals)).await;
-            done = done.and(sent).and(arrived);
-            tasks.positions.extend(led_to.positions);
-            tasks.full.extend(led_to.full);
-            if tasks.full.is_empty() && tasks.positions.is_empty() {
-                // Everything else has been started.
-                self.wait_in_place(&mut tasks).await;
-            }
-            let fire = |full: Full| async move {
-                let around = full.join.frames.clone();
-                self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
-            };
-            let mut full = mem::take(&mut tasks.full);
-            full.retain(|full| continued.insert(full.join.row()));
-            if full.is_empty() {
-                continue;
-            }
-            let mut fired = pin!(stream::iter(full).map(fire).buffer_unordered(CONCURRENCY));
-            while let Some(fired) = fired.next().await {
-                let followed = match fired {
-                    Ok(Some((join, settled))) => self.follow(join.frames, settled, &mut tasks).await,
-                    Ok(None) => Ok(()),
-                    Err(stuck) => Err(stuck),
+                let (outgoing, arrivals) = (mem::take(&mut tasks.outgoing), mem::take(&mut tasks.arrivals));
+                let (sent, (led_to, arrived)) =
+                    future::join(self.send_all(outgoing), self.arrive_all(arrivals)).await;
+                done = done.and(sent).and(arrived);
+                tasks.positions.extend(led_to.positions);
+                tasks.full.extend(led_to.full);
+                if tasks.full.is_empty() && tasks.positions.is_empty() {
+                    // Everything else has been started.
+                    self.wait_in_place(&mut tasks).await;
+                }
+                let fire = |full: Full| async move {
+                    let around = full.join.frames.clone();
+                    self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
                 };
-                done = done.and(followed);
+                let mut full = mem::take(&mut tasks.full);
+                full.retain(|full| continued.insert(full.join.row()));
+                if full.is_empty() {
+                    continue;
+                }
+                let mut fired = pin!(stream::iter(full).map(fire).buffer_unordered(CONCURRENCY));
+                while let Some(fired) = fired.next().await {
+                    let followed = match fired {
+                        Ok(Some((join, settled))) => self.follow(join.frames, settled, &mut tasks).await,
+                        Ok(None) => Ok(()),
+                        Err(stuck) => Err(stuck),
+                    };
+                    done = done.and(followed);
+                }
             }
-        }
-        done
+            done
+        })
     }
 
     /// Collects the tasks that follow from an outcome. A failure that ends the run ends it at once.

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use super::{FaultAt, fail_around, go_on};
@@ -95,90 +96,94 @@ pub(crate) fn check_key(key: &str) -> Result<(), StartError> {
 
 /// Starts the run that `key` names, unless it exists. Returns the row of the existing run. `digest` is that of
 /// the input.
-pub(crate) async fn start(
-    runtime: &Runtime,
-    key: &str,
+pub(crate) fn start<'a>(
+    runtime: &'a Runtime,
+    key: &'a str,
     input: Box<dyn Any + Send>,
     digest: Digest,
-) -> Result<Option<Row>, StartError> {
-    let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
-    // The start time counts for the whole life of the run. So it comes from the table, not from this machine.
-    if !rows.knows_time() {
-        rows.learn_time().await?;
-        runtime.ask_all_times().await;
-    }
-    let actor = Actor::client_or_sweep(run, runtime.term_from(rows.now()));
-    let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
-    let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
-        check_calls(runtime.definition, &[], &first)?;
-        Ok(first)
-    });
-    let first = match first {
-        // The run is created, and fails.
-        Err(fault) if fault.is_of_the_code() => Continuation::Failed(at_the_start(&fault)),
-        first => first?,
-    };
-    // Large values are stored before the row is created. So first check whether the row exists.
-    if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
-        && let Some(row) = rows.unexpired_run(&actor.run).await?
-    {
-        return Ok(Some(row));
-    }
-    runtime.log_clocks_apart();
-    check_clock(runtime)?;
-    let kept_until = rows.expires_at(&actor.term);
-    match create(runtime, &actor, key, digest, first, kept_until).await {
-        // The first continuation cannot be stored.
-        Err(fault) if fault.is_of_the_code() => {
-            let failed = Continuation::Failed(at_the_start(&fault));
-            Ok(create(runtime, &actor, key, digest, failed, kept_until).await?)
+) -> BoxFuture<'a, Result<Option<Row>, StartError>> {
+    Box::pin(async move {
+        let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
+        // The start time counts for the whole life of the run. So it comes from the table, not from this machine.
+        if !rows.knows_time() {
+            rows.learn_time().await?;
+            runtime.ask_all_times().await;
         }
-        created => Ok(created?),
-    }
+        let actor = Actor::client_or_sweep(run, runtime.term_from(rows.now()));
+        let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
+        let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
+            check_calls(runtime.definition, &[], &first)?;
+            Ok(first)
+        });
+        let first = match first {
+            // The run is created, and fails.
+            Err(fault) if fault.is_of_the_code() => Continuation::Failed(at_the_start(&fault)),
+            first => first?,
+        };
+        // Large values are stored before the row is created. So first check whether the row exists.
+        if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
+            && let Some(row) = rows.unexpired_run(&actor.run).await?
+        {
+            return Ok(Some(row));
+        }
+        runtime.log_clocks_apart();
+        check_clock(runtime)?;
+        let kept_until = rows.expires_at(&actor.term);
+        match create(runtime, &actor, key, digest, first, kept_until).await {
+            // The first continuation cannot be stored.
+            Err(fault) if fault.is_of_the_code() => {
+                let failed = Continuation::Failed(at_the_start(&fault));
+                Ok(create(runtime, &actor, key, digest, failed, kept_until).await?)
+            }
+            created => Ok(created?),
+        }
+    })
 }
 
 /// Creates the row of a run, and then dispatches its first continuation. Returns the existing row, if there is
 /// one.
-pub(crate) async fn create(
-    runtime: &Runtime,
-    actor: &Actor,
-    key: &str,
+pub(crate) fn create<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    key: &'a str,
     input: Digest,
     mut first: Continuation,
     kept_until: Timestamp,
-) -> Result<Option<Row>, Fault> {
-    let (home, values, mut objects) = (runtime.definition.home, Values::of(runtime), CloudSet::NONE);
-    place_in_batches(runtime, actor, &[], &mut first);
-    values.fit(actor, &[], &mut first, &mut objects).await?;
-    let (inline, stored) = values.body(actor, home, &first).await?;
-    if stored.is_some() {
-        objects |= CloudSet::of(home);
-    }
-    let record = RunRecord {
-        deployment: runtime.deployment,
-        key: key.to_owned(),
-        input,
-        term: actor.term,
-        kept_until,
-        objects,
-        summary: stored.is_some().then(|| Summary::of(&first)),
-        first: stored.unwrap_or(Value::Inline(inline)),
-    };
-    let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
-    match runtime.home_rows().create_run(&actor.run, &record, &events).await? {
-        (Some(row), _) => {
-            // Another start was first, so this start's objects are not needed. But if both starts have the
-            // same time, their objects have the same names: the run may use them, or may have ended.
-            if row.inc != Some(actor.term.started_at) {
-                values.delete(&actor.of, ObjectsOf::Run, objects).await?;
-            } else if !objects.is_empty() && row.slots.contains_key(&END) {
-                Cleaner::of(runtime).is_over(actor, objects).await?;
-            }
-            Ok(Some(row))
+) -> BoxFuture<'a, Result<Option<Row>, Fault>> {
+    Box::pin(async move {
+        let (home, values, mut objects) = (runtime.definition.home, Values::of(runtime), CloudSet::NONE);
+        place_in_batches(runtime, actor, &[], &mut first);
+        values.fit(actor, &[], &mut first, &mut objects).await?;
+        let (inline, stored) = values.body(actor, home, &first).await?;
+        if stored.is_some() {
+            objects |= CloudSet::of(home);
         }
-        (None, Sent::Yes) => Ok(None),
-        (None, Sent::No) => dispatch_first(runtime, actor, first, objects).await.map(|()| None),
-    }
+        let record = RunRecord {
+            deployment: runtime.deployment,
+            key: key.to_owned(),
+            input,
+            term: actor.term,
+            kept_until,
+            objects,
+            summary: stored.is_some().then(|| Summary::of(&first)),
+            first: stored.unwrap_or(Value::Inline(inline)),
+        };
+        let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
+        match runtime.home_rows().create_run(&actor.run, &record, &events).await? {
+            (Some(row), _) => {
+                // Another start was first, so this start's objects are not needed. But if both starts have the
+                // same time, their objects have the same names: the run may use them, or may have ended.
+                if row.inc != Some(actor.term.started_at) {
+                    values.delete(&actor.of, ObjectsOf::Run, objects).await?;
+                } else if !objects.is_empty() && row.slots.contains_key(&END) {
+                    Cleaner::of(runtime).is_over(actor, objects).await?;
+                }
+                Ok(Some(row))
+            }
+            (None, Sent::Yes) => Ok(None),
+            (None, Sent::No) => dispatch_first(runtime, actor, first, objects).await.map(|()| None),
+        }
+    })
 }
 
 /// Dispatches the first continuation of a run. If the code that follows at once is broken, the run fails: its

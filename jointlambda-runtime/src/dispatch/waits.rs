@@ -3,7 +3,7 @@
 
 use std::{mem, pin::pin, time::Duration};
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::BoxFuture, stream};
 
 use super::{Dispatch, FaultAt, Tasks, positions};
 use crate::{
@@ -23,30 +23,32 @@ const MAX_WAIT_IN_PLACE: Duration = Duration::from_secs(2);
 /// How much time a copy needs after such a wait, to decide and start what follows.
 const TIME_AFTER_WAIT: Duration = Duration::from_millis(500);
 
-impl Dispatch<'_> {
+impl<'r> Dispatch<'r> {
     /// Creates the rows of all waits, and collects what follows.
-    pub(super) async fn open_waits(self, tasks: &mut Tasks) -> Result<(), FaultAt> {
-        if tasks.waits.is_empty() {
-            return Ok(());
-        }
-        let open = |(at, fan_out): (At, FanOut)| async move {
-            let frames = at.frames.clone();
-            self.open(at, fan_out).await.map_err(|fault| FaultAt { fault, frames })
-        };
-        let waits = mem::take(&mut tasks.waits);
-        let mut opened = pin!(stream::iter(waits).map(open).buffer_unordered(CONCURRENCY));
-        let mut done = Ok(());
-        while let Some(one) = opened.next().await {
-            match one {
-                Ok(Tasks { full, short, positions, .. }) => {
-                    tasks.full.extend(full);
-                    tasks.short.extend(short);
-                    tasks.positions.extend(positions);
-                }
-                Err(stuck) => done = done.and(Err(stuck)),
+    pub(super) fn open_waits(self, tasks: &'r mut Tasks) -> BoxFuture<'r, Result<(), FaultAt>> {
+        Box::pin(async move {
+            if tasks.waits.is_empty() {
+                return Ok(());
             }
-        }
-        done
+            let open = |(at, fan_out): (At, FanOut)| async move {
+                let frames = at.frames.clone();
+                self.open(at, fan_out).await.map_err(|fault| FaultAt { fault, frames })
+            };
+            let waits = mem::take(&mut tasks.waits);
+            let mut opened = pin!(stream::iter(waits).map(open).buffer_unordered(CONCURRENCY));
+            let mut done = Ok(());
+            while let Some(one) = opened.next().await {
+                match one {
+                    Ok(Tasks { full, short, positions, .. }) => {
+                        tasks.full.extend(full);
+                        tasks.short.extend(short);
+                        tasks.positions.extend(positions);
+                    }
+                    Err(stuck) => done = done.and(Err(stuck)),
+                }
+            }
+            done
+        })
     }
 
     /// Creates the row of a wait, unless its time comes soon. Returns the tasks that can start now.

@@ -3,7 +3,11 @@
 use std::{pin::pin, time::Duration};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, future, stream};
+use futures_util::{
+    StreamExt,
+    future::{self, BoxFuture},
+    stream,
+};
 
 use crate::{
     backend::{Delivery, Row},
@@ -52,85 +56,101 @@ impl<'r> Batches<'r> {
 
     /// Runs the function on the members of a batch, once the batch is due. Each outcome is decided
     /// separately, so that a fault of one member does not affect the others.
-    pub(crate) async fn flush(self, actor: &Actor, batch: Batch, delivery: Delivery) -> Result<(), Fault> {
-        let Batches { runtime, decider, sender } = self;
-        let (def, gathers) = runtime.batch_function(batch.function)?;
-        let now = runtime.rows(def.on)?.now();
-        let early = Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms));
-        if !early.is_zero() {
-            backoff::pause(early).await;
-        }
-        let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
-        let (members, mut done) = self.members(actor, batch.function, row).await;
-        let looks = stream::iter(members)
-            .map(|member| async move {
-                let actor = member.instance.actor.clone();
-                let looked = self.look_at(member).await;
-                match looked {
-                    Ok(open) => (open, Ok(())),
-                    Err(fault) => (None, decider.cleaner.unless_ended(&actor, Err(fault)).await),
-                }
-            })
-            .buffered(CONCURRENCY);
-        let mut open = Vec::new();
-        for (member, looked) in looks.collect::<Vec<_>>().await {
-            open.extend(member);
-            done = done.and(looked);
-        }
-        if open.is_empty() {
-            return done;
-        }
-        let remaining = delivery.remaining.saturating_sub(early);
-        let args: Vec<_> = open.iter().map(|(_, args)| args.clone()).collect();
-        // Usually the same calls follow all members of a node.
-        let mut members: Vec<_> = open.iter().map(|(member, _)| member).collect();
-        members.sort_unstable_by_key(|member| member.call.node);
-        members.dedup_by_key(|member| member.call.node);
-        let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.instance.frames));
-        let ids = open.iter().map(|(member, _)| id_of(&member.instance)).collect();
-        let about = About::of_batch(ids);
-        let (ran, loaded, _) = future::join3(
-            decider.executor.batch(batch.function, &args, remaining, &about),
-            future::join_all(open.iter().map(|(member, _)| self.load_for(member))),
-            future::join_all(warmed),
-        )
-        .await;
-        let outcomes: Vec<_> = match ran {
-            Ok(outcomes) => outcomes.into_iter().map(Some).collect(),
-            Err(fault) => {
-                tracing::warn!(function = def.name, fault = chain(&fault), "a batch is disbanded");
-                open.iter().map(|_| None).collect()
+    pub(crate) fn flush(
+        self,
+        actor: &'r Actor,
+        batch: Batch,
+        delivery: Delivery,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let Batches { runtime, decider, sender } = self;
+            let (def, gathers) = runtime.batch_function(batch.function)?;
+            let now = runtime.rows(def.on)?.now();
+            let early = Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms));
+            if !early.is_zero() {
+                backoff::pause(early).await;
             }
-        };
-        let members = open.into_iter().map(|(member, _)| member);
-        let all = members.zip(outcomes).zip(loaded).map(|((member, outcome), loaded)| async move {
-            let actor = member.instance.actor.clone();
-            let settled = match outcome {
-                Some(outcome) => self.settle(member, outcome, loaded).await,
-                None => sender.send_alone(&member.instance, &member.call).await,
+            let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
+            let (members, mut done) = self.members(actor, batch.function, row).await;
+            let looks = stream::iter(members)
+                .map(|member| async move {
+                    let actor = member.instance.actor.clone();
+                    let looked = self.look_at(member).await;
+                    match looked {
+                        Ok(open) => (open, Ok(())),
+                        Err(fault) => (None, decider.cleaner.unless_ended(&actor, Err(fault)).await),
+                    }
+                })
+                .buffered(CONCURRENCY);
+            let mut open = Vec::new();
+            for (member, looked) in looks.collect::<Vec<_>>().await {
+                open.extend(member);
+                done = done.and(looked);
+            }
+            if open.is_empty() {
+                return done;
+            }
+            let remaining = delivery.remaining.saturating_sub(early);
+            let args: Vec<_> = open.iter().map(|(_, args)| args.clone()).collect();
+            // Usually the same calls follow all members of a node.
+            let mut members: Vec<_> = open.iter().map(|(member, _)| member).collect();
+            members.sort_unstable_by_key(|member| member.call.node);
+            members.dedup_by_key(|member| member.call.node);
+            let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.instance.frames));
+            let ids = open.iter().map(|(member, _)| id_of(&member.instance)).collect();
+            let about = About::of_batch(ids);
+            let (ran, loaded, _) = future::join3(
+                decider.executor.batch(batch.function, &args, remaining, &about),
+                future::join_all(open.iter().map(|(member, _)| self.load_for(member))),
+                future::join_all(warmed),
+            )
+            .await;
+            let outcomes: Vec<_> = match ran {
+                Ok(outcomes) => outcomes.into_iter().map(Some).collect(),
+                Err(fault) => {
+                    tracing::warn!(function = def.name, fault = chain(&fault), "a batch is disbanded");
+                    open.iter().map(|_| None).collect()
+                }
             };
-            decider.cleaner.unless_ended(&actor, settled).await
-        });
-        stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+            let members = open.into_iter().map(|(member, _)| member);
+            let all = members.zip(outcomes).zip(loaded).map(|((member, outcome), loaded)| async move {
+                let actor = member.instance.actor.clone();
+                let settled = match outcome {
+                    Some(outcome) => self.settle(member, outcome, loaded).await,
+                    None => sender.send_alone(&member.instance, &member.call).await,
+                };
+                decider.cleaner.unless_ended(&actor, settled).await
+            });
+            stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+        })
     }
 
     /// Handles a batch whose event the platform has given up on: each member continues alone.
-    pub(crate) async fn disband(self, actor: &Actor, batch: Batch, attempts: u32) -> Result<(), Fault> {
-        let Batches { runtime, decider, sender } = self;
-        let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
-        let (members, done) = self.members(actor, batch.function, row).await;
-        let all = members.into_iter().map(|member| async move {
-            let actor = member.instance.actor.clone();
-            let Member { instance, call, .. } = member;
-            let done = async {
-                match decider.settled(&instance).await? {
-                    Some(settled) => dispatch::continue_abandoned(runtime, instance, settled, attempts).await,
-                    None => sender.send_alone(&instance, &call).await,
-                }
-            };
-            decider.cleaner.unless_ended(&actor, done.await).await
-        });
-        stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+    pub(crate) fn disband(
+        self,
+        actor: &'r Actor,
+        batch: Batch,
+        attempts: u32,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let Batches { runtime, decider, sender } = self;
+            let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
+            let (members, done) = self.members(actor, batch.function, row).await;
+            let all = members.into_iter().map(|member| async move {
+                let actor = member.instance.actor.clone();
+                let Member { instance, call, .. } = member;
+                let done = async {
+                    match decider.settled(&instance).await? {
+                        Some(settled) => {
+                            dispatch::continue_abandoned(runtime, instance, settled, attempts).await
+                        }
+                        None => sender.send_alone(&instance, &call).await,
+                    }
+                };
+                decider.cleaner.unless_ended(&actor, done.await).await
+            });
+            stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+        })
     }
 
     /// Closes a row, and returns it, unless it was closed for another event.

@@ -73,48 +73,50 @@ impl<'r> Receiver<'r> {
 
     /// Runs an instance, and the following calls that may run in this process (`dispatch/fused.rs`). Exactly one
     /// outcome of each is committed and counts.
-    pub(super) async fn call(
+    pub(super) fn call(
         self,
         mut instance: Instance,
-        call: &Call,
+        call: &'r Call,
         mut order: Order,
         delivery: Delivery,
-    ) -> Result<(), Fault> {
-        let (_, function) = self.runtime.callee(call.node)?;
-        // Such a function must not run again, so its value must not be lost: stores are retried to the end.
-        let retry_until = function.at_most_once.then(|| Instant::now() + delivery.remaining);
-        let mut fused_calls = FusedCalls::of(self.runtime, call, delivery.remaining)?;
-        let own =
-            Receiver { decider: Decider { process: Some(fused_calls.process), ..self.decider }, ..self };
-        let mut call = Cow::Borrowed(call);
-        loop {
-            let delivery = Delivery { remaining: fused_calls.remaining(), ..delivery };
-            let decided = match own.run(&mut instance, &call, order, delivery, retry_until).await {
-                Err(fault) if fused_calls.is_fused_call() => {
-                    return Box::pin(self.retry_in_own_event(instance, &call, fault)).await;
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let (_, function) = self.runtime.callee(call.node)?;
+            // Such a function must not run again, so its value must not be lost: stores are retried to the end.
+            let retry_until = function.at_most_once.then(|| Instant::now() + delivery.remaining);
+            let mut fused_calls = FusedCalls::of(self.runtime, call, delivery.remaining)?;
+            let own =
+                Receiver { decider: Decider { process: Some(fused_calls.process), ..self.decider }, ..self };
+            let mut call = Cow::Borrowed(call);
+            loop {
+                let delivery = Delivery { remaining: fused_calls.remaining(), ..delivery };
+                let decided = match own.run(&mut instance, &call, order, delivery, retry_until).await {
+                    Err(fault) if fused_calls.is_fused_call() => {
+                        return Box::pin(self.retry_in_own_event(instance, &call, fault)).await;
+                    }
+                    decided => decided?,
+                };
+                let Some(decided) = decided else { return Ok(()) };
+                match fused_calls.onward(instance, decided).await? {
+                    NextStep::NextCall(next, its_call) => {
+                        #[cfg(feature = "testing")]
+                        crate::lang::hooks::goes_on(|| {
+                            let (frames, task) =
+                                (next.frames.clone(), crate::wire::envelope::Task::Call(its_call.clone()));
+                            self.sender.envelope(&next.actor, frames, next.objects, task).encode()
+                        });
+                        (instance, call, order) = (next, Cow::Owned(its_call), Order::Beside);
+                    }
+                    NextStep::Dispatch(instance, settled) => {
+                        // The arrival is the commit of an end.
+                        let retry_until = retry_until.filter(|_| matches!(settled, Settled::Ended(_)));
+                        let dispatched = dispatch::go_on(self.runtime, instance, settled);
+                        return Ok(backoff::retry_until(retry_until, dispatched).await?);
+                    }
+                    NextStep::Nothing => return Ok(()),
                 }
-                decided => decided?,
-            };
-            let Some(decided) = decided else { return Ok(()) };
-            match fused_calls.onward(instance, decided).await? {
-                NextStep::NextCall(next, its_call) => {
-                    #[cfg(feature = "testing")]
-                    crate::lang::hooks::goes_on(|| {
-                        let (frames, task) =
-                            (next.frames.clone(), crate::wire::envelope::Task::Call(its_call.clone()));
-                        self.sender.envelope(&next.actor, frames, next.objects, task).encode()
-                    });
-                    (instance, call, order) = (next, Cow::Owned(its_call), Order::Beside);
-                }
-                NextStep::Dispatch(instance, settled) => {
-                    // The arrival is the commit of an end.
-                    let retry_until = retry_until.filter(|_| matches!(settled, Settled::Ended(_)));
-                    let dispatched = dispatch::go_on(self.runtime, instance, settled);
-                    return Ok(backoff::retry_until(retry_until, dispatched).await?);
-                }
-                NextStep::Nothing => return Ok(()),
             }
-        }
+        })
     }
 
     /// Runs a call, and decides its outcome. Returns the outcome that counts, if this copy is to continue
@@ -177,78 +179,82 @@ impl<'r> Receiver<'r> {
 
     /// Runs the user function, and reads the home row at the same time with `read`. If the row exists, this
     /// drops the user function, wherever it is.
-    pub(super) async fn run_unless_settled(
+    pub(super) fn run_unless_settled(
         self,
-        instance: &Instance,
-        call: &Call,
+        instance: &'r Instance,
+        call: &'r Call,
         order: Order,
         delivery: Delivery,
-        read: Read<'_>,
-    ) -> Result<Found, Fault> {
-        let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
-        let read = async {
-            let settled = read.await;
-            timing::point!("read", event = instance.actor.event.0);
-            settled
-        };
-        let run = self.run_line(instance, call, delivery, Instant::now() + delivery.remaining);
-        let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
-        let is_past = async || runtime.is_past(&instance.actor.term).await;
-        if function.dedupe_before || function.at_most_once || order == Order::ReadFirst {
-            return match read.await? {
-                Some(settled) => Ok(Found::Settled(settled)),
-                None if is_past().await => Ok(Found::Past),
-                None => run.await,
+        read: Read<'r>,
+    ) -> BoxFuture<'r, Result<Found, Fault>> {
+        Box::pin(async move {
+            let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
+            let read = async {
+                let settled = read.await;
+                timing::point!("read", event = instance.actor.event.0);
+                settled
             };
-        }
-        let knows_time = runtime.earliest().is_some();
-        match select(pin!(read), pin!(run)).await {
-            Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
-            // This is the first answer of a table, so now the time is known.
-            Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),
-            Either::Left((Err(fault), _)) if !knows_time => Err(fault),
-            // There is no row, or no answer. The commit will decide.
-            Either::Left((_, run)) => run.await,
-            Either::Right((Ok(Found::Past), read)) => Ok(read.await?.map_or(Found::Past, Found::Settled)),
-            // Wait for the table's time before the deadline counts.
-            Either::Right((found, read)) if !knows_time => match read.await? {
-                Some(settled) => Ok(Found::Settled(settled)),
-                None if is_past().await => Ok(Found::Past),
-                None => found,
-            },
-            Either::Right((found, _)) => found,
-        }
+            let run = self.run_line(instance, call, delivery, Instant::now() + delivery.remaining);
+            let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
+            let is_past = async || runtime.is_past(&instance.actor.term).await;
+            if function.dedupe_before || function.at_most_once || order == Order::ReadFirst {
+                return match read.await? {
+                    Some(settled) => Ok(Found::Settled(settled)),
+                    None if is_past().await => Ok(Found::Past),
+                    None => run.await,
+                };
+            }
+            let knows_time = runtime.earliest().is_some();
+            match select(pin!(read), pin!(run)).await {
+                Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
+                // This is the first answer of a table, so now the time is known.
+                Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),
+                Either::Left((Err(fault), _)) if !knows_time => Err(fault),
+                // There is no row, or no answer. The commit will decide.
+                Either::Left((_, run)) => run.await,
+                Either::Right((Ok(Found::Past), read)) => Ok(read.await?.map_or(Found::Past, Found::Settled)),
+                // Wait for the table's time before the deadline counts.
+                Either::Right((found, read)) if !knows_time => match read.await? {
+                    Some(settled) => Ok(Found::Settled(settled)),
+                    None if is_past().await => Ok(Found::Past),
+                    None => found,
+                },
+                Either::Right((found, _)) => found,
+            }
+        })
     }
 
     /// Runs the function of a call, and then those of the calls that are one instance with it
     /// (`handler/pure.rs`). `end` is when this delivery must have ended.
-    async fn run_line(
+    fn run_line(
         self,
-        instance: &Instance,
-        first: &Call,
+        instance: &'r Instance,
+        first: &'r Call,
         delivery: Delivery,
         end: Instant,
-    ) -> Result<Found, Fault> {
-        let mut line = Line::begin(instance, first);
-        loop {
-            let (answer, loaded) = self.execute(instance, &line, delivery, end).await?;
-            let outcome = match answer {
-                Answer::Returned(outcome) => outcome,
-                Answer::Decided(settled) => return Ok(Found::Settled(settled)),
-                Answer::Again(again) => {
-                    match retry::schedule_retry(self.runtime, instance, first, again).await? {
-                        Some(outcome) => outcome,
-                        None => return Ok(Found::Later),
+    ) -> BoxFuture<'r, Result<Found, Fault>> {
+        Box::pin(async move {
+            let mut line = Line::begin(instance, first);
+            loop {
+                let (answer, loaded) = self.execute(instance, &line, delivery, end).await?;
+                let outcome = match answer {
+                    Answer::Returned(outcome) => outcome,
+                    Answer::Decided(settled) => return Ok(Found::Settled(settled)),
+                    Answer::Again(again) => {
+                        match retry::schedule_retry(self.runtime, instance, first, again).await? {
+                            Some(outcome) => outcome,
+                            None => return Ok(Found::Later),
+                        }
                     }
+                };
+                if self.runtime.node(first.node)?.line.is_empty() {
+                    return Ok(Found::Fresh(outcome, loaded));
                 }
-            };
-            if self.runtime.node(first.node)?.line.is_empty() {
-                return Ok(Found::Fresh(outcome, loaded));
+                if let Some(completed) = line.advance(self.decider, outcome, loaded)? {
+                    return Ok(Found::CompletedLine(completed));
+                }
             }
-            if let Some(completed) = line.advance(self.decider, outcome, loaded)? {
-                return Ok(Found::CompletedLine(completed));
-            }
-        }
+        })
     }
 
     /// Runs the function of the line's current call, and loads what the glue after it reads.

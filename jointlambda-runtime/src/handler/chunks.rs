@@ -4,7 +4,10 @@
 
 use std::{iter, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt, future::join_all};
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, join_all},
+};
 
 use super::call::{Order, Read, Receiver};
 use crate::{
@@ -24,36 +27,38 @@ const RESERVED: Duration = Duration::from_secs(1);
 /// The end of a branch, with its frames.
 type End = (Vec<Frame>, Arrived);
 
-impl Receiver<'_> {
+impl<'r> Receiver<'r> {
     /// Runs the calls of an envelope.
-    pub(super) async fn chunk(
+    pub(super) fn chunk(
         self,
-        actor: &Actor,
-        envelope: &Envelope,
+        actor: &'r Actor,
+        envelope: &'r Envelope,
         order: Order,
         delivery: Delivery,
-    ) -> Result<(), Fault> {
-        let reserved = (delivery.remaining / 10).min(RESERVED);
-        let delivery = Delivery { remaining: delivery.remaining - reserved, ..delivery };
-        let members = members(actor, envelope);
-        let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
-        // One read serves all calls whose outcomes are in one row.
-        let read = async { self.decider.all_settled(&instances).await.map(Arc::new) }.shared();
-        let runs: Vec<_> = iter::zip(0_usize.., members)
-            .map(|(number, (instance, call))| {
-                let read = read.clone();
-                let settled = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
-                self.member(instance, call, order, delivery, settled.boxed())
-            })
-            .collect();
-        let (mut ended, mut done) = (Vec::new(), Ok(()));
-        for one in join_all(runs).await {
-            match one {
-                Ok(end) => ended.extend(end),
-                Err(fault) => done = done.and(Err(fault)),
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let reserved = (delivery.remaining / 10).min(RESERVED);
+            let delivery = Delivery { remaining: delivery.remaining - reserved, ..delivery };
+            let members = members(actor, envelope);
+            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
+            // One read serves all calls whose outcomes are in one row.
+            let read = async { self.decider.all_settled(&instances).await.map(Arc::new) }.shared();
+            let runs: Vec<_> = iter::zip(0_usize.., members)
+                .map(|(number, (instance, call))| {
+                    let read = read.clone();
+                    let settled = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
+                    self.member(instance, call, order, delivery, settled.boxed())
+                })
+                .collect();
+            let (mut ended, mut done) = (Vec::new(), Ok(()));
+            for one in join_all(runs).await {
+                match one {
+                    Ok(end) => ended.extend(end),
+                    Err(fault) => done = done.and(Err(fault)),
+                }
             }
-        }
-        done.and(dispatch::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
+            done.and(dispatch::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
+        })
     }
 
     /// Runs one of several calls. Returns the end of its branch, if that is its outcome. If the call itself
@@ -119,32 +124,35 @@ impl Receiver<'_> {
     }
 
     /// Handles an event that the platform has given up on: each call continues as an event of its own.
-    pub(super) async fn disband(
+    pub(super) fn disband(
         self,
-        actor: &Actor,
-        envelope: &Envelope,
+        actor: &'r Actor,
+        envelope: &'r Envelope,
         attempts: u32,
-    ) -> Result<(), Fault> {
-        let members = members(actor, envelope);
-        let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
-        let all = self.decider.all_settled(&instances).await?;
-        let (mut done, mut has_arrived) = (Ok(()), false);
-        for ((instance, call), settled) in members.into_iter().zip(all) {
-            let Some(settled) = settled else {
-                done = done.and(self.sender.send_alone(&instance, &call).await);
-                continue;
-            };
-            // Each arrival of the event would fire a full fan-in, and one is enough.
-            if let Settled::Ended(arrived) = &settled
-                && arrived.stamp.event == actor.event
-                && self.ends_branch(&instance, arrived)?
-                && std::mem::replace(&mut has_arrived, true)
-            {
-                continue;
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let members = members(actor, envelope);
+            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
+            let all = self.decider.all_settled(&instances).await?;
+            let (mut done, mut has_arrived) = (Ok(()), false);
+            for ((instance, call), settled) in members.into_iter().zip(all) {
+                let Some(settled) = settled else {
+                    done = done.and(self.sender.send_alone(&instance, &call).await);
+                    continue;
+                };
+                // Each arrival of the event would fire a full fan-in, and one is enough.
+                if let Settled::Ended(arrived) = &settled
+                    && arrived.stamp.event == actor.event
+                    && self.ends_branch(&instance, arrived)?
+                    && std::mem::replace(&mut has_arrived, true)
+                {
+                    continue;
+                }
+                done =
+                    done.and(dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await);
             }
-            done = done.and(dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await);
-        }
-        done
+            done
+        })
     }
 }
 

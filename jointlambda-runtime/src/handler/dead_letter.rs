@@ -11,48 +11,51 @@ use crate::{
     store::instance::{Instance, Ran},
     wire::envelope::{Call, CloudSet, Ended, Envelope, Failure, Task},
 };
+use futures_util::future::BoxFuture;
 
-impl Receiver<'_> {
+impl<'r> Receiver<'r> {
     /// Handles an instance whose event the platform has given up on. If the instance has no outcome, and the
     /// call itself is at fault, the failure is its outcome, and the run's. If a store or cloud is at fault,
     /// the instance stays open, and a sweep sends it again. So an outage never fails a run, however long it
     /// is.
-    pub(super) async fn fail(
+    pub(super) fn fail(
         self,
         mut instance: Instance,
-        call: &Call,
+        call: &'r Call,
         given_up: GivenUp,
-    ) -> Result<(), Fault> {
-        let (node, function) = self.runtime.callee(instance.node)?;
-        let attempts = given_up.attempts;
-        let settled = match given_up.cause {
-            Cause::Function if matches!(node.kind, NodeKind::Call { caught: true, .. }) => {
-                let failed = Failed::of(function.name, &given_up.why);
-                let ran = Ran { times: attempts, is_err: true };
-                match self.catch(&mut instance, node, call, (failed, ran)).await {
-                    Ok(Some(settled)) => settled,
-                    Ok(None) => return Ok(()),
-                    // The code after the failed call is broken.
-                    Err(fault) if fault.is_of_the_code() => {
-                        let failure = instance.failure(node, fault.to_string(), attempts);
-                        self.decider.commit_end(&instance, Ended::Failed(failure)).await?
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let (node, function) = self.runtime.callee(instance.node)?;
+            let attempts = given_up.attempts;
+            let settled = match given_up.cause {
+                Cause::Function if matches!(node.kind, NodeKind::Call { caught: true, .. }) => {
+                    let failed = Failed::of(function.name, &given_up.why);
+                    let ran = Ran { times: attempts, is_err: true };
+                    match self.catch(&mut instance, node, call, (failed, ran)).await {
+                        Ok(Some(settled)) => settled,
+                        Ok(None) => return Ok(()),
+                        // The code after the failed call is broken.
+                        Err(fault) if fault.is_of_the_code() => {
+                            let failure = instance.failure(node, fault.to_string(), attempts);
+                            self.decider.commit_end(&instance, Ended::Failed(failure)).await?
+                        }
+                        Err(fault) => return Err(fault),
                     }
-                    Err(fault) => return Err(fault),
                 }
-            }
-            Cause::Function | Cause::Call => {
-                let failure = instance.failure(node, given_up.why, attempts);
-                self.decider.commit_end(&instance, Ended::Failed(failure)).await?
-            }
-            Cause::Surroundings => match self.decider.settled(&instance).await? {
-                Some(settled) => settled,
-                None => {
-                    tracing::warn!(node = node.name, why = given_up.why, "left open for a sweep");
-                    return Ok(());
+                Cause::Function | Cause::Call => {
+                    let failure = instance.failure(node, given_up.why, attempts);
+                    self.decider.commit_end(&instance, Ended::Failed(failure)).await?
                 }
-            },
-        };
-        dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await
+                Cause::Surroundings => match self.decider.settled(&instance).await? {
+                    Some(settled) => settled,
+                    None => {
+                        tracing::warn!(node = node.name, why = given_up.why, "left open for a sweep");
+                        return Ok(());
+                    }
+                },
+            };
+            dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await
+        })
     }
 
     /// Commits the failure of a call as its outcome, and runs the glue with it.
@@ -71,28 +74,35 @@ impl Receiver<'_> {
     }
 
     /// Handles an event that was refused, after the platform has given up on it.
-    pub(super) async fn refuse(self, function: &str, wire: &[u8], given_up: GivenUp) -> Result<(), Fault> {
-        let (definition, deployment) = (self.runtime.definition, self.runtime.deployment);
-        let Some(envelope) = Envelope::refused(wire, definition, deployment) else {
-            // This version cannot judge what another version sent.
-            let why = given_up.why;
-            tracing::error!(function, why, "dropped an envelope that is not of this deployment");
-            return Ok(());
-        };
-        let is_left_to_sweep = match envelope.task {
-            // A sweep sends all of these again: the calls of a batch or a chunk, and the wait.
-            Task::Batch(_) | Task::Chunk(_) | Task::Wake(_) => true,
-            _ if self.runtime.is_forged(&envelope.term).await => true,
-            _ if self.runtime.is_past(&envelope.term).await => true,
-            // The envelope was damaged in transit, and another copy was not.
-            _ if self.decider.has_continued(&envelope).await? => true,
-            _ => given_up.cause == Cause::Surroundings,
-        };
-        if is_left_to_sweep {
-            return Ok(());
-        }
-        let failure = Failure::new(function, Vec::new(), given_up.why, given_up.attempts);
-        let actor = Actor::copy(&envelope, given_up.attempts);
-        self.decider.cleaner.end(&actor, Ended::Failed(failure), CloudSet::NONE).await
+    pub(super) fn refuse(
+        self,
+        function: &'r str,
+        wire: &'r [u8],
+        given_up: GivenUp,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let (definition, deployment) = (self.runtime.definition, self.runtime.deployment);
+            let Some(envelope) = Envelope::refused(wire, definition, deployment) else {
+                // This version cannot judge what another version sent.
+                let why = given_up.why;
+                tracing::error!(function, why, "dropped an envelope that is not of this deployment");
+                return Ok(());
+            };
+            let is_left_to_sweep = match envelope.task {
+                // A sweep sends all of these again: the calls of a batch or a chunk, and the wait.
+                Task::Batch(_) | Task::Chunk(_) | Task::Wake(_) => true,
+                _ if self.runtime.is_forged(&envelope.term).await => true,
+                _ if self.runtime.is_past(&envelope.term).await => true,
+                // The envelope was damaged in transit, and another copy was not.
+                _ if self.decider.has_continued(&envelope).await? => true,
+                _ => given_up.cause == Cause::Surroundings,
+            };
+            if is_left_to_sweep {
+                return Ok(());
+            }
+            let failure = Failure::new(function, Vec::new(), given_up.why, given_up.attempts);
+            let actor = Actor::copy(&envelope, given_up.attempts);
+            self.decider.cleaner.end(&actor, Ended::Failed(failure), CloudSet::NONE).await
+        })
     }
 }

@@ -45,7 +45,7 @@ impl Handler for Runtime {
         let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
         let done = match envelope.task.clone() {
             // A batch mixes runs, so the deadline of one run does not apply.
-            Task::Batch(batch) => return Box::pin(Batches::of(self).flush(&actor, batch, delivery)).await,
+            Task::Batch(batch) => return Batches::of(self).flush(&actor, batch, delivery).await,
             // The run is past its deadline: drop the event. A sweep fails the run.
             _ if self.is_past(&envelope.term).await => return Ok(()),
             Task::Call(call) => {
@@ -55,10 +55,10 @@ impl Handler for Runtime {
             }
             Task::Chunk(_) => {
                 let order = if envelope.again { Order::ReadFirst } else { Order::Beside };
-                Box::pin(Receiver::of(self).chunk(&actor, &envelope, order, delivery)).await
+                Receiver::of(self).chunk(&actor, &envelope, order, delivery).await
             }
-            Task::Relay(relay) => Box::pin(dispatch::relay(self, &actor, envelope, relay)).await,
-            Task::Wake(wake) => Box::pin(Waker::of(self).wake_at(&wake)).await,
+            Task::Relay(relay) => dispatch::relay(self, &actor, envelope, relay).await,
+            Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
         };
         let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
         self.log_clocks_apart();

@@ -3,7 +3,7 @@
 //! Generic code is compiled again in every crate that uses it, for each workflow. So the client, the embedded
 //! clouds and the command work on these values, and only a thin layer of each knows the types.
 
-use std::any::Any;
+use std::any::{Any, type_name};
 
 use bytes::Bytes;
 
@@ -19,13 +19,15 @@ pub enum Untyped {}
 pub struct AnyWorkflow {
     /// Its static tables.
     pub definition: &'static Definition,
+    /// The path of its type, which begins with the name of its crate.
+    pub type_name: &'static str,
     pub(crate) code: &'static Code,
 }
 
 impl AnyWorkflow {
     /// The workflow `W`.
     pub fn of<W: Workflow>() -> Self {
-        AnyWorkflow { definition: W::definition(), code: W::code() }
+        AnyWorkflow { definition: W::definition(), type_name: type_name::<W>(), code: W::code() }
     }
 }
 
@@ -39,6 +41,11 @@ impl AnyInput {
     /// Erases the type of an input.
     pub fn of<T: Travel>(input: T) -> Self {
         AnyInput { encoded: codec::encode_to_travel(&input, "the input"), value: Box::new(input) }
+    }
+
+    /// The value, if it is a `T`.
+    pub fn downcast<T: Travel>(self) -> Option<T> {
+        self.value.downcast().ok().map(|value| *value)
     }
 
     /// The digest by which two starts compare their inputs, and the value.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 
 use crate::{
     backoff::CONCURRENCY,
@@ -24,20 +24,22 @@ use crate::{
 /// Collects what is left to do in a run that has ended and been stopped, with its values in place, for the
 /// new run. If the run `gave_err`, this includes the calls that returned the `Err`. If the result calls
 /// nothing, the `Err` came from the workflow's own code.
-pub(crate) async fn left_of(
-    runtime: &Runtime,
-    actor: &Actor,
-    record: &RunRecord,
+pub(crate) fn left_of<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    record: &'a RunRecord,
     gave_err: bool,
-) -> Result<Continuation, Fault> {
-    let visitor = TakeOver { runtime, decider: Decider::of(runtime), actor };
-    let mut traversal = Traversal::from(visitor.root(record, gave_err).await);
-    let limits = Limits { found: usize::MAX, looked_at: usize::MAX, until: None, wide: &runtime.wide };
-    let found = traversal.go_on(&visitor, &limits).await;
-    traversal.done?;
-    let mut left = whole(&[], &mut found.into_iter().collect())?;
-    visitor.load_values(&mut left).await?;
-    Ok(left)
+) -> BoxFuture<'a, Result<Continuation, Fault>> {
+    Box::pin(async move {
+        let visitor = TakeOver { runtime, decider: Decider::of(runtime), actor };
+        let mut traversal = Traversal::from(visitor.root(record, gave_err).await);
+        let limits = Limits { found: usize::MAX, looked_at: usize::MAX, until: None, wide: &runtime.wide };
+        let found = traversal.go_on(&visitor, &limits).await;
+        traversal.done?;
+        let mut left = whole(&[], &mut found.into_iter().collect())?;
+        visitor.load_values(&mut left).await?;
+        Ok(left)
+    })
 }
 
 /// The visitor.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::BoxFuture, stream};
 use tokio::time::Instant;
 
 use crate::{
@@ -67,40 +67,42 @@ impl<'r> Repair<'r> {
     ///
     /// # Errors
     /// Faults of the run's own code or data, which prevent it from continuing.
-    pub(crate) async fn resume(
+    pub(crate) fn resume(
         self,
-        actor: &Actor,
-        record: &RunRecord,
+        actor: &'r Actor,
+        record: &'r RunRecord,
         look: Option<LookTimes>,
         until: Option<Instant>,
-    ) -> Result<Resumed, Fault> {
-        // Half of the time is for reading, and the other half for sending.
-        let now = Instant::now();
-        let half = until.map(|until| now + until.saturating_duration_since(now) / 2);
-        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Resume { look }, half);
-        let mut walking = walk.begin(record).await;
-        let (mut sent, mut left, mut sending) = (0, 0, Ok(()));
-        loop {
-            let lost = walk.next_open_calls(&mut walking).await;
-            if lost.is_empty() {
-                break;
+    ) -> BoxFuture<'r, Result<Resumed, Fault>> {
+        Box::pin(async move {
+            // Half of the time is for reading, and the other half for sending.
+            let now = Instant::now();
+            let half = until.map(|until| now + until.saturating_duration_since(now) / 2);
+            let walk = RepairVisitor::new(self.runtime, actor, Purpose::Resume { look }, half);
+            let mut walking = walk.begin(record).await;
+            let (mut sent, mut left, mut sending) = (0, 0, Ok(()));
+            loop {
+                let lost = walk.next_open_calls(&mut walking).await;
+                if lost.is_empty() {
+                    break;
+                }
+                let found = lost.len();
+                let (some, done) = self.send_again(actor, lost, look, until).await;
+                (sent, left, sending) = (sent + some, left + found - some, sending.and(done));
             }
-            let found = lost.len();
-            let (some, done) = self.send_again(actor, lost, look, until).await;
-            (sent, left, sending) = (sent + some, left + found - some, sending.and(done));
-        }
-        let (is_whole, parts) = (walking.is_whole() && left == 0, walking.looked_at());
-        // A fault of the code ends the run, so it counts before any other fault.
-        let done = match (sending, walking.done) {
-            (Err(sending), Err(walked)) if walked.is_of_the_code() && !sending.is_of_the_code() => {
-                Err(walked)
+            let (is_whole, parts) = (walking.is_whole() && left == 0, walking.looked_at());
+            // A fault of the code ends the run, so it counts before any other fault.
+            let done = match (sending, walking.done) {
+                (Err(sending), Err(walked)) if walked.is_of_the_code() && !sending.is_of_the_code() => {
+                    Err(walked)
+                }
+                (sending, walked) => sending.and(walked),
+            };
+            match self.cleaner.unless_ended(actor, done).await {
+                Err(fault) if fault.is_of_the_code() => Err(fault),
+                done => Ok(Resumed { sent, is_whole, done, parts, waits: walk.waits() }),
             }
-            (sending, walked) => sending.and(walked),
-        };
-        match self.cleaner.unless_ended(actor, done).await {
-            Err(fault) if fault.is_of_the_code() => Err(fault),
-            done => Ok(Resumed { sent, is_whole, done, parts, waits: walk.waits() }),
-        }
+        })
     }
 
     /// Sends calls again, if possible not first to the first of their clouds. If a sweep has found a call of
@@ -144,59 +146,70 @@ impl<'r> Repair<'r> {
     /// Stops every open part of a run that is being cancelled, and then ends the run, unless it ends
     /// differently in the meantime. A run that is too large for this continues until its deadline. Returns
     /// whether the run has ended.
-    pub(crate) async fn stop(
+    pub(crate) fn stop(
         self,
-        actor: &Actor,
-        record: &RunRecord,
+        actor: &'r Actor,
+        record: &'r RunRecord,
         until: Option<Instant>,
-    ) -> Result<bool, Fault> {
-        let stopped = self.close(actor, record, until).await;
-        if stopped.is_err() && self.cleaner.has_ended(actor).await? {
-            return Ok(true);
-        }
-        // After the deadline the run ends, even if parts of it cannot be read.
-        if matches!(stopped, Ok(true)) || self.runtime.is_past(&actor.term).await {
-            return self.cleaner.end_cancelled(actor, record.objects).await.map(|()| true);
-        }
-        stopped?;
-        tracing::warn!(run = %actor.run, "not stopped completely: the next sweep goes on, and the deadline ends it");
-        Ok(false)
+    ) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let stopped = self.close(actor, record, until).await;
+            if stopped.is_err() && self.cleaner.has_ended(actor).await? {
+                return Ok(true);
+            }
+            // After the deadline the run ends, even if parts of it cannot be read.
+            if matches!(stopped, Ok(true)) || self.runtime.is_past(&actor.term).await {
+                return self.cleaner.end_cancelled(actor, record.objects).await.map(|()| true);
+            }
+            stopped?;
+            tracing::warn!(run = %actor.run, "not stopped completely: the next sweep goes on, and the deadline ends it");
+            Ok(false)
+        })
     }
 
     /// Decides every open part of a run as cancelled, so that nothing more is decided in it. Returns whether
     /// that was all of it.
-    pub(crate) async fn close(
+    pub(crate) fn close(
         self,
-        actor: &Actor,
-        record: &RunRecord,
+        actor: &'r Actor,
+        record: &'r RunRecord,
         until: Option<Instant>,
-    ) -> Result<bool, Fault> {
-        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Stop, until);
-        let mut walking = walk.begin(record).await;
-        walk.next_open_calls(&mut walking).await;
-        let is_whole = walking.is_whole();
-        walking.done.map(|()| is_whole)
+    ) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let walk = RepairVisitor::new(self.runtime, actor, Purpose::Stop, until);
+            let mut walking = walk.begin(record).await;
+            walk.next_open_calls(&mut walking).await;
+            let is_whole = walking.is_whole();
+            walking.done.map(|()| is_whole)
+        })
     }
 
     /// The failure of a run that is past its deadline. If a call was sent again and again without an outcome,
     /// the failure names that call.
-    pub(crate) async fn overdue(self, actor: &Actor, record: &RunRecord, now: Timestamp) -> Failure {
-        let after_s = record.term.deadline.saturating_sub(record.term.started_at) / 1000;
-        let cause = format!("the run had not ended {} after its start", duration_text(after_s));
-        let walk = RepairVisitor::new(self.runtime, actor, Purpose::Find { now }, None);
-        let found = async { walk.next_open_calls(&mut walk.begin(record).await).await };
-        // The run ends even if its rows cannot be read now.
-        let lost = tokio::time::timeout(LONGEST_SEARCH, found).await.unwrap_or_default();
-        let Some(OpenCall { frames, call, since, .. }) = lost.first() else {
-            let Some((wait, path)) = walk.waits().open else {
-                return Failure::new("the run", Vec::new(), cause, 1);
+    pub(crate) fn overdue(
+        self,
+        actor: &'r Actor,
+        record: &'r RunRecord,
+        now: Timestamp,
+    ) -> BoxFuture<'r, Failure> {
+        Box::pin(async move {
+            let after_s = record.term.deadline.saturating_sub(record.term.started_at) / 1000;
+            let cause = format!("the run had not ended {} after its start", duration_text(after_s));
+            let walk = RepairVisitor::new(self.runtime, actor, Purpose::Find { now }, None);
+            let found = async { walk.next_open_calls(&mut walk.begin(record).await).await };
+            // The run ends even if its rows cannot be read now.
+            let lost = tokio::time::timeout(LONGEST_SEARCH, found).await.unwrap_or_default();
+            let Some(OpenCall { frames, call, since, .. }) = lost.first() else {
+                let Some((wait, path)) = walk.waits().open else {
+                    return Failure::new("the run", Vec::new(), cause, 1);
+                };
+                let at = self.runtime.definition.node(wait).map_or("the run", |node| node.name);
+                return Failure::new(at, path, format!("{cause}, and no answer had come"), 1);
             };
-            let at = self.runtime.definition.node(wait).map_or("the run", |node| node.name);
-            return Failure::new(at, path, format!("{cause}, and no answer had come"), 1);
-        };
-        let open_s = now.saturating_sub(*since) / 1000;
-        let cause = format!("{cause}, and this call had no outcome for {open_s} s");
-        let at = self.runtime.definition.node(call.node).map_or("the run", |node| node.name);
-        Failure::new(at, envelope::path(frames, &call.turns), cause, 1)
+            let open_s = now.saturating_sub(*since) / 1000;
+            let cause = format!("{cause}, and this call had no outcome for {open_s} s");
+            let at = self.runtime.definition.node(call.node).map_or("the run", |node| node.name);
+            Failure::new(at, envelope::path(frames, &call.turns), cause, 1)
+        })
     }
 }

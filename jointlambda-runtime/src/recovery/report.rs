@@ -5,6 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
 };
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -133,33 +134,35 @@ pub(crate) struct FoundInstances {
 
 /// Reports up to `most` instances of a run, in the order of the workflow. This reads no stored values.
 /// `returned` says whether the run has returned.
-pub(crate) async fn instances(
-    runtime: &Runtime,
-    actor: &Actor,
-    record: &RunRecord,
+pub(crate) fn instances<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    record: &'a RunRecord,
     returned: bool,
     most: usize,
-) -> Result<FoundInstances, Fault> {
-    let (decider, is_cut, done) = (Decider::of(runtime), AtomicBool::new(false), AtomicUsize::new(0));
-    let report = Report { runtime, decider, actor, is_cut, done, most, unseen: Mutex::default() };
-    let mark = Mark { order: vec![0], arrived: None, returned, is_late: false, led: None };
-    let mut traversal = Traversal::from(report.root(record, mark).await);
-    let limits = Limits { found: 2 * most, looked_at: MOST_READ, until: None, wide: &runtime.wide };
-    let mut found = traversal.go_on(&report, &limits).await;
-    let is_cut = !traversal.is_whole() || found.len() > most || report.is_cut.into_inner();
-    traversal.done?;
-    found.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    // Instances that are simply done make room for the others.
-    let others = found.iter().filter(|(_, instance)| !instance.state.is_done()).count();
-    let mut room = most.saturating_sub(others);
-    found.retain(|(_, instance)| {
-        let is_told = !instance.state.is_done() || room > 0;
-        room -= usize::from(is_told && instance.state.is_done());
-        is_told
-    });
-    let instances = found.into_iter().take(most).map(|(_, instance)| instance).collect();
-    let unseen = report.unseen.into_inner().unwrap_or_else(PoisonError::into_inner);
-    Ok(FoundInstances { instances, is_cut, unseen })
+) -> BoxFuture<'a, Result<FoundInstances, Fault>> {
+    Box::pin(async move {
+        let (decider, is_cut, done) = (Decider::of(runtime), AtomicBool::new(false), AtomicUsize::new(0));
+        let report = Report { runtime, decider, actor, is_cut, done, most, unseen: Mutex::default() };
+        let mark = Mark { order: vec![0], arrived: None, returned, is_late: false, led: None };
+        let mut traversal = Traversal::from(report.root(record, mark).await);
+        let limits = Limits { found: 2 * most, looked_at: MOST_READ, until: None, wide: &runtime.wide };
+        let mut found = traversal.go_on(&report, &limits).await;
+        let is_cut = !traversal.is_whole() || found.len() > most || report.is_cut.into_inner();
+        traversal.done?;
+        found.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        // Instances that are simply done make room for the others.
+        let others = found.iter().filter(|(_, instance)| !instance.state.is_done()).count();
+        let mut room = most.saturating_sub(others);
+        found.retain(|(_, instance)| {
+            let is_told = !instance.state.is_done() || room > 0;
+            room -= usize::from(is_told && instance.state.is_done());
+            is_told
+        });
+        let instances = found.into_iter().take(most).map(|(_, instance)| instance).collect();
+        let unseen = report.unseen.into_inner().unwrap_or_else(PoisonError::into_inner);
+        Ok(FoundInstances { instances, is_cut, unseen })
+    })
 }
 
 /// How many parts of a run a report reads at most.

@@ -2,6 +2,7 @@
 //! its own trace.
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 
 use crate::{
     backend::Row,
@@ -108,25 +109,32 @@ impl From<Ended> for End {
 }
 
 /// Reads the incarnation with this row, and at most `most` of its instances.
-pub(crate) async fn traced(runtime: &Runtime, run: &RunId, row: &Row, most: usize) -> Result<Traced, Fault> {
-    let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
-    let end = row.slots.get(&END).map(|end| codec::unpack_row::<Arrived>(end, "the end of a run"));
-    let started_at = record.term.started_at;
-    let ended =
-        end.transpose()?.map(|end| (started_at.saturating_add(end.stamp.at_ms), End::from(end.ended)));
-    let actor = Actor::client_or_sweep(run.clone(), record.term);
-    let returned = matches!(ended, Some((_, End::Returned | End::Err)));
-    let FoundInstances { instances, is_cut, unseen } =
-        report::instances(runtime, &actor, &record, returned, most).await?;
-    Ok(Traced {
-        run: run.clone(),
-        of: actor.of,
-        origin: record.term.origin,
-        key: record.key,
-        started_at,
-        ended,
-        instances,
-        is_whole: !is_cut && unseen.is_empty(),
-        is_seen: unseen.is_empty(),
+pub(crate) fn traced<'a>(
+    runtime: &'a Runtime,
+    run: &'a RunId,
+    row: &'a Row,
+    most: usize,
+) -> BoxFuture<'a, Result<Traced, Fault>> {
+    Box::pin(async move {
+        let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
+        let end = row.slots.get(&END).map(|end| codec::unpack_row::<Arrived>(end, "the end of a run"));
+        let started_at = record.term.started_at;
+        let ended =
+            end.transpose()?.map(|end| (started_at.saturating_add(end.stamp.at_ms), End::from(end.ended)));
+        let actor = Actor::client_or_sweep(run.clone(), record.term);
+        let returned = matches!(ended, Some((_, End::Returned | End::Err)));
+        let FoundInstances { instances, is_cut, unseen } =
+            report::instances(runtime, &actor, &record, returned, most).await?;
+        Ok(Traced {
+            run: run.clone(),
+            of: actor.of,
+            origin: record.term.origin,
+            key: record.key,
+            started_at,
+            ended,
+            instances,
+            is_whole: !is_cut && unseen.is_empty(),
+            is_seen: unseen.is_empty(),
+        })
     })
 }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use jointlambda_providers::Provider;
 use serde::{Deserialize, Serialize};
 
@@ -113,9 +113,11 @@ impl Runtime {
     }
 
     /// Asks every table that has not answered yet for its time. Unreachable tables are skipped.
-    pub(crate) async fn ask_all_times(&self) {
-        let unheard = self.clouds.iter().filter(|cloud| cloud.table.known_time().is_none());
-        join_all(unheard.map(|cloud| cloud.table.ask_time())).await;
+    pub(crate) fn ask_all_times(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let unheard = self.clouds.iter().filter(|cloud| cloud.table.known_time().is_none());
+            join_all(unheard.map(|cloud| cloud.table.ask_time())).await;
+        })
     }
 
     /// Whether a run is past its deadline according to all reachable tables. A single clock that is ahead

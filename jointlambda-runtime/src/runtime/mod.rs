@@ -21,7 +21,10 @@ use crate::{
     },
     error::Fault,
     id::DeploymentId,
-    lang::machine::{Code, Workflow},
+    lang::{
+        machine::{Code, Workflow},
+        untyped::AnyWorkflow,
+    },
     runtime::{batch_loads::BatchLoads, circuit_breaker::CircuitBreaker, resend_policy::Repeats},
     time::Timestamp,
     wire::{
@@ -92,15 +95,19 @@ impl Runtime {
     /// If the number of clouds differs from the definition's, or is over 64, or if the options have the
     /// definition of another workflow.
     pub fn new<W: Workflow>(clouds: impl Into<Arc<[Backend]>>, options: Options) -> Self {
-        let definition = options.definition_of::<W>();
-        assert_eq!(definition.name, W::definition().name, "the definition is made of the workflow's own");
-        let clouds = clouds.into();
+        Runtime::of(AnyWorkflow::of::<W>(), clouds.into(), options)
+    }
+
+    /// Like [`new`](Self::new), for a workflow whose type is not known.
+    pub fn of(workflow: AnyWorkflow, clouds: Arc<[Backend]>, options: Options) -> Self {
+        let definition = options.placement_of(workflow);
+        assert_eq!(definition.name, workflow.definition.name, "the definition is made of the workflow's own");
         assert_eq!(clouds.len(), definition.clouds.len(), "one backend per cloud of the workflow");
         assert!(clouds.len() <= CloudSet::MOST, "a workflow has at most {} clouds", CloudSet::MOST);
         let circuit_breaker = Arc::new(CircuitBreaker::of(clouds.len()));
         let tables = clouds.iter().map(|cloud| &*cloud.place);
         let deployment = DeploymentId::of(definition.name, definition.hash, tables);
-        let (code, here, wide) = (W::code(), definition.home, Arc::default());
+        let (code, here, wide) = (workflow.code, definition.home, Arc::default());
         let batch_loads = Arc::new(BatchLoads::of(definition));
         let processes = Arc::new(Processes::of(definition, |cloud| canonical_cloud(&clouds, cloud)));
         Runtime(Arc::new(Parts {

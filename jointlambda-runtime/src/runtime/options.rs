@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::pace::Pace;
 use crate::{
     definition::{Definition, fusion_plan::Fusion},
-    lang::machine::Workflow,
+    lang::{machine::Workflow, untyped::AnyWorkflow},
     wire::keys::Keys,
 };
 
@@ -102,7 +102,13 @@ impl Options {
 
     /// The workflow `W` as this deployment has it.
     pub fn definition_of<W: Workflow>(&self) -> &'static Definition {
-        self.placed.unwrap_or_else(W::definition)
+        self.placement_of(AnyWorkflow::of::<W>())
+    }
+
+    /// Like [`definition_of`](Self::definition_of), for a workflow whose type is not known.
+    #[doc(hidden)]
+    pub fn placement_of(&self, workflow: AnyWorkflow) -> &'static Definition {
+        self.placed.unwrap_or(workflow.definition)
     }
 
     /// The same for a simulation, where functions take as long as `pace` says.

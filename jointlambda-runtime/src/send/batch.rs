@@ -10,6 +10,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -65,71 +66,78 @@ pub(crate) struct Seal {
     pub(crate) event: EventId,
 }
 
-impl Sender<'_> {
+impl<'r> Sender<'r> {
     /// Adds a call, committed at `since`, to a batch, and makes sure that the batch is flushed. Idempotent.
     /// If the call is sent `again` and its batch is already under way, the call is also sent alone, because
     /// that batch may be lost.
-    pub(super) async fn gather(self, one: &Outgoing, since: Timestamp, again: bool) -> Result<(), Fault> {
-        let runtime = self.runtime;
-        let mut functions = runtime.definition.functions.iter();
-        let index = functions.position(|def| std::ptr::eq(def, one.function));
-        let unknown = || Fault::Poison(format!("`{}` is of another workflow", one.function.name));
-        let function = FunctionIndex::from(index.ok_or_else(unknown)?);
-        let (def, gathers) = runtime.batch_function(function)?;
-        let table = runtime.rows(def.on)?;
-        let (slot, member) = self.slot(one, def, gathers).await?;
-        let value = codec::pack_row(&member);
-        let Task::Call(Call { gathers: first, .. }) = one.envelope.task else {
-            return Err(Fault::Poison("only calls gather in batches".to_owned()));
-        };
-        let mut rows = batch_rows::rows(first);
-        let epoch = since / gathers.wait_ms.max(1);
-        let mut batch = Batch { function, epoch, index: rows.next().unwrap_or_default(), due: 0 };
-        let first = batch.index;
-        // The rows after the first one, read when they are needed.
-        let mut others: Option<VecDeque<u32>> = None;
-        let arrival = table.arrival(&one.envelope.term, slot, gathers.size);
-        let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
-        loop {
-            let key = batch_key(self.runtime, &batch);
-            let answer = table.arrive(&key, &arrival).await?;
-            if answer.fresh {
-                runtime.batch_loads.found(function, epoch, batch.index == first, answer.filled == 1);
-                if arrival.rule().step(answer.counters(), true, true) == Verdict::Due {
-                    return self.call_for(one, batch).await;
-                }
-                if answer.filled == 1 {
-                    batch.due = table.now().saturating_add(gathers.wait_ms);
-                    return self.call_for(one, batch).await;
-                }
-                return Ok(());
-            }
-            if !answer.closed {
-                let is_full = arrival.rule().is_due(answer.counters());
-                let row = match answer.row {
-                    Some(row) => row,
-                    None => table.get(&key).await?.unwrap_or_default(),
-                };
-                if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
-                    // The member is in the row. The copy that added it may have crashed right after that.
-                    if row.body.is_some() {
-                        return if again { self.invoke(one).await } else { Ok(()) };
+    pub(super) fn gather(
+        self,
+        one: &'r Outgoing,
+        since: Timestamp,
+        again: bool,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let runtime = self.runtime;
+            let mut functions = runtime.definition.functions.iter();
+            let index = functions.position(|def| std::ptr::eq(def, one.function));
+            let unknown = || Fault::Poison(format!("`{}` is of another workflow", one.function.name));
+            let function = FunctionIndex::from(index.ok_or_else(unknown)?);
+            let (def, gathers) = runtime.batch_function(function)?;
+            let table = runtime.rows(def.on)?;
+            let (slot, member) = self.slot(one, def, gathers).await?;
+            let value = codec::pack_row(&member);
+            let Task::Call(Call { gathers: first, .. }) = one.envelope.task else {
+                return Err(Fault::Poison("only calls gather in batches".to_owned()));
+            };
+            let mut rows = batch_rows::rows(first);
+            let epoch = since / gathers.wait_ms.max(1);
+            let mut batch = Batch { function, epoch, index: rows.next().unwrap_or_default(), due: 0 };
+            let first = batch.index;
+            // The rows after the first one, read when they are needed.
+            let mut others: Option<VecDeque<u32>> = None;
+            let arrival = table.arrival(&one.envelope.term, slot, gathers.size);
+            let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
+            loop {
+                let key = batch_key(self.runtime, &batch);
+                let answer = table.arrive(&key, &arrival).await?;
+                if answer.fresh {
+                    runtime.batch_loads.found(function, epoch, batch.index == first, answer.filled == 1);
+                    if arrival.rule().step(answer.counters(), true, true) == Verdict::Due {
+                        return self.call_for(one, batch).await;
                     }
-                    if !is_full {
+                    if answer.filled == 1 {
                         batch.due = table.now().saturating_add(gathers.wait_ms);
+                        return self.call_for(one, batch).await;
                     }
-                    return self.call_for(one, batch).await;
+                    return Ok(());
+                }
+                if !answer.closed {
+                    let is_full = arrival.rule().is_due(answer.counters());
+                    let row = match answer.row {
+                        Some(row) => row,
+                        None => table.get(&key).await?.unwrap_or_default(),
+                    };
+                    if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
+                        // The member is in the row. The copy that added it may have crashed right after that.
+                        if row.body.is_some() {
+                            return if again { self.invoke(one).await } else { Ok(()) };
+                        }
+                        if !is_full {
+                            batch.due = table.now().saturating_add(gathers.wait_ms);
+                        }
+                        return self.call_for(one, batch).await;
+                    }
+                }
+                let others = others.get_or_insert_with(|| rows.by_ref().collect());
+                match self.find_row_with_room(batch, others, gathers, (slot, &member)).await? {
+                    Some(index) => batch.index = index,
+                    None => {
+                        tracing::warn!(function = def.name, "no room in any batch of its time: sent alone");
+                        return self.invoke(one).await;
+                    }
                 }
             }
-            let others = others.get_or_insert_with(|| rows.by_ref().collect());
-            match self.find_row_with_room(batch, others, gathers, (slot, &member)).await? {
-                Some(index) => batch.index = index,
-                None => {
-                    tracing::warn!(function = def.name, "no room in any batch of its time: sent alone");
-                    return self.invoke(one).await;
-                }
-            }
-        }
+        })
     }
 
     /// Finds the first of these rows that has room for the member, or already has it. Removes that row and

@@ -17,6 +17,7 @@ use crate::{
     time::Timestamp,
     wire::envelope::{CloudSet, Task, Wait, Wake},
 };
+use futures_util::future::BoxFuture;
 
 /// The longest time by which an event may come too early for its function to wait. Platforms count delays in
 /// whole seconds, and the clocks of tables differ.
@@ -30,21 +31,29 @@ pub(crate) fn first_look(runtime: &Runtime, wait: &Wait, ends_at: Timestamp) -> 
 }
 
 /// Asks the platform for an event at the end of a wait, if the wait is precise and ends soon enough.
-pub(crate) async fn send(runtime: &Runtime, actor: &Actor, gate: &RowKey, wait: &Wait) {
-    let Some(until) = wait.until.filter(|_| wait.precise) else { return };
-    let Some(delay) = delay(runtime, until) else { return };
-    let task = Task::Wake(Wake { gate: gate.clone(), until });
-    let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
-    let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
-    let home = &runtime.clouds[usize::from(runtime.definition.home)];
-    let why = match home.functions.wake_after(wire, delay).await {
-        Invoked::Accepted => return,
-        Invoked::Throttled => "it throttles".to_owned(),
-        Invoked::Unavailable(why) | Invoked::Rejected(why) | Invoked::Denied(why) | Invoked::Unknown(why) => {
-            why
-        }
-    };
-    tracing::warn!(cloud = %home.name, why, "a precise wait may end up to a minute late: its event was not accepted");
+pub(crate) fn send<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    gate: &'a RowKey,
+    wait: &'a Wait,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let Some(until) = wait.until.filter(|_| wait.precise) else { return };
+        let Some(delay) = delay(runtime, until) else { return };
+        let task = Task::Wake(Wake { gate: gate.clone(), until });
+        let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
+        let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
+        let home = &runtime.clouds[usize::from(runtime.definition.home)];
+        let why = match home.functions.wake_after(wire, delay).await {
+            Invoked::Accepted => return,
+            Invoked::Throttled => "it throttles".to_owned(),
+            Invoked::Unavailable(why)
+            | Invoked::Rejected(why)
+            | Invoked::Denied(why)
+            | Invoked::Unknown(why) => why,
+        };
+        tracing::warn!(cloud = %home.name, why, "a precise wait may end up to a minute late: its event was not accepted");
+    })
 }
 
 /// Waits until a time has come according to all reachable tables, if that is soon. Returns whether it has

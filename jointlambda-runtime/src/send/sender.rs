@@ -2,7 +2,7 @@
 
 use std::{iter, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
 use crate::{
@@ -73,7 +73,7 @@ impl<'r> Sender<'r> {
     pub(crate) async fn send(self, one: &Outgoing) -> Result<(), Fault> {
         match one.mode {
             SendMode::Alone | SendMode::Again => self.invoke(one).await,
-            SendMode::Gather { since, again } => Box::pin(self.gather(one, since, again)).await,
+            SendMode::Gather { since, again } => self.gather(one, since, again).await,
         }
     }
 
@@ -87,63 +87,66 @@ impl<'r> Sender<'r> {
 
     /// Invokes a function on its own cloud, or on its failover clouds if that fails. Each request makes a
     /// separate event. A copy on another cloud has the same home row, so a lost answer does no harm.
-    pub(crate) async fn invoke(self, one: &Outgoing) -> Result<(), Fault> {
-        let keys = &self.runtime.options.keys;
-        let (mut wire, mut sends) = (keys.seal(one.function.name, one.envelope.encode()), one.envelope.event);
-        let mut is_first = true;
-        let mut cause = String::new();
-        let all = self.runtime.placements(one.function);
-        let count = all.len();
-        for round in 1..=ROUNDS {
-            let (mut refused, mut denied) = (0, 0);
-            let first = usize::from(matches!(one.mode, SendMode::Again));
-            let mut placements: Vec<_> = all.iter().copied().cycle().skip(first).take(count).collect();
-            self.runtime.circuit_breaker.sort(&mut placements);
-            for index in placements {
-                let cloud = self.runtime.cloud(index)?;
-                if !std::mem::take(&mut is_first) {
-                    sends = EventId::fresh();
-                    wire = Envelope::renamed(&wire, sends);
-                }
-                let function = one.function.name;
-                timing::point!("invoking", sends = sends.0, function = function);
-                let asked = Instant::now();
-                let invoked = cloud.functions.invoke(function, wire.clone()).await;
-                timing::point!("invoked", sends = sends.0, function = function);
-                match invoked {
-                    Invoked::Unavailable(_) | Invoked::Unknown(_) => {
-                        self.runtime.circuit_breaker.failed(index, asked.elapsed());
+    pub(crate) fn invoke(self, one: &'r Outgoing) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let keys = &self.runtime.options.keys;
+            let (mut wire, mut sends) =
+                (keys.seal(one.function.name, one.envelope.encode()), one.envelope.event);
+            let mut is_first = true;
+            let mut cause = String::new();
+            let all = self.runtime.placements(one.function);
+            let count = all.len();
+            for round in 1..=ROUNDS {
+                let (mut refused, mut denied) = (0, 0);
+                let first = usize::from(matches!(one.mode, SendMode::Again));
+                let mut placements: Vec<_> = all.iter().copied().cycle().skip(first).take(count).collect();
+                self.runtime.circuit_breaker.sort(&mut placements);
+                for index in placements {
+                    let cloud = self.runtime.cloud(index)?;
+                    if !std::mem::take(&mut is_first) {
+                        sends = EventId::fresh();
+                        wire = Envelope::renamed(&wire, sends);
                     }
-                    _ => self.runtime.circuit_breaker.answered(index),
-                }
-                match invoked {
-                    Invoked::Accepted => return Ok(()),
-                    Invoked::Throttled => cause = format!("{} throttles", cloud.name),
-                    Invoked::Unavailable(why) => cause = format!("{} is unavailable: {why}", cloud.name),
-                    Invoked::Unknown(why) => cause = format!("{} did not answer: {why}", cloud.name),
-                    Invoked::Rejected(why) => {
-                        cause = format!("{} refuses: {why}", cloud.name);
-                        refused += 1;
+                    let function = one.function.name;
+                    timing::point!("invoking", sends = sends.0, function = function);
+                    let asked = Instant::now();
+                    let invoked = cloud.functions.invoke(function, wire.clone()).await;
+                    timing::point!("invoked", sends = sends.0, function = function);
+                    match invoked {
+                        Invoked::Unavailable(_) | Invoked::Unknown(_) => {
+                            self.runtime.circuit_breaker.failed(index, asked.elapsed());
+                        }
+                        _ => self.runtime.circuit_breaker.answered(index),
                     }
-                    Invoked::Denied(why) => {
-                        cause = format!("{} refuses: {why}", cloud.name);
-                        denied += 1;
+                    match invoked {
+                        Invoked::Accepted => return Ok(()),
+                        Invoked::Throttled => cause = format!("{} throttles", cloud.name),
+                        Invoked::Unavailable(why) => cause = format!("{} is unavailable: {why}", cloud.name),
+                        Invoked::Unknown(why) => cause = format!("{} did not answer: {why}", cloud.name),
+                        Invoked::Rejected(why) => {
+                            cause = format!("{} refuses: {why}", cloud.name);
+                            refused += 1;
+                        }
+                        Invoked::Denied(why) => {
+                            cause = format!("{} refuses: {why}", cloud.name);
+                            denied += 1;
+                        }
                     }
+                    tracing::warn!(function = one.function.name, cloud = %cloud.name, cause, "not invoked");
                 }
-                tracing::warn!(function = one.function.name, cloud = %cloud.name, cause, "not invoked");
+                if refused == count {
+                    return Err(Fault::Bound(format!("failed to invoke {}: {cause}", one.function.name)));
+                }
+                // A deployment or a permission may take a minute. Another round now would not help.
+                if refused + denied == count {
+                    break;
+                }
+                if round < ROUNDS {
+                    BETWEEN_ROUNDS.pause(round).await;
+                }
             }
-            if refused == count {
-                return Err(Fault::Bound(format!("failed to invoke {}: {cause}", one.function.name)));
-            }
-            // A deployment or a permission may take a minute. Another round now would not help.
-            if refused + denied == count {
-                break;
-            }
-            if round < ROUNDS {
-                BETWEEN_ROUNDS.pause(round).await;
-            }
-        }
-        Err(Fault::Invoke { function: one.function.name.to_owned(), cause })
+            Err(Fault::Invoke { function: one.function.name.to_owned(), cause })
+        })
     }
 
     pub(crate) fn envelope(
@@ -167,24 +170,27 @@ impl<'r> Sender<'r> {
 
     /// Opens connections to the clouds of the next functions, while the user function runs. At the end of a
     /// branch, the next functions are those after its fan-in, because the last arrival invokes them.
-    pub(crate) async fn warm(self, node: &NodeDef, frames: &[Frame]) {
-        let (runtime, definition) = (self.runtime, self.runtime.definition);
-        let joins = frames.iter().rev().filter_map(|frame| definition.node(frame.join));
-        let mut clouds = Vec::new();
-        for ends in iter::once(node).chain(joins) {
-            // The calls of its line run here.
-            let line = definition.line_of(ends);
-            let inside = line.iter().filter_map(|&call| definition.node(call));
-            let nexts = iter::once(ends).chain(inside).flat_map(|node| node.next);
-            let nexts = nexts.filter(|&next| !line.contains(next)).filter_map(|&next| definition.node(next));
-            clouds.extend(nexts.map(|next| runtime.canonical_cloud(definition.home_of(next))));
-            if !ends.tail {
-                break;
+    pub(crate) fn warm(self, node: &'r NodeDef, frames: &'r [Frame]) -> BoxFuture<'r, ()> {
+        Box::pin(async move {
+            let (runtime, definition) = (self.runtime, self.runtime.definition);
+            let joins = frames.iter().rev().filter_map(|frame| definition.node(frame.join));
+            let mut clouds = Vec::new();
+            for ends in iter::once(node).chain(joins) {
+                // The calls of its line run here.
+                let line = definition.line_of(ends);
+                let inside = line.iter().filter_map(|&call| definition.node(call));
+                let nexts = iter::once(ends).chain(inside).flat_map(|node| node.next);
+                let nexts =
+                    nexts.filter(|&next| !line.contains(next)).filter_map(|&next| definition.node(next));
+                clouds.extend(nexts.map(|next| runtime.canonical_cloud(definition.home_of(next))));
+                if !ends.tail {
+                    break;
+                }
             }
-        }
-        clouds.sort_unstable();
-        clouds.dedup();
-        let backends = clouds.into_iter().filter_map(|cloud| runtime.cloud(cloud).ok());
-        join_all(backends.map(|cloud| cloud.functions.warm())).await;
+            clouds.sort_unstable();
+            clouds.dedup();
+            let backends = clouds.into_iter().filter_map(|cloud| runtime.cloud(cloud).ok());
+            join_all(backends.map(|cloud| cloud.functions.warm())).await;
+        })
     }
 }

@@ -12,7 +12,11 @@ use std::iter;
 pub(crate) use leaves::leaf_width;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
+use futures_util::{
+    StreamExt, TryStreamExt,
+    future::{BoxFuture, try_join_all},
+    stream,
+};
 
 use crate::{
     backoff::{self, CONCURRENCY},
@@ -104,96 +108,110 @@ impl<'r> Values<'r> {
 
     /// Reads the bytes of a value, from wherever it is stored.
     pub(crate) async fn fetch(self, of: &Incarnation, value: &Value) -> Result<Bytes, Fault> {
-        let stored = match value {
-            Value::Inline(bytes) | Value::Lasting(bytes, _) => return Ok(bytes.clone()),
-            Value::Stored(stored) => stored,
-        };
-        let bytes = match stored.place {
-            Place::Row | Place::Output => {
-                let key = RowKey::value(of, &stored.digest);
-                self.runtime.rows(stored.cloud)?.get(&key).await?.and_then(|row| row.body)
-            }
-            Place::Object | Place::Result => {
-                let (objects, key) = (&self.runtime.cloud(stored.cloud)?.objects, object_key(of, stored));
-                backoff::store(|| objects.get(&key, stored.len as usize)).await?
-            }
-        };
-        content(stored, bytes)
+        match value {
+            Value::Inline(bytes) | Value::Lasting(bytes, _) => Ok(bytes.clone()),
+            Value::Stored(stored) => self.fetch_stored(of, stored).await,
+        }
+    }
+
+    fn fetch_stored(self, of: &'r Incarnation, stored: &'r Stored) -> BoxFuture<'r, Result<Bytes, Fault>> {
+        Box::pin(async move {
+            let bytes = match stored.place {
+                Place::Row | Place::Output => {
+                    let key = RowKey::value(of, &stored.digest);
+                    self.runtime.rows(stored.cloud)?.get(&key).await?.and_then(|row| row.body)
+                }
+                Place::Object | Place::Result => {
+                    let (objects, key) = (&self.runtime.cloud(stored.cloud)?.objects, object_key(of, stored));
+                    backoff::store(|| objects.get(&key, stored.len as usize)).await?
+                }
+            };
+            content(stored, bytes)
+        })
     }
 
     /// Reads the values that arrived at a fan-in, in order. One request reads many rows of the home table.
-    pub(crate) async fn fetch_outputs(
+    pub(crate) fn fetch_outputs(
         self,
-        of: &Incarnation,
+        of: &'r Incarnation,
         home: CloudIndex,
         values: Vec<Value>,
-    ) -> Result<Vec<Bytes>, Fault> {
-        let in_row = |value: &Value| match value {
-            Value::Stored(stored) if stored.place == Place::Output && stored.cloud == home => Some(*stored),
-            _ => None,
-        };
-        let keys: Vec<_> =
-            values.iter().filter_map(in_row).map(|stored| RowKey::value(of, &stored.digest)).collect();
-        let mut rows = Vec::new().into_iter();
-        if !keys.is_empty() {
-            rows = self.runtime.rows(home)?.get_many(&keys).await?.into_iter();
-        }
-        stream::iter(values)
-            .map(|value| {
-                let read = in_row(&value).map(|stored| (stored, rows.next().flatten()));
-                async move {
-                    match read {
-                        Some((stored, row)) => content(&stored, row.and_then(|row| row.body)),
-                        None => self.fetch(of, &value).await,
-                    }
+    ) -> BoxFuture<'r, Result<Vec<Bytes>, Fault>> {
+        Box::pin(async move {
+            let in_row = |value: &Value| match value {
+                Value::Stored(stored) if stored.place == Place::Output && stored.cloud == home => {
+                    Some(*stored)
                 }
-            })
-            .buffered(CONCURRENCY)
-            .try_collect()
-            .await
+                _ => None,
+            };
+            let keys: Vec<_> =
+                values.iter().filter_map(in_row).map(|stored| RowKey::value(of, &stored.digest)).collect();
+            let mut rows = Vec::new().into_iter();
+            if !keys.is_empty() {
+                rows = self.runtime.rows(home)?.get_many(&keys).await?.into_iter();
+            }
+            stream::iter(values)
+                .map(|value| {
+                    let read = in_row(&value).map(|stored| (stored, rows.next().flatten()));
+                    async move {
+                        match read {
+                            Some((stored, row)) => content(&stored, row.and_then(|row| row.body)),
+                            None => self.fetch(of, &value).await,
+                        }
+                    }
+                })
+                .buffered(CONCURRENCY)
+                .try_collect()
+                .await
+        })
     }
 
     /// Stores the bytes of a value in `cloud`, unless they are already there.
-    pub(crate) async fn store(
+    pub(crate) fn store(
         self,
-        actor: &Actor,
+        actor: &'r Actor,
         bytes: Bytes,
         cloud: CloudIndex,
         place: Place,
-    ) -> Result<Value, Fault> {
-        let stored = named(&bytes, cloud, place)?;
-        match place {
-            Place::Row | Place::Output => {
-                let key = RowKey::value(&actor.of, &stored.digest);
-                self.runtime.rows(cloud)?.create(&key, &actor.term, bytes).await?;
+    ) -> BoxFuture<'r, Result<Value, Fault>> {
+        Box::pin(async move {
+            let stored = named(&bytes, cloud, place)?;
+            match place {
+                Place::Row | Place::Output => {
+                    let key = RowKey::value(&actor.of, &stored.digest);
+                    self.runtime.rows(cloud)?.create(&key, &actor.term, bytes).await?;
+                }
+                Place::Object | Place::Result => {
+                    actor.note_object(cloud);
+                    let (objects, key) =
+                        (&self.runtime.cloud(cloud)?.objects, object_key(&actor.of, &stored));
+                    backoff::store(|| objects.put(&key, bytes.clone())).await?;
+                }
             }
-            Place::Object | Place::Result => {
-                actor.note_object(cloud);
-                let (objects, key) = (&self.runtime.cloud(cloud)?.objects, object_key(&actor.of, &stored));
-                backoff::store(|| objects.put(&key, bytes.clone())).await?;
-            }
-        }
-        Ok(Value::Stored(stored))
+            Ok(Value::Stored(stored))
+        })
     }
 
     /// Deletes objects of a run from some clouds.
-    pub(crate) async fn delete(
+    pub(crate) fn delete(
         self,
-        of: &Incarnation,
+        of: &'r Incarnation,
         which: ObjectsOf,
         from: CloudSet,
-    ) -> Result<(), Fault> {
-        let runtime = self.runtime;
-        let clouds = || (0..runtime.clouds.len()).map(CloudIndex::from);
-        let from: CloudSet = clouds()
-            .filter(|&cloud| from.contains(cloud))
-            .map(|cloud| runtime.canonical_cloud(cloud))
-            .collect();
-        for cloud in clouds().filter(|&cloud| from.contains(cloud)) {
-            let objects = &runtime.cloud(cloud)?.objects;
-            backoff::store(|| objects.delete_run(of, which)).await?;
-        }
-        Ok(())
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let runtime = self.runtime;
+            let clouds = || (0..runtime.clouds.len()).map(CloudIndex::from);
+            let from: CloudSet = clouds()
+                .filter(|&cloud| from.contains(cloud))
+                .map(|cloud| runtime.canonical_cloud(cloud))
+                .collect();
+            for cloud in clouds().filter(|&cloud| from.contains(cloud)) {
+                let objects = &runtime.cloud(cloud)?.objects;
+                backoff::store(|| objects.delete_run(of, which)).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Checks that the object store of a cloud can be read, with a single request.
@@ -204,20 +222,22 @@ impl<'r> Values<'r> {
     /// Stores the large parts of a continuation, so that every resulting envelope fits the limit of every
     /// cloud that may receive it. Adds the clouds used to `objects`. Also decides in which rows the branches
     /// of its fan-outs arrive.
-    pub(crate) async fn fit(
+    pub(crate) fn fit(
         self,
-        actor: &Actor,
-        frames: &[Frame],
-        continuation: &mut Continuation,
-        objects: &mut CloudSet,
-    ) -> Result<(), Fault> {
-        continuation.visit_inner_first(&mut |fork| self.lay_out(fork))?;
-        let lasting = self.find_lasting(continuation);
-        self.store_large(actor, lasting, objects).await?;
-        let around = frames.iter().map(|frame| shared_len(frame) + FRAME_OVERHEAD).sum();
-        let large = self.find_large(frames.is_empty(), around, continuation);
-        self.store_large(actor, large, objects).await?;
-        self.store_successors(actor, continuation, objects).await
+        actor: &'r Actor,
+        frames: &'r [Frame],
+        continuation: &'r mut Continuation,
+        objects: &'r mut CloudSet,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            continuation.visit_inner_first(&mut |fork| self.lay_out(fork))?;
+            let lasting = self.find_lasting(continuation);
+            self.store_large(actor, lasting, objects).await?;
+            let around = frames.iter().map(|frame| shared_len(frame) + FRAME_OVERHEAD).sum();
+            let large = self.find_large(frames.is_empty(), around, continuation);
+            self.store_large(actor, large, objects).await?;
+            self.store_successors(actor, continuation, objects).await
+        })
     }
 
     /// Stores these values, and replaces each by a reference. Adds the clouds used to `objects`.
@@ -343,7 +363,7 @@ impl<'r> Values<'r> {
         if self.fits_row(&body, home) {
             return Ok((body, None));
         }
-        let value = Box::pin(self.store(actor, body, home, Place::Object)).await?;
+        let value = self.store(actor, body, home, Place::Object).await?;
         Ok((Bytes::new(), Some(value)))
     }
 
@@ -378,10 +398,10 @@ impl<'r> Values<'r> {
         let bytes = self.fetch(&actor.of, value).await?;
         *value = if value.wire_len() > row_bound(prices) {
             arrived.objects |= CloudSet::of(home);
-            Box::pin(self.store(actor, bytes, home, Place::Object)).await?
+            self.store(actor, bytes, home, Place::Object).await?
         } else {
             let output = Output { join: *join, path: path(frames, &[]), value: bytes };
-            Box::pin(self.store(actor, codec::pack_row(&output), home, Place::Output)).await?
+            self.store(actor, codec::pack_row(&output), home, Place::Output).await?
         };
         Ok(())
     }

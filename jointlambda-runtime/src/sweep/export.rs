@@ -1,7 +1,7 @@
 //! Exports runs that have ended. Until then they are in a part of the run index of their own, so that a collector that is
 //! down or slow holds up no run that is open.
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::BoxFuture, stream};
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{AT_ONCE, DAY_MS, Limits, PAGE, Sweeper, Swept};
@@ -31,21 +31,27 @@ pub(super) struct Turn {
     pub(super) next: Timestamp,
 }
 
-impl Sweeper<'_> {
+impl<'r> Sweeper<'r> {
     /// Exports the runs that this sweep has found to have ended, and then those that wait since an earlier one.
-    pub(super) async fn export_ended(self, found: Vec<Turn>, limits: Limits) -> Result<Swept, Fault> {
-        let found = found.into_iter().map(|turn| (turn.key, Some(turn.next))).collect();
-        let mut swept = self.export_all(found, limits.until).await;
-        let mut scan = self.timers.scan(Band::Ended);
-        while self.ready(limits.until).is_ok() && scan.seen() < limits.runs {
-            let due = scan.next_page(PAGE.min(limits.runs - scan.seen())).await?;
-            if due.is_empty() {
-                break;
+    pub(super) fn export_ended(
+        self,
+        found: Vec<Turn>,
+        limits: Limits,
+    ) -> BoxFuture<'r, Result<Swept, Fault>> {
+        Box::pin(async move {
+            let found = found.into_iter().map(|turn| (turn.key, Some(turn.next))).collect();
+            let mut swept = self.export_all(found, limits.until).await;
+            let mut scan = self.timers.scan(Band::Ended);
+            while self.ready(limits.until).is_ok() && scan.seen() < limits.runs {
+                let due = scan.next_page(PAGE.min(limits.runs - scan.seen())).await?;
+                if due.is_empty() {
+                    break;
+                }
+                let due = due.into_iter().map(|key| (key, None)).collect();
+                swept.add(self.export_all(due, limits.until).await);
             }
-            let due = due.into_iter().map(|key| (key, None)).collect();
-            swept.add(self.export_all(due, limits.until).await);
-        }
-        Ok(swept)
+            Ok(swept)
+        })
     }
 
     async fn export_all(self, runs: Vec<(RowKey, Option<Timestamp>)>, until: Option<Instant>) -> Swept {

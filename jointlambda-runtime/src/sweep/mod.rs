@@ -8,7 +8,7 @@ mod export;
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::BoxFuture, stream};
 use tokio::time::Instant;
 
 use crate::{
@@ -167,30 +167,32 @@ impl<'r> Sweeper<'r> {
         }
     }
 
-    async fn sweep(self, max_runs: usize, time: Option<Duration>) -> Result<Swept, Fault> {
-        let began = Instant::now();
-        // The table's time decides what is due. A new process with a slow clock would otherwise find nothing.
-        self.rows.learn_time().await?;
-        let used = time.map(|time| time / 100 * USED_PERCENT);
-        let after = |percent| used.map(|used| began + used / 100 * percent);
-        let is_exported = self.runtime.options.is_exported;
-        let open_until = after(if is_exported { OPEN_PERCENT } else { 100 });
-        let mut woken = self.wake(max_runs, after(WAITS_PERCENT)).await?;
-        let young = Limits { runs: max_runs, until: after(YOUNG_PERCENT) };
-        let mut looked = self.sweep_band(Band::Young, young).await?;
-        let old = Limits { runs: max_runs - looked.swept.runs, until: open_until };
-        looked.add(self.sweep_band(Band::Old, old).await?);
-        // Very many waits may have ended at one time. If none had, the index is not read again.
-        if used.is_some() && woken > 0 {
-            woken += self.wake(max_runs, open_until).await?;
-        }
-        let SweepResult { mut swept, ended } = looked;
-        swept.woken += woken;
-        if is_exported {
-            swept.add(self.export_ended(ended, Limits { runs: max_runs, until: after(100) }).await?);
-        }
-        self.runtime.log_clocks_apart();
-        Ok(swept)
+    fn sweep(self, max_runs: usize, time: Option<Duration>) -> BoxFuture<'r, Result<Swept, Fault>> {
+        Box::pin(async move {
+            let began = Instant::now();
+            // The table's time decides what is due. A new process with a slow clock would otherwise find nothing.
+            self.rows.learn_time().await?;
+            let used = time.map(|time| time / 100 * USED_PERCENT);
+            let after = |percent| used.map(|used| began + used / 100 * percent);
+            let is_exported = self.runtime.options.is_exported;
+            let open_until = after(if is_exported { OPEN_PERCENT } else { 100 });
+            let mut woken = self.wake(max_runs, after(WAITS_PERCENT)).await?;
+            let young = Limits { runs: max_runs, until: after(YOUNG_PERCENT) };
+            let mut looked = self.sweep_band(Band::Young, young).await?;
+            let old = Limits { runs: max_runs - looked.swept.runs, until: open_until };
+            looked.add(self.sweep_band(Band::Old, old).await?);
+            // Very many waits may have ended at one time. If none had, the index is not read again.
+            if used.is_some() && woken > 0 {
+                woken += self.wake(max_runs, open_until).await?;
+            }
+            let SweepResult { mut swept, ended } = looked;
+            swept.woken += woken;
+            if is_exported {
+                swept.add(self.export_ended(ended, Limits { runs: max_runs, until: after(100) }).await?);
+            }
+            self.runtime.log_clocks_apart();
+            Ok(swept)
+        })
     }
 
     async fn wake(self, most: usize, until: Option<Instant>) -> Result<usize, Fault> {

@@ -14,6 +14,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -79,23 +80,25 @@ fn signing_name(function: &str) -> String {
 ///
 /// # Errors
 /// The call has failed for good, or this delivery has failed and the platform makes another one.
-pub(crate) async fn schedule_retry(
-    runtime: &Runtime,
-    instance: &Instance,
-    call: &Call,
+pub(crate) fn schedule_retry<'a>(
+    runtime: &'a Runtime,
+    instance: &'a Instance,
+    call: &'a Call,
     again: Again,
-) -> Result<Option<Outcome>, Fault> {
-    let Again { wait, last, made, by } = again;
-    match tokio::time::timeout_at(by, note(runtime, instance, call, wait)).await {
-        Ok(Ok(true)) => Ok(None),
-        Ok(Ok(false)) => last.map(Some).map_err(|fault| fault.after(made)),
-        Ok(Err(fault)) => Err(fault),
-        Err(_) => {
-            let function = runtime.callee(call.node)?.1.name.to_owned();
-            let given_ms = instance.actor.took_ms();
-            Err(last.err().unwrap_or(Fault::OutOfTime { function, given_ms }))
+) -> BoxFuture<'a, Result<Option<Outcome>, Fault>> {
+    Box::pin(async move {
+        let Again { wait, last, made, by } = again;
+        match tokio::time::timeout_at(by, note(runtime, instance, call, wait)).await {
+            Ok(Ok(true)) => Ok(None),
+            Ok(Ok(false)) => last.map(Some).map_err(|fault| fault.after(made)),
+            Ok(Err(fault)) => Err(fault),
+            Err(_) => {
+                let function = runtime.callee(call.node)?.1.name.to_owned();
+                let given_ms = instance.actor.took_ms();
+                Err(last.err().unwrap_or(Fault::OutOfTime { function, given_ms }))
+            }
         }
-    }
+    })
 }
 
 /// Records that a call is to be sent again after a wait. Returns whether its run will still be open then.
@@ -147,77 +150,87 @@ async fn kept(runtime: &Runtime, instance: &Instance, call: &Call) -> Result<Kep
 ///
 /// # Errors
 /// The call could not be sent. The row is still in the run index.
-pub(crate) async fn send(runtime: &Runtime, key: &RowKey, row: &Row) -> Result<bool, Fault> {
-    let (rows, timers, decider) = (runtime.home_rows(), Timers::of(runtime), Decider::of(runtime));
-    let now = rows.now();
-    // The index may be out of date.
-    let (Some(body), true) = (&row.body, row.check_at.is_some_and(|at| at <= now)) else { return Ok(false) };
-    let Kept { run, term, envelope, proof } = codec::unpack_row(body, "a call that is tried again")?;
-    let actor = Actor::client_or_sweep(run, term);
-    let cancel = async || timers.cancel(key, &term, SPARE_SLOT).await.map(|()| false);
-    let objects = match envelope {
-        Value::Stored(stored) => CloudSet::of(stored.cloud),
-        Value::Inline(_) | Value::Lasting(..) => CloudSet::NONE,
-    };
-    if decider.cleaner.is_over(&actor, objects).await? {
-        return cancel().await;
-    }
-    let wire = decider.values.fetch(&actor.of, &envelope).await?;
-    let envelope = Envelope::decode(&wire, runtime.definition, runtime.deployment)?;
-    let Task::Call(call) = &envelope.task else {
-        return Err(Fault::Poison("only calls are tried again".to_owned()));
-    };
-    let function = runtime.callee(call.node)?.1;
-    if !runtime.options.keys.accept(&signing_name(function.name), &wire, &proof) {
-        tracing::error!(
-            function = function.name,
-            "a call to be tried again is not signed with the workflow's secret"
-        );
-        // The walk through its run sends the call.
-        return cancel().await;
-    }
-    let is_decided = decider.settled(&Instance::of_call(&actor, &envelope, call)).await?.is_some();
-    if is_decided || is_late(decider, &actor, &envelope.frames).await? {
-        if objects.is_empty() {
+pub(crate) fn send<'a>(
+    runtime: &'a Runtime,
+    key: &'a RowKey,
+    row: &'a Row,
+) -> BoxFuture<'a, Result<bool, Fault>> {
+    Box::pin(async move {
+        let (rows, timers, decider) = (runtime.home_rows(), Timers::of(runtime), Decider::of(runtime));
+        let now = rows.now();
+        // The index may be out of date.
+        let (Some(body), true) = (&row.body, row.check_at.is_some_and(|at| at <= now)) else {
+            return Ok(false);
+        };
+        let Kept { run, term, envelope, proof } = codec::unpack_row(body, "a call that is tried again")?;
+        let actor = Actor::client_or_sweep(run, term);
+        let cancel = async || timers.cancel(key, &term, SPARE_SLOT).await.map(|()| false);
+        let objects = match envelope {
+            Value::Stored(stored) => CloudSet::of(stored.cloud),
+            Value::Inline(_) | Value::Lasting(..) => CloudSet::NONE,
+        };
+        if decider.cleaner.is_over(&actor, objects).await? {
             return cancel().await;
         }
-        // The next functions may not know of the object, so this row keeps track of it until the run has
-        // ended.
-        let next = now.saturating_add(runtime.pause(now.saturating_sub(term.started_at)));
-        return timers.set(key, Timer::Retry, next, now).await.map(|()| false);
-    }
-    let (mode, since) = match (Phase::of(row), row.looked_at) {
-        (Phase::UnderWay, Some(sent_at)) => (SendMode::Again, sent_at),
-        _ => (SendMode::Alone, now),
-    };
-    // Sweeps of several clouds may have read the same row, and two copies would be two attempts. So the sweep that
-    // claims the next slot sends the call. If it crashes, the next sweep claims the slot after that.
-    if !rows.claim(key, &term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
-        return Ok(false);
-    }
-    // This comes first, so that no other sweep also sends the call if this one crashes.
-    timers.set(key, Timer::Retry, runtime.repeats(function).next(since, now), since).await?;
-    let envelope = Envelope { event: EventId::fresh(), again: true, ..envelope };
-    Sender::of(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
+        let wire = decider.values.fetch(&actor.of, &envelope).await?;
+        let envelope = Envelope::decode(&wire, runtime.definition, runtime.deployment)?;
+        let Task::Call(call) = &envelope.task else {
+            return Err(Fault::Poison("only calls are tried again".to_owned()));
+        };
+        let function = runtime.callee(call.node)?.1;
+        if !runtime.options.keys.accept(&signing_name(function.name), &wire, &proof) {
+            tracing::error!(
+                function = function.name,
+                "a call to be tried again is not signed with the workflow's secret"
+            );
+            // The walk through its run sends the call.
+            return cancel().await;
+        }
+        let is_decided = decider.settled(&Instance::of_call(&actor, &envelope, call)).await?.is_some();
+        if is_decided || is_late(decider, &actor, &envelope.frames).await? {
+            if objects.is_empty() {
+                return cancel().await;
+            }
+            // The next functions may not know of the object, so this row keeps track of it until the run has
+            // ended.
+            let next = now.saturating_add(runtime.pause(now.saturating_sub(term.started_at)));
+            return timers.set(key, Timer::Retry, next, now).await.map(|()| false);
+        }
+        let (mode, since) = match (Phase::of(row), row.looked_at) {
+            (Phase::UnderWay, Some(sent_at)) => (SendMode::Again, sent_at),
+            _ => (SendMode::Alone, now),
+        };
+        // Sweeps of several clouds may have read the same row, and two copies would be two attempts. So the sweep that
+        // claims the next slot sends the call. If it crashes, the next sweep claims the slot after that.
+        if !rows.claim(key, &term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
+            return Ok(false);
+        }
+        // This comes first, so that no other sweep also sends the call if this one crashes.
+        timers.set(key, Timer::Retry, runtime.repeats(function).next(since, now), since).await?;
+        let envelope = Envelope { event: EventId::fresh(), again: true, ..envelope };
+        Sender::of(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
+    })
 }
 
 /// The state of an open call that its own row sends again. `None` for any other call.
-pub(crate) async fn phase(
-    runtime: &Runtime,
-    instance: &Instance,
-    function: &FunctionDef,
-) -> Result<Option<Phase>, Fault> {
-    let line = runtime.definition.line_of(runtime.node(instance.node)?);
-    let is_tried_again =
-        |&inside: &NodeIndex| runtime.callee(inside).is_ok_and(|(_, of)| of.is_tried_again());
-    if !function.is_tried_again() && !line.iter().any(is_tried_again) {
-        return Ok(None);
-    }
-    let rows = runtime.home_rows();
-    let Some(row) = rows.get(&instance.row().later()).await? else { return Ok(None) };
-    let now = rows.now();
-    let is_looked_after = row.check_at.is_some_and(|at| now < at.saturating_add(LATE_MS));
-    Ok(is_looked_after.then(|| Phase::of(&row)))
+pub(crate) fn phase<'a>(
+    runtime: &'a Runtime,
+    instance: &'a Instance,
+    function: &'a FunctionDef,
+) -> BoxFuture<'a, Result<Option<Phase>, Fault>> {
+    Box::pin(async move {
+        let line = runtime.definition.line_of(runtime.node(instance.node)?);
+        let is_tried_again =
+            |&inside: &NodeIndex| runtime.callee(inside).is_ok_and(|(_, of)| of.is_tried_again());
+        if !function.is_tried_again() && !line.iter().any(is_tried_again) {
+            return Ok(None);
+        }
+        let rows = runtime.home_rows();
+        let Some(row) = rows.get(&instance.row().later()).await? else { return Ok(None) };
+        let now = rows.now();
+        let is_looked_after = row.check_at.is_some_and(|at| now < at.saturating_add(LATE_MS));
+        Ok(is_looked_after.then(|| Phase::of(&row)))
+    })
 }
 
 /// Whether a fan-in that does not wait for all of its branches has continued without the call. Then no sweep

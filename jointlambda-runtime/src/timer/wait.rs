@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::BoxFuture, stream};
 use tokio::time::Instant;
 
 use crate::{
@@ -67,43 +67,47 @@ impl<'r> Waker<'r> {
 
     /// Continues from a wait, for an event that arrives at the wait's time. A sweep does the same, up to a
     /// minute later.
-    pub(crate) async fn wake_at(self, wake: &Wake) -> Result<(), Fault> {
-        for _ in 0..LOOKS {
-            if !delayed::wait_until(self.runtime, wake.until).await? {
-                break;
+    pub(crate) fn wake_at(self, wake: &'r Wake) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            for _ in 0..LOOKS {
+                if !delayed::wait_until(self.runtime, wake.until).await? {
+                    break;
+                }
+                let row = self.rows.get(&wake.gate).await?;
+                // If the wait is no longer in the run index, the run has continued.
+                let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
+                if self.wake(&wake.gate, row).await? {
+                    break;
+                }
             }
-            let row = self.rows.get(&wake.gate).await?;
-            // If the wait is no longer in the run index, the run has continued.
-            let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
-            if self.wake(&wake.gate, row).await? {
-                break;
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Continues from up to `most` due waits, until `until`. Returns from how many.
     ///
     /// # Errors
     /// The run index cannot be read.
-    pub(crate) async fn wake_due(self, most: usize, until: Option<Instant>) -> Result<usize, Fault> {
-        let (mut scan, mut woken) = (self.timers.scan(Band::Waits), 0);
-        while scan.seen() < most && !is_past(until) {
-            let due = scan.next_page(PAGE.min(most - scan.seen())).await?;
-            if due.is_empty() {
-                break;
-            }
-            let rows = self.rows.get_many(&due).await?;
-            let looks = due.into_iter().zip(rows).map(|(key, row)| async move {
-                match row {
-                    Some(row) if !is_past(until) => self.look_at(&key, row).await,
-                    _ => false,
+    pub(crate) fn wake_due(self, most: usize, until: Option<Instant>) -> BoxFuture<'r, Result<usize, Fault>> {
+        Box::pin(async move {
+            let (mut scan, mut woken) = (self.timers.scan(Band::Waits), 0);
+            while scan.seen() < most && !is_past(until) {
+                let due = scan.next_page(PAGE.min(most - scan.seen())).await?;
+                if due.is_empty() {
+                    break;
                 }
-            });
-            let looks = stream::iter(looks).buffer_unordered(CONCURRENCY);
-            woken += looks.fold(0_usize, async |all, is_woken| all + usize::from(is_woken)).await;
-        }
-        Ok(woken)
+                let rows = self.rows.get_many(&due).await?;
+                let looks = due.into_iter().zip(rows).map(|(key, row)| async move {
+                    match row {
+                        Some(row) if !is_past(until) => self.look_at(&key, row).await,
+                        _ => false,
+                    }
+                });
+                let looks = stream::iter(looks).buffer_unordered(CONCURRENCY);
+                woken += looks.fold(0_usize, async |all, is_woken| all + usize::from(is_woken)).await;
+            }
+            Ok(woken)
+        })
     }
 
     /// Continues from a wait that is due according to the index. A wait that fails does not delay others.
@@ -140,38 +144,40 @@ impl<'r> Waker<'r> {
 
     /// Continues from the wait with this gate row, if it is due. The row then leaves the run index. Returns
     /// whether the wait was due.
-    pub(crate) async fn wake(self, key: &RowKey, row: Row) -> Result<bool, Fault> {
-        let Some(body) = &row.body else { return Ok(false) };
-        let waiting: Waiting = codec::unpack_row(body, "a wait")?;
-        if waiting.deployment != self.runtime.deployment {
-            return Ok(false);
-        }
-        waiting.check(self.runtime.definition)?;
-        let actor = Actor::from_wait(waiting.run.clone(), waiting.term);
-        let run = self.rows.run_of(&actor).await?;
-        let is_cancelled = run.as_ref().is_some_and(|run| run.slots.contains_key(&CANCEL));
-        if is_cancelled || run.is_none_or(|run| run.slots.contains_key(&END)) {
-            if is_cancelled {
-                // The client that marked the run may have crashed before it scheduled a sweep for it.
-                self.schedule_sweep(&actor, &waiting).await?;
+    pub(crate) fn wake(self, key: &'r RowKey, row: Row) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let Some(body) = &row.body else { return Ok(false) };
+            let waiting: Waiting = codec::unpack_row(body, "a wait")?;
+            if waiting.deployment != self.runtime.deployment {
+                return Ok(false);
             }
+            waiting.check(self.runtime.definition)?;
+            let actor = Actor::from_wait(waiting.run.clone(), waiting.term);
+            let run = self.rows.run_of(&actor).await?;
+            let is_cancelled = run.as_ref().is_some_and(|run| run.slots.contains_key(&CANCEL));
+            if is_cancelled || run.is_none_or(|run| run.slots.contains_key(&END)) {
+                if is_cancelled {
+                    // The client that marked the run may have crashed before it scheduled a sweep for it.
+                    self.schedule_sweep(&actor, &waiting).await?;
+                }
+                self.gates.close(&waiting).await?;
+                return Ok(false);
+            }
+            // After the deadline, a sweep fails the run.
+            let is_overdue = self.runtime.is_past(&waiting.term).await;
+            let arrived = if is_overdue { None } else { self.due_with(&actor, &waiting, &row).await? };
+            let Some(arrived) = arrived else {
+                self.postpone_look(&actor, key, &waiting, &row).await?;
+                return Ok(false);
+            };
+            let Waiting { frames, frame, objects, .. } = &waiting;
+            let join = Instance::new(&actor, frames.clone(), frame.join, frame.turns.clone(), *objects);
+            let done = dispatch::fire(self.runtime, self.decider.full_of(join, frame, &arrived)).await;
+            self.decider.cleaner.unless_ended(&actor, done).await?;
+            self.schedule_sweep(&actor, &waiting).await?;
             self.gates.close(&waiting).await?;
-            return Ok(false);
-        }
-        // After the deadline, a sweep fails the run.
-        let is_overdue = self.runtime.is_past(&waiting.term).await;
-        let arrived = if is_overdue { None } else { self.due_with(&actor, &waiting, &row).await? };
-        let Some(arrived) = arrived else {
-            self.postpone_look(&actor, key, &waiting, &row).await?;
-            return Ok(false);
-        };
-        let Waiting { frames, frame, objects, .. } = &waiting;
-        let join = Instance::new(&actor, frames.clone(), frame.join, frame.turns.clone(), *objects);
-        let done = dispatch::fire(self.runtime, self.decider.full_of(join, frame, &arrived)).await;
-        self.decider.cleaner.unless_ended(&actor, done).await?;
-        self.schedule_sweep(&actor, &waiting).await?;
-        self.gates.close(&waiting).await?;
-        Ok(true)
+            Ok(true)
+        })
     }
 
     /// The arrivals at a wait, if it is due. If its time has come, timeouts replace missing answers until it

@@ -8,7 +8,7 @@ use std::{
 use jointlambda::{Client, Embedded, Options, prelude::*};
 use jointlambda_deploy::callbacks::Callbacks;
 use jointlambda_local::LocalClouds;
-use jointlambda_runtime::Runtime;
+use jointlambda_runtime::{Runtime, untyped::AnyWorkflow};
 
 /// The answer that the workflow waits for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -58,7 +58,7 @@ static ADDRESS: LazyLock<Address> = LazyLock::new(|| {
             }
             tokio::task::yield_now().await;
         };
-        (Callbacks::of::<Asking>(clouds.backends_for_client(), Options::default()), ticket)
+        (Callbacks::of(AnyWorkflow::of::<Asking>(), clouds.backends_for_client(), Options::default()), ticket)
     });
     Address { threads, callbacks, ticket }
 });

@@ -6,7 +6,7 @@ use clap::{Args, Command};
 use serde::Serialize;
 
 use super::{
-    Platforms,
+    App,
     args::program_name,
     exit::{FAILED, Trouble, one_line},
     figures, json,
@@ -20,7 +20,6 @@ use jointlambda_runtime::{
     client::{Answers, Client, RunError, RunReport, Status, Which},
     definition::Definition,
     error::StoreError,
-    machine::Workflow,
 };
 
 /// How many open runs are checked.
@@ -115,9 +114,9 @@ struct Seen {
 }
 
 impl Seen {
-    async fn by<W: Workflow>(client: &Client<W>, args: &DoctorArgs) -> Result<Self, RunError> {
+    async fn by(client: &Client, args: &DoctorArgs, app: &App) -> Result<Self, RunError> {
         let answers = client.answers().await;
-        let home = usize::from(W::definition().home);
+        let home = usize::from(app.definition().home);
         let mut seen = Seen {
             secrets: client.secrets(),
             clocks_apart: client.clocks_apart(),
@@ -150,11 +149,11 @@ impl Seen {
     }
 }
 
-pub(super) fn doctor<W: Workflow>(args: &DoctorArgs, platforms: Platforms) -> Result<ExitCode, Trouble> {
-    let ask = async |client: &Client<W>| Seen::by(client, args).await;
-    let definition = W::definition();
+pub(super) fn doctor(args: &DoctorArgs, app: &App) -> Result<ExitCode, Trouble> {
+    let ask = async |client: &Client| Seen::by(client, args, app).await;
+    let definition = app.definition();
     // The settings say which clouds to ask.
-    let seen = runtime()?.block_on(args.at.ask(platforms, Use::Look, ask))?;
+    let seen = runtime()?.block_on(args.at.ask(app, Use::Look, ask))?;
     let seen = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", program_name(definition), args.at.words().unwrap_or_default());
     let findings = findings(definition, &seen, args.at.store.is_some(), &command, now());

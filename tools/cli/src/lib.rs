@@ -19,6 +19,7 @@ mod page;
 mod place;
 mod plan;
 mod post;
+mod program;
 mod progress;
 mod report;
 mod run;
@@ -36,7 +37,6 @@ mod usage;
 pub mod workers;
 
 use std::{
-    fmt::Display,
     fs,
     io::{self, IsTerminal as _, Write as _},
     panic,
@@ -45,35 +45,25 @@ use std::{
 };
 
 use clap::{ArgMatches, error::ErrorKind};
+use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 
+use jointlambda_graph as graph;
+use jointlambda_runtime::{
+    definition::Definition,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
+};
+use jointlambda_text::figures;
+
+pub use self::program::Program;
 use self::{
     args::{
         AgainArgs, DefinitionArgs, GraphArgs, ListArgs, ResultArgs, ResumeArgs, RunArgs, SignalArgs,
         StatusArgs, StoredRun, TraceArgs,
     },
     exit::Trouble,
-    show::Show,
+    show::{Layout, Shown},
 };
-use jointlambda_graph as graph;
-use jointlambda_runtime::{definition::Definition, machine::Workflow};
-use jointlambda_text::figures;
-
-/// The command of the workflow `W`.
-pub struct Program<W: Workflow> {
-    show: Show<W::Output>,
-    clouds: Clouds,
-    version: Option<&'static str>,
-    flags: Option<Flags<W::Input>>,
-}
-
-/// The program's support for clouds that are not embedded.
-#[derive(Clone, Copy)]
-struct Clouds {
-    platforms: Platforms,
-    #[cfg(feature = "deployed")]
-    workers: Option<workers::Start>,
-}
 
 /// The providers that the program can use, besides embedded clouds.
 #[cfg(feature = "deployed")]
@@ -82,56 +72,38 @@ pub type Platforms = &'static [jointlambda_deploy::Platform];
 #[cfg(not(feature = "deployed"))]
 pub type Platforms = &'static [std::convert::Infallible];
 
-/// The program's own flags, as functions of the flags' type.
-struct Flags<I> {
-    augment: fn(clap::Command) -> clap::Command,
-    input: fn(&ArgMatches) -> Result<I, String>,
+/// A command without the types of its workflow, so that the subcommands are compiled once, and not in each
+/// program.
+struct App {
+    workflow: AnyWorkflow,
+    #[cfg_attr(not(feature = "deployed"), expect(dead_code, reason = "there are none"))]
+    platforms: Platforms,
+    #[cfg(feature = "deployed")]
+    workers: Option<workers::Start>,
+    version: Option<&'static str>,
+    flags: Option<Flags>,
+    /// Parses the JSON of an input, given the names of the workflow's parameters.
+    parse: fn(&[u8], &[&str]) -> Result<AnyInput, Trouble>,
+    show: Box<ShowOutput>,
+    /// Calls the workflow function directly, and shows what it returns.
+    plain: Box<CallDirectly>,
 }
 
-impl<W: Workflow> Program<W> {
-    /// A command that shows outcomes with `show`.
-    pub fn new(show: Show<W::Output>, platforms: Platforms) -> Self {
-        let clouds = Clouds {
-            platforms,
-            #[cfg(feature = "deployed")]
-            workers: None,
-        };
-        Program { show, clouds, version: None, flags: None }
+type ShowOutput = dyn Fn(&AnyOutput, Layout) -> Result<Shown, Trouble> + Send + Sync;
+type CallDirectly = dyn Fn(AnyInput) -> LocalBoxFuture<'static, Result<Shown, Trouble>> + Send + Sync;
+
+/// The program's own flags, as functions of the flags' type.
+struct Flags {
+    augment: fn(clap::Command) -> clap::Command,
+    input: fn(&ArgMatches) -> Result<AnyInput, String>,
+}
+
+impl App {
+    fn definition(&self) -> &'static Definition {
+        self.workflow.definition
     }
 
-    /// Makes `run --database` start workers in its own process.
-    #[cfg(feature = "deployed")]
-    #[must_use]
-    pub fn workers(mut self, start: workers::Start) -> Self {
-        self.clouds.workers = Some(start);
-        self
-    }
-
-    /// Sets the version that `--version` prints.
-    #[must_use]
-    pub fn version(self, version: Option<&'static str>) -> Self {
-        Program { version, ..self }
-    }
-
-    /// Adds flags to `run` that make the workflow's input.
-    #[must_use]
-    pub fn flags<F>(mut self) -> Self
-    where
-        F: clap::Args + TryInto<W::Input>,
-        F::Error: Display,
-    {
-        self.flags = Some(Flags {
-            augment: F::augment_args,
-            input: |matches| {
-                let flags = F::from_arg_matches(matches).map_err(|error| error.to_string())?;
-                flags.try_into().map_err(|error| error.to_string())
-            },
-        });
-        self
-    }
-
-    /// Runs the command line.
-    pub fn main(self) -> ExitCode {
+    fn main(self) -> ExitCode {
         // Do not report panics from reading a damaged store: they are returned as errors.
         let report = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
@@ -146,7 +118,7 @@ impl<W: Workflow> Program<W> {
     }
 
     fn dispatch(self) -> Result<ExitCode, Trouble> {
-        let definition = W::definition();
+        let definition = self.definition();
         let command = args::command(definition, self.flags.as_ref().map(|flags| flags.augment))?;
         let command = match self.version {
             Some(version) => command.version(version),
@@ -165,47 +137,35 @@ impl<W: Workflow> Program<W> {
             }
             Err(error) => return Err(Trouble::of_the_command_line(&error, &usage)),
         };
-        let platforms = self.clouds.platforms;
         match matches.subcommand() {
             Some(("run", matches)) => {
                 let args: RunArgs = args::parse(matches)?;
-                run::run::<W>(&args, || self.input(&args, matches), self.show, &self.clouds)
+                run::run(&args, || self.input(&args, matches), &self)
             }
-            Some(("status", matches)) => {
-                operate::status::<W>(&args::parse::<StatusArgs>(matches)?, self.show, platforms)
-            }
-            Some(("result", matches)) => {
-                operate::result::<W>(&args::parse::<ResultArgs>(matches)?, self.show, platforms)
-            }
-            Some(("list", matches)) => {
-                list::list::<W>(&args::parse::<ListArgs>(matches)?, self.show, platforms)
-            }
-            Some(("trace", matches)) => {
-                trace::trace::<W>(&args::parse::<TraceArgs>(matches)?, self.show, platforms)
-            }
+            Some(("status", matches)) => operate::status(&args::parse::<StatusArgs>(matches)?, &self),
+            Some(("result", matches)) => operate::result(&args::parse::<ResultArgs>(matches)?, &self),
+            Some(("list", matches)) => list::list(&args::parse::<ListArgs>(matches)?, &self),
+            Some(("trace", matches)) => trace::trace(&args::parse::<TraceArgs>(matches)?, &self),
             #[cfg(feature = "deployed")]
-            Some(("logs", matches)) => logs::logs::<W>(&args::parse(matches)?, platforms),
-            Some(("doctor", matches)) => doctor::doctor::<W>(&args::parse(matches)?, platforms),
-            Some(("signal", matches)) => signal::signal::<W>(&args::parse::<SignalArgs>(matches)?, platforms),
-            Some(("cancel", matches)) => operate::cancel::<W>(&args::parse::<StoredRun>(matches)?, platforms),
+            Some(("logs", matches)) => logs::logs(&args::parse(matches)?, &self),
+            Some(("doctor", matches)) => doctor::doctor(&args::parse(matches)?, &self),
+            Some(("signal", matches)) => signal::signal(&args::parse::<SignalArgs>(matches)?, &self),
+            Some(("cancel", matches)) => operate::cancel(&args::parse::<StoredRun>(matches)?, &self),
             Some(("resume", matches)) => {
                 let args = args::parse::<ResumeArgs>(matches)?.into();
-                run::again::<W>(args, run::Begin::Resume, self.show, &self.clouds)
+                run::again(args, run::Begin::Resume, &self)
             }
-            Some(("redrive", matches)) => run::again::<W>(
-                args::parse::<AgainArgs>(matches)?,
-                run::Begin::Redrive,
-                self.show,
-                &self.clouds,
-            ),
-            Some(("purge", matches)) => operate::purge::<W>(&args::parse::<StoredRun>(matches)?, platforms),
+            Some(("redrive", matches)) => {
+                run::again(args::parse::<AgainArgs>(matches)?, run::Begin::Redrive, &self)
+            }
+            Some(("purge", matches)) => operate::purge(&args::parse::<StoredRun>(matches)?, &self),
             Some(("graph", matches)) => {
                 let args: GraphArgs = args::parse(matches)?;
                 put(&graph::render(definition, args.format), args.output)
             }
             #[cfg(feature = "ui")]
-            Some(("ui", matches)) => ui::ui::<W>(args::parse(matches)?, self.show, platforms),
-            Some(("plan", matches)) => plan::plan::<W>(&args::parse(matches)?, platforms),
+            Some(("ui", matches)) => ui::ui(args::parse(matches)?, self),
+            Some(("plan", matches)) => plan::plan(&args::parse(matches)?, &self),
             Some(("definition", matches)) => {
                 let args: DefinitionArgs = args::parse(matches)?;
                 let text = if args.json {
@@ -223,13 +183,13 @@ impl<W: Workflow> Program<W> {
         }
     }
 
-    fn input(&self, args: &RunArgs, matches: &ArgMatches) -> Result<W::Input, Trouble> {
-        let params = W::definition().params;
+    fn input(&self, args: &RunArgs, matches: &ArgMatches) -> Result<AnyInput, Trouble> {
+        let params = self.definition().params;
         match (&args.input, &self.flags) {
-            (Some(argument), _) => input::parse(&input::read(argument, io::stdin().lock())?, params),
+            (Some(argument), _) => (self.parse)(&input::read(argument, io::stdin().lock())?, params),
             (None, Some(flags)) => (flags.input)(matches)
                 .map_err(|error| Trouble::new(format!("the flags make no input: {error}"))),
-            (None, None) => input::parse(b"", params),
+            (None, None) => (self.parse)(b"", params),
         }
     }
 }

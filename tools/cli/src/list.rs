@@ -11,7 +11,7 @@ use jointlambda_text::shell_word;
 use serde::Serialize;
 
 use super::{
-    Platforms,
+    App,
     args::{Doing, ListArgs},
     exit::{Trouble, one_line},
     figures, json,
@@ -19,14 +19,13 @@ use super::{
     print,
     report::Ended,
     run::runtime,
-    show::{Layout, Show, Shown},
+    show::{Layout, Shown},
     summary::aligned,
 };
 use jointlambda_runtime::{
     backend::Timestamp,
     client::{Client, RunList, RunSummary, Status, Which},
     id::RunId,
-    machine::Workflow,
 };
 
 /// Longer keys are truncated in the table, but not in the JSON object.
@@ -40,11 +39,7 @@ const AT_ONCE: usize = 32;
 type Errors = HashMap<RunId, Ended>;
 
 /// Lists runs.
-pub(super) fn list<W: Workflow>(
-    args: &ListArgs,
-    show: Show<W::Output>,
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
+pub(super) fn list(args: &ListArgs, app: &App) -> Result<ExitCode, Trouble> {
     let has_ended = args.status.is_some_and(|status| status != Doing::Running);
     let which = if args.all || has_ended { Which::All } else { Which::Open };
     let since = args.since.map_or(0, |age| now().saturating_sub(age.as_millis() as u64));
@@ -54,15 +49,15 @@ pub(super) fn list<W: Workflow>(
             && args.status.is_none_or(|status| status == doing(&run.status))
             && args.page.as_ref().is_none_or(|(started_at, key)| run.is_before(*started_at, key))
     };
-    let ask = async |client: &Client<W>| {
+    let ask = async |client: &Client| {
         let list = client.list_matching(which, args.limit, matches).await?;
-        let errors = errors_of(client, &list, show).await;
+        let errors = errors_of(client, &list, app).await;
         Ok((list, errors))
     };
-    let answer = runtime()?.block_on(args.at.ask(platforms, Use::Look, ask))?;
+    let answer = runtime()?.block_on(args.at.ask(app, Use::Look, ask))?;
     let (list, errors) = answer.map_err(|error| Trouble::of(&error))?;
     let text = if args.json {
-        json::document(W::definition().name, Object::of(&list, &errors)?)?
+        json::document(app.definition().name, Object::of(&list, &errors)?)?
     } else {
         // Only a terminal has a width. A file or a pipe gets whole lines.
         let width = console::Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| columns.into());
@@ -74,11 +69,11 @@ pub(super) fn list<W: Workflow>(
 
 /// Reads the `Err` values of the runs that returned one. Leaves out values that cannot be read or written as
 /// JSON.
-async fn errors_of<W: Workflow>(client: &Client<W>, list: &RunList, show: Show<W::Output>) -> Errors {
+async fn errors_of(client: &Client, list: &RunList, app: &App) -> Errors {
     let ours = list.runs.iter().filter(|run| run.status == Status::Err && !run.is_of_another_version);
     let read: Vec<_> = ours
         .map(|RunSummary { run, .. }| async move {
-            match show(&client.result(run).await.ok()?, Layout::Compact) {
+            match (app.show)(&client.any_result(run).await.ok()?, Layout::Compact) {
                 Ok(Shown::Error { text, json }) => Some((run.clone(), Ended::Error { text, json })),
                 _ => None,
             }

@@ -3,7 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use super::{
-    Platforms,
+    App,
     args::{ResultArgs, StatusArgs, StoredRun},
     exit::{Trouble, one_line, say},
     figures, json,
@@ -11,7 +11,7 @@ use super::{
     print,
     report::Ended,
     run::runtime,
-    show::{Layout, Show, Shown},
+    show::{Layout, Shown},
     signal,
     summary::aligned,
 };
@@ -20,19 +20,14 @@ use jointlambda_runtime::{
     backend::Timestamp,
     client::{Client, PurgeError, RunError, RunReport, Status},
     id::RunId,
-    machine::Workflow,
 };
 
 /// Prints the state of a run.
-pub(super) fn status<W: Workflow>(
-    args: &StatusArgs,
-    show: Show<W::Output>,
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
-    let told = Told::of::<W>(&args.run, show, platforms)?;
-    let waits = signal::waits(W::definition(), &told.report, &args.run.at).unwrap_or_default();
+pub(super) fn status(args: &StatusArgs, app: &App) -> Result<ExitCode, Trouble> {
+    let told = Told::of(&args.run, app)?;
+    let waits = signal::waits(app.definition(), &told.report, &args.run.at).unwrap_or_default();
     let text = if args.json {
-        told.json(W::definition().name)?
+        told.json(app.definition().name)?
     } else {
         format!("{}\ntrace id {}\n{waits}", table(&told.report, told.error()), told.report.trace_id)
     };
@@ -41,16 +36,12 @@ pub(super) fn status<W: Workflow>(
 }
 
 /// Prints what a run returned, and exits as `run` does.
-pub(super) fn result<W: Workflow>(
-    args: &ResultArgs,
-    show: Show<W::Output>,
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
-    let told = of_run::<W, _>(&args.run, platforms, Use::Look, async |client, run| {
+pub(super) fn result(args: &ResultArgs, app: &App) -> Result<ExitCode, Trouble> {
+    let told = of_run(&args.run, app, Use::Look, async |client, run| {
         let summary = client.summary(run).await?;
         Ok(match summary.status {
             Status::Running | Status::Cancelling => None,
-            _ => Some((summary, client.result(run).await)),
+            _ => Some((summary, client.any_result(run).await)),
         })
     })?;
     let Some((summary, result)) = told else {
@@ -59,7 +50,7 @@ pub(super) fn result<W: Workflow>(
     };
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
     let ended = match result {
-        Ok(outcome) => match show(&outcome, layout).map_err(|error| Trouble::of(&error))? {
+        Ok(outcome) => match (app.show)(&outcome, layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },
         },
@@ -68,7 +59,7 @@ pub(super) fn result<W: Workflow>(
         Err(error) => return Err(Trouble::of(&error)),
     };
     if args.json {
-        print(&json::document(W::definition().name, json::Run::of(&summary).ended(&ended)?)?)?;
+        print(&json::document(app.definition().name, json::Run::of(&summary).ended(&ended)?)?)?;
     } else if let Ended::Value(json) = &ended {
         print(&format!("{json}\n"))?;
     }
@@ -76,8 +67,8 @@ pub(super) fn result<W: Workflow>(
 }
 
 /// Cancels a run, and prints how it ended.
-pub(super) fn cancel<W: Workflow>(run: &StoredRun, platforms: Platforms) -> Result<ExitCode, Trouble> {
-    let status = of_run::<W, _>(run, platforms, Use::Change, async |client, run| client.cancel(run).await)?;
+pub(super) fn cancel(run: &StoredRun, app: &App) -> Result<ExitCode, Trouble> {
+    let status = of_run(run, app, Use::Change, async |client, run| client.cancel(run).await)?;
     let key = one_line(run.key());
     match status {
         Status::Cancelled => {
@@ -89,12 +80,11 @@ pub(super) fn cancel<W: Workflow>(run: &StoredRun, platforms: Platforms) -> Resu
 }
 
 /// Removes the data of a run.
-pub(super) fn purge<W: Workflow>(run: &StoredRun, platforms: Platforms) -> Result<ExitCode, Trouble> {
-    let purged =
-        of_run::<W, _>(run, platforms, Use::Change, async |client, run| match client.purge(run).await {
-            Err(PurgeError::NoSuchRun(run)) => Err(RunError::NoSuchRun(run)),
-            purged => Ok(purged),
-        })?;
+pub(super) fn purge(run: &StoredRun, app: &App) -> Result<ExitCode, Trouble> {
+    let purged = of_run(run, app, Use::Change, async |client, run| match client.purge(run).await {
+        Err(PurgeError::NoSuchRun(run)) => Err(RunError::NoSuchRun(run)),
+        purged => Ok(purged),
+    })?;
     purged.map_err(|error| match error {
         PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::of(&error)
             .hint("or as soon as the process that has the store open has ended: its events end with it"),
@@ -105,14 +95,14 @@ pub(super) fn purge<W: Workflow>(run: &StoredRun, platforms: Platforms) -> Resul
 }
 
 /// Asks a client about one run.
-pub(super) fn of_run<W: Workflow, T>(
+pub(super) fn of_run<T>(
     run: &StoredRun,
-    platforms: Platforms,
+    app: &App,
     to: Use,
-    ask: impl AsyncFn(&Client<W>, &RunId) -> Result<T, RunError>,
+    ask: impl AsyncFn(&Client, &RunId) -> Result<T, RunError>,
 ) -> Result<T, Trouble> {
-    let ask = async |client: &Client<W>| ask(client, &client.run_id(run.key())).await;
-    let answer = runtime()?.block_on(run.at.ask(platforms, to, ask))?;
+    let ask = async |client: &Client| ask(client, &client.run_id(run.key())).await;
+    let answer = runtime()?.block_on(run.at.ask(app, to, ask))?;
     answer.map_err(|error| match error {
         RunError::NoSuchRun(_) => run.at.no_such_run(run.key()),
         error => Trouble::of(&error),
@@ -133,17 +123,13 @@ pub(super) struct Told {
 }
 
 impl Told {
-    pub(super) fn of<W: Workflow>(
-        run: &StoredRun,
-        show: Show<W::Output>,
-        platforms: Platforms,
-    ) -> Result<Self, Trouble> {
-        let (run, report, outcome) = of_run::<W, _>(run, platforms, Use::Look, async |client, run| {
+    pub(super) fn of(run: &StoredRun, app: &App) -> Result<Self, Trouble> {
+        let (run, report, outcome) = of_run(run, app, Use::Look, async |client, run| {
             let report = client.report(run).await?;
-            let outcome = if report.status == Status::Err { client.result(run).await.ok() } else { None };
+            let outcome = if report.status == Status::Err { client.any_result(run).await.ok() } else { None };
             Ok((run.clone(), report, outcome))
         })?;
-        let ended = match outcome.map(|outcome| show(&outcome, Layout::Compact)) {
+        let ended = match outcome.map(|outcome| (app.show)(&outcome, Layout::Compact)) {
             Some(Ok(Shown::Error { text, json })) => Some(Ended::Error { text, json }),
             // A value that cannot be written as JSON is not shown.
             _ => None,

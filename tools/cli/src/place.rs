@@ -7,18 +7,20 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::{
-    Platforms,
+    App,
     exit::{Trouble, one_line},
     run::{check_existing, refused},
 };
 #[cfg(unix)]
 use jointlambda_local::embedded::tables_beside;
-use jointlambda_local::{Config, OpenError, Storage, embedded::Embedded};
+use jointlambda_local::{
+    Config, OpenError, Storage,
+    embedded::{Embedded, config_of},
+};
 use jointlambda_runtime::{
     backend::StoreError,
     client::{Client, RunError},
     error::Fault,
-    machine::Workflow,
     runtime::Options,
 };
 
@@ -36,10 +38,10 @@ pub(super) struct At {
 }
 
 /// The place of runs, with access to them.
-pub(super) enum Place<W: Workflow> {
-    Embedded(Box<Embedded<W>>),
+pub(super) enum Place {
+    Embedded(Box<Embedded>),
     /// On deployed clouds, or in a store that another process has open.
-    Elsewhere(Box<Client<W>>),
+    Elsewhere(Box<Client>),
 }
 
 /// Whether a command only reads runs, or changes them.
@@ -49,8 +51,8 @@ pub(super) enum Use {
     Change,
 }
 
-impl<W: Workflow> Place<W> {
-    pub(super) fn client(&self) -> &Client<W> {
+impl Place {
+    pub(super) fn client(&self) -> &Client {
         match self {
             Place::Embedded(clouds) => clouds.client(),
             Place::Elsewhere(client) => client,
@@ -63,15 +65,15 @@ const TRIES: u32 = 20;
 
 impl At {
     /// Asks a client. Tries again if the process that had the store open has ended meanwhile.
-    pub(super) async fn ask<W: Workflow, T>(
+    pub(super) async fn ask<T>(
         &self,
-        platforms: Platforms,
+        app: &App,
         to: Use,
-        ask: impl AsyncFn(&Client<W>) -> Result<T, RunError>,
+        ask: impl AsyncFn(&Client) -> Result<T, RunError>,
     ) -> Result<Result<T, RunError>, Trouble> {
         let mut tries = 1;
         loop {
-            let place = self.open::<W>(platforms, to).await?;
+            let place = self.open(app, to).await?;
             let answer = ask(place.client()).await;
             let has_gone = matches!(&answer, Err(RunError::Fault(Fault::Store(StoreError::Unavailable(_)))));
             if !(has_gone && self.store.is_some() && tries < TRIES) {
@@ -81,30 +83,25 @@ impl At {
         }
     }
 
-    async fn open<W: Workflow>(
-        &self,
-        #[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there are none"))]
-        platforms: Platforms,
-        to: Use,
-    ) -> Result<Place<W>, Trouble> {
+    async fn open(&self, app: &App, to: Use) -> Result<Place, Trouble> {
         #[cfg(feature = "deployed")]
-        if let Some(client) = self.deployed.client(platforms, None)? {
+        if let Some(client) = self.deployed.client(app, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
         let store = self.store.clone().unwrap_or_else(|| ".".into());
         check_existing(&store)?;
-        let mut opened = open_store(Storage::Disk(store.clone()));
+        let mut opened = open_store(app, Storage::Disk(store.clone()));
         #[cfg(unix)]
         for _ in 0..TRIES {
             let Err(OpenError::InUse { .. }) = &opened else { break };
-            match of_another_process(&store).await? {
+            match of_another_process(app, &store).await? {
                 Some(place) => return Ok(place),
                 // The process may have ended just now.
-                None => opened = open_store(Storage::Disk(store.clone())),
+                None => opened = open_store(app, Storage::Disk(store.clone())),
             }
         }
         if let (Err(OpenError::ReadOnly { .. }), Use::Look) = (&opened, to) {
-            opened = open_store(Storage::CopyOf(store));
+            opened = open_store(app, Storage::CopyOf(store));
         }
         opened.map(|clouds| Place::Embedded(Box::new(clouds))).map_err(|error| refused(&error))
     }
@@ -112,23 +109,19 @@ impl At {
     /// Opens the place for a process that reads it repeatedly, without blocking others. It uses a copy of the
     /// store, or asks the process that has it open.
     #[cfg(feature = "ui")]
-    pub(super) async fn open_to_look<W: Workflow>(
-        &self,
-        #[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there are none"))]
-        platforms: Platforms,
-    ) -> Result<Place<W>, Trouble> {
+    pub(super) async fn open_to_look(&self, app: &App) -> Result<Place, Trouble> {
         #[cfg(feature = "deployed")]
-        if let Some(client) = self.deployed.client(platforms, None)? {
+        if let Some(client) = self.deployed.client(app, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
         let store = self.store.clone().unwrap_or_else(|| ".".into());
         check_existing(&store)?;
         let mut tries = 1;
         loop {
-            let opened = open_store(Storage::CopyOf(store.clone()));
+            let opened = open_store(app, Storage::CopyOf(store.clone()));
             let is_in_use = matches!(opened, Err(OpenError::InUse { .. }));
             #[cfg(unix)]
-            if is_in_use && let Some(place) = of_another_process(&store).await? {
+            if is_in_use && let Some(place) = of_another_process(app, &store).await? {
                 return Ok(place);
             }
             if !is_in_use || tries == TRIES {
@@ -162,21 +155,21 @@ impl At {
     }
 }
 
-fn config<W: Workflow>(storage: Storage) -> Config {
-    Config { storage, ..Embedded::<W>::config() }
+fn config(app: &App, storage: Storage) -> Config {
+    Config { storage, ..config_of(app.definition()) }
 }
 
-fn open_store<W: Workflow>(storage: Storage) -> Result<Embedded<W>, OpenError> {
-    Embedded::new(config::<W>(storage), Options::default())
+fn open_store(app: &App, storage: Storage) -> Result<Embedded, OpenError> {
+    Embedded::of(app.workflow, config(app, storage), Options::default())
 }
 
 /// A store that another process has open. `None` if no process answers.
 #[cfg(unix)]
-async fn of_another_process<W: Workflow>(store: &Path) -> Result<Option<Place<W>>, Trouble> {
-    match jointlambda_local::backends_in_use(&config::<W>(Storage::Disk(store.to_owned()))).await {
+async fn of_another_process(app: &App, store: &Path) -> Result<Option<Place>, Trouble> {
+    match jointlambda_local::backends_in_use(&config(app, Storage::Disk(store.to_owned()))).await {
         Ok(backends) => {
-            let old = tables_beside::<W>(&backends);
-            let client = Client::new(backends, Options::default()).moved_from(old);
+            let old = tables_beside(app.definition(), &backends);
+            let client = Client::of(app.workflow, backends, Options::default()).moved_from(old);
             Ok(Some(Place::Elsewhere(Box::new(client))))
         }
         Err(OpenError::InUse { .. }) => Ok(None),
@@ -190,13 +183,11 @@ pub(super) mod deployed {
 
     use clap::{Args, ValueEnum, builder::PossibleValue};
 
-    use super::{Platforms, Trouble};
+    use super::{App, Trouble};
     use crate::args::Times;
     use jointlambda_deploy::{self as deployment, CloudSettings, FILE, SettingsError};
     use jointlambda_providers::{Provider, Storage};
-    use jointlambda_runtime::{
-        backend::Backend, client::Client, definition::Definition, machine::Workflow, runtime::Options,
-    };
+    use jointlambda_runtime::{backend::Backend, client::Client, definition::Definition, runtime::Options};
     use jointlambda_text::shell_word;
 
     /// The variable with the path of the settings, if `--settings` is not given.
@@ -275,13 +266,9 @@ pub(super) mod deployed {
         }
 
         /// The backends of a workflow whose clouds are all one database, and the options of its runs.
-        fn on_database<W: Workflow>(
-            &self,
-            address: &str,
-            platforms: Platforms,
-        ) -> Result<(Vec<Backend>, Options), SettingsError> {
-            let clouds = deployment::on_database(W::definition(), address)?;
-            let backends = deployment::backends(platforms, W::definition(), &clouds)?;
+        fn on_database(&self, address: &str, app: &App) -> Result<(Vec<Backend>, Options), SettingsError> {
+            let clouds = deployment::on_database(app.definition(), address)?;
+            let backends = deployment::backends(app.platforms, app.definition(), &clouds)?;
             Ok((backends, deployment::options("")?.keys(deployment::keys_of_environment()?)))
         }
 
@@ -313,20 +300,16 @@ pub(super) mod deployed {
         }
 
         /// A client of the deployment. `None` if the command names no target.
-        pub(crate) fn client<W: Workflow>(
-            &self,
-            platforms: Platforms,
-            times: Option<&Times>,
-        ) -> Result<Option<Client<W>>, Trouble> {
+        pub(crate) fn client(&self, app: &App, times: Option<&Times>) -> Result<Option<Client>, Trouble> {
             let Some(Target(only)) = self.target else { return Ok(None) };
             if let Some(address) = self.checked_database()? {
                 let (backends, options) =
-                    self.on_database::<W>(address, platforms).map_err(|error| Trouble::of(&error))?;
+                    self.on_database(address, app).map_err(|error| Trouble::of(&error))?;
                 let options = times.map_or(Ok(options.clone()), |times| times.within(options))?;
-                return Ok(Some(Client::new(backends, options)));
+                return Ok(Some(Client::of(app.workflow, backends, options)));
             }
             let (path, text) = self.read()?;
-            let (definition, clouds) = Self::clouds_of(&text, W::definition())?;
+            let (definition, clouds) = Self::clouds_of(&text, app.definition())?;
             let mut defs = definition.clouds.iter().zip(&clouds);
             let other = defs.find(|(_, settings)| only.is_some_and(|only| only != settings.provider));
             if let (Some(only), Some((def, settings))) = (only, other) {
@@ -339,10 +322,10 @@ pub(super) mod deployed {
                         path.display()
                     )));
             }
-            let backends =
-                deployment::backends(platforms, definition, &clouds).map_err(|error| Trouble::of(&error))?;
-            let old =
-                deployment::moved_from(platforms, &text, definition).map_err(|error| Trouble::of(&error))?;
+            let backends = deployment::backends(app.platforms, definition, &clouds)
+                .map_err(|error| Trouble::of(&error))?;
+            let old = deployment::moved_from(app.platforms, &text, definition)
+                .map_err(|error| Trouble::of(&error))?;
             let options = deployment::options(&text).map_err(|error| Trouble::of(&error))?;
             let keys = deployment::keys_of_environment().map_err(|error| Trouble::of(&error))?;
             let options = options.keys(keys).placed(definition);
@@ -350,7 +333,7 @@ pub(super) mod deployed {
                 Some(times) => times.within(options)?,
                 None => options,
             };
-            Ok(Some(Client::new(backends, options).moved_from(old)))
+            Ok(Some(Client::of(app.workflow, backends, options).moved_from(old)))
         }
     }
 

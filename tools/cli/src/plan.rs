@@ -16,7 +16,10 @@ use std::{
 };
 
 use clap::Args;
-use jointlambda_local::{Config, Profile, embedded::Embedded};
+use jointlambda_local::{
+    Profile,
+    embedded::{Embedded, config_of},
+};
 use jointlambda_plan::{
     Figure, Front, Goal, Inputs, Margin, Move, Origin, Place, Plan, Planner, Seat, allowed,
 };
@@ -24,15 +27,15 @@ use jointlambda_runtime::{
     RunReport, Status, Which,
     client::Client,
     definition::{CloudIndex, Definition, FunctionIndex, NodeIndex},
-    machine::Workflow,
     runtime::Options,
+    untyped::AnyInput,
 };
 use jointlambda_settings::{FILE, File, Placement, with_placement};
 
 #[cfg(feature = "deployed")]
 use super::place::deployed::Deployed;
 use super::{
-    Platforms,
+    App,
     args::span,
     exit::{Trouble, say},
     input, json,
@@ -133,18 +136,18 @@ struct PlanFacts<'t> {
 }
 
 /// Finds plans, and reports them.
-pub(super) fn plan<W: Workflow>(args: &PlanArgs, platforms: Platforms) -> Result<ExitCode, Trouble> {
-    let own = W::definition();
+pub(super) fn plan(args: &PlanArgs, app: &App) -> Result<ExitCode, Trouble> {
+    let own = app.definition();
     let text = args.input.as_ref().map(|argument| input::read(argument, io::stdin().lock())).transpose()?;
-    let input = || input::parse::<W::Input>(text.as_deref().unwrap_or_default(), own.params);
+    let input = || (app.parse)(text.as_deref().unwrap_or_default(), own.params);
     let given = args.given.as_ref().map(|given| Given::read(&input::read(given, io::stdin().lock())?));
     let given = given.transpose()?.unwrap_or_default();
     let mut latencies = Latencies::of(own, args.latency);
     given.apply_distances(own, &mut latencies)?;
     let mut inputs = Inputs::assumed(own, |from, to| latencies.between(from, to));
-    let mut reports = args.reports::<W>(platforms)?;
+    let mut reports = args.reports(app)?;
     if reports.is_empty() && text.is_some() {
-        reports = probe::<W>(&input)?;
+        reports = probe(app, &input)?;
     }
     inputs.learn(own, &args.deployment()?.unwrap_or_default().placement, &reports);
     given.apply(own, &mut inputs)?;
@@ -160,8 +163,8 @@ pub(super) fn plan<W: Workflow>(args: &PlanArgs, platforms: Platforms) -> Result
     let simulated = match (args.quantile, args.deadline) {
         (Some(quantile), Some(deadline)) => {
             let simulation =
-                Simulation { definition: own, inputs: &inputs, latencies: &latencies, input: &input };
-            let found = simulation.cheapest::<W>(&front, quantile, deadline.as_secs_f64() * 1e3)?;
+                Simulation { workflow: app.workflow, inputs: &inputs, latencies: &latencies, input: &input };
+            let found = simulation.cheapest(&front, quantile, deadline.as_secs_f64() * 1e3)?;
             Some((quantile, found))
         }
         _ => None,
@@ -213,7 +216,7 @@ pub(super) fn plan<W: Workflow>(args: &PlanArgs, platforms: Platforms) -> Result
 
 impl PlanArgs {
     /// Reports of the newest runs that have returned.
-    fn reports<W: Workflow>(&self, platforms: Platforms) -> Result<Vec<RunReport>, Trouble> {
+    fn reports(&self, app: &App) -> Result<Vec<RunReport>, Trouble> {
         let at = At {
             store: self.store.clone(),
             #[cfg(feature = "deployed")]
@@ -222,7 +225,7 @@ impl PlanArgs {
         if at.words().is_none() {
             return Ok(Vec::new());
         }
-        let ask = async |client: &Client<W>| {
+        let ask = async |client: &Client| {
             let has_returned = |run: &jointlambda_runtime::RunSummary| {
                 run.status == Status::Returned && !run.is_of_another_version
             };
@@ -234,7 +237,7 @@ impl PlanArgs {
             Ok(reports)
         };
         let reports =
-            runtime()?.block_on(at.ask(platforms, Use::Look, ask))?.map_err(|error| Trouble::of(&error))?;
+            runtime()?.block_on(at.ask(app, Use::Look, ask))?.map_err(|error| Trouble::of(&error))?;
         if reports.is_empty() {
             return Err(
                 Trouble::new("there is no run to learn from").hint("`run` makes one; it has to return")
@@ -326,12 +329,13 @@ fn seat_of(definition: &Definition, name: &str) -> Result<Seat, Trouble> {
 }
 
 /// Runs the workflow several times in this process, to measure it.
-fn probe<W: Workflow>(input: &dyn Fn() -> Result<W::Input, Trouble>) -> Result<Vec<RunReport>, Trouble> {
+fn probe(app: &App, input: &dyn Fn() -> Result<AnyInput, Trouble>) -> Result<Vec<RunReport>, Trouble> {
     let inputs = (0..=PROBES).map(|_| input()).collect::<Result<Vec<_>, _>>()?;
-    let config: Config = Embedded::<W>::config();
+    let config = config_of(app.definition());
     runtime()?.block_on(async {
-        let clouds = Embedded::<W>::new(config, Options::default()).map_err(|error| Trouble::of(&error))?;
-        let sample = clouds.sample(inputs, PROBES).await.map_err(|error| Trouble::of(&error))?;
+        let clouds =
+            Embedded::of(app.workflow, config, Options::default()).map_err(|error| Trouble::of(&error))?;
+        let sample = clouds.sample_any(inputs, PROBES).await.map_err(|error| Trouble::of(&error))?;
         Ok(sample.reports)
     })
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use super::{
-    Clouds, Platforms,
+    App,
     args::{self, AgainArgs, RunArgs},
     chart::Canvas,
     exit::{ERR_VALUE, FAILED, Trouble, one_line, say},
@@ -21,21 +21,21 @@ use super::{
     print,
     progress::{Live, Progress},
     report::{self, Ended, Report, cancelled},
-    show::{Layout, Show, Shown},
+    show::{Layout, Shown},
     signal,
 };
 #[cfg(feature = "deployed")]
 use super::{json, list, trace, workers};
 use jointlambda_local::{
     Config, OpenError, STORE_FILE, Storage,
-    embedded::{Embedded, EmbeddedError},
+    embedded::{Embedded, EmbeddedError, config_of},
 };
 use jointlambda_runtime::{
     client::{Client, RedriveError, RunError, StartError, Status},
     current::functions_left,
     definition::Definition,
     id::RunId,
-    machine::Workflow,
+    untyped::AnyInput,
 };
 
 /// The least number of threads for functions and clouds.
@@ -46,17 +46,16 @@ const MAX_TIMELINE: usize = 200_000;
 pub(super) const SETTLE: Duration = Duration::from_millis(300);
 
 /// Runs the workflow and prints the report. The exit code says how the run ended.
-pub(super) fn run<W: Workflow>(
+pub(super) fn run(
     args: &RunArgs,
-    input: impl FnOnce() -> Result<W::Input, Trouble>,
-    show: Show<W::Output>,
-    clouds: &Clouds,
+    input: impl FnOnce() -> Result<AnyInput, Trouble>,
+    app: &App,
 ) -> Result<ExitCode, Trouble> {
     let runtime = runtime()?;
     let code = if args.plain {
-        plain(&runtime.block_on(W::plain(input()?)), show)
+        runtime.block_on((app.plain)(input()?)).and_then(plain)
     } else {
-        runtime.block_on(beside_workers::<W>(args, || Ok(Begin::Start(input()?)), show, clouds))
+        runtime.block_on(beside_workers(args, || Ok(Begin::Start(input()?)), app))
     };
     // Do not wait for user functions: those of a failed run may never end.
     runtime.shutdown_background();
@@ -64,12 +63,7 @@ pub(super) fn run<W: Workflow>(
 }
 
 /// Continues a run and prints the report, as [`run`] does.
-pub(super) fn again<W: Workflow>(
-    args: AgainArgs,
-    begin: Begin<W::Input>,
-    show: Show<W::Output>,
-    clouds: &Clouds,
-) -> Result<ExitCode, Trouble> {
+pub(super) fn again(args: AgainArgs, begin: Begin, app: &App) -> Result<ExitCode, Trouble> {
     let AgainArgs { run, latency, times, json } = args;
     let (id, at) = (run.key().to_owned(), run.at);
     let args = RunArgs {
@@ -86,28 +80,24 @@ pub(super) fn again<W: Workflow>(
         plain: false,
     };
     let runtime = runtime()?;
-    let code = runtime.block_on(beside_workers::<W>(&args, || Ok(begin), show, clouds));
+    let code = runtime.block_on(beside_workers(&args, || Ok(begin), app));
     runtime.shutdown_background();
     code
 }
 
 /// How a command begins or continues a run.
-pub(super) enum Begin<I> {
-    Start(I),
+pub(super) enum Begin {
+    Start(AnyInput),
     Resume,
     Redrive,
 }
 
-impl<I> Begin<I> {
+impl Begin {
     /// Begins or continues the run with a client.
-    async fn with<W: Workflow<Input = I>>(
-        self,
-        client: &Client<W>,
-        key: &str,
-    ) -> Result<RunId, EmbeddedError> {
+    async fn with(self, client: &Client, key: &str) -> Result<RunId, EmbeddedError> {
         let run = client.run_id(key);
         Ok(match self {
-            Begin::Start(input) => client.start(key, input).await?,
+            Begin::Start(input) => client.start_any(key, input).await?,
             Begin::Resume => client.resume(&run).await.map(|_| run)?,
             Begin::Redrive => client.redrive(&run).await?,
         })
@@ -128,7 +118,7 @@ const TRIES: u32 = 10;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Opens the workflow on embedded clouds, in memory or in a directory.
-async fn open<W: Workflow>(args: &RunArgs) -> Result<Embedded<W>, Trouble> {
+async fn open(args: &RunArgs, app: &App) -> Result<Embedded, Trouble> {
     let mut tries = 1;
     loop {
         let config = Config {
@@ -137,9 +127,9 @@ async fn open<W: Workflow>(args: &RunArgs) -> Result<Embedded<W>, Trouble> {
             skips_waits: args.skip_time,
             timeline_spans: MAX_TIMELINE,
             seed: fastrand::u64(..),
-            ..Embedded::<W>::config()
+            ..config_of(app.definition())
         };
-        match Embedded::<W>::new(config, args.times.options()) {
+        match Embedded::of(app.workflow, config, args.times.options()) {
             Err(OpenError::InUse { .. }) if tries < TRIES => tokio::time::sleep(PAUSE).await,
             opened => return opened.map_err(|error| refused(&error)),
         }
@@ -156,8 +146,8 @@ pub(super) fn check_existing(store: &Path) -> Result<(), Trouble> {
     Err(trouble.hint("give the directory that `run` was given as `--store`"))
 }
 
-fn plain<O>(outcome: &O, show: Show<O>) -> Result<ExitCode, Trouble> {
-    match show(outcome, Layout::Pretty).map_err(not_json)? {
+fn plain(shown: Shown) -> Result<ExitCode, Trouble> {
+    match shown {
         Shown::Value(json) => {
             print(&(json + "\n"))?;
             Ok(ExitCode::SUCCESS)
@@ -168,16 +158,15 @@ fn plain<O>(outcome: &O, show: Show<O>) -> Result<ExitCode, Trouble> {
 
 /// Runs a command that begins or continues a run. If the command has the database of a server, this also
 /// starts workers.
-async fn beside_workers<W: Workflow>(
+async fn beside_workers(
     args: &RunArgs,
-    begin: impl FnOnce() -> Result<Begin<W::Input>, Trouble>,
-    show: Show<W::Output>,
-    clouds: &Clouds,
+    begin: impl FnOnce() -> Result<Begin, Trouble>,
+    app: &App,
 ) -> Result<ExitCode, Trouble> {
-    let on_clouds = async |begin| on_clouds::<W>(args, begin, show, clouds.platforms).await;
+    let on_clouds = async |begin| on_clouds(args, begin, app).await;
     #[cfg(feature = "deployed")]
     {
-        workers::beside(clouds.workers, &args.deployed, begin, on_clouds).await
+        workers::beside(app, &args.deployed, begin, on_clouds).await
     }
     #[cfg(not(feature = "deployed"))]
     {
@@ -185,29 +174,23 @@ async fn beside_workers<W: Workflow>(
     }
 }
 
-async fn on_clouds<W: Workflow>(
-    args: &RunArgs,
-    begin: Begin<W::Input>,
-    show: Show<W::Output>,
-    #[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there are none"))]
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
-    let definition = W::definition();
+async fn on_clouds(args: &RunArgs, begin: Begin, app: &App) -> Result<ExitCode, Trouble> {
+    let definition = app.definition();
     let key = args.id.clone().unwrap_or_else(fresh_key);
     args.html.as_deref().map_or(Ok(()), page::check)?;
     #[cfg(feature = "deployed")]
-    if let Some(client) = args.deployed.client::<W>(platforms, Some(&args.times))? {
+    if let Some(client) = args.deployed.client(app, Some(&args.times))? {
         if args.skip_time {
             return Err(Trouble::new("only embedded clouds can skip time")
                 .hint("leave out `--target`, or `--skip-time`"));
         }
-        return deployed(args, &key, &client, begin, show).await;
+        return deployed(args, &key, &client, begin, app).await;
     }
     let is_start = matches!(begin, Begin::Start(_));
     if let (Some(store), false) = (&args.store, is_start) {
         check_existing(store)?;
     }
-    let clouds = open::<W>(args).await?;
+    let clouds = open(args, app).await?;
     let before = match (&args.store, &begin) {
         (Some(_), Begin::Start(_) | Begin::Resume) => before(clouds.client(), &key).await?,
         (None, _) => Before::Nothing,
@@ -231,7 +214,7 @@ async fn on_clouds<W: Workflow>(
     let live = Live::start(progress);
     on_ctrl_c(args, definition, &key, &live, clouds.clouds().before_exit());
     let ended = match run {
-        Ok(run) => clouds.follow(&run).await,
+        Ok(run) => clouds.follow_any(&run).await,
         Err(error) => Err(error),
     };
     // If the store broke, report that: it has caused any other error.
@@ -246,7 +229,7 @@ async fn on_clouds<W: Workflow>(
 
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
     let ended = match ended {
-        Ok(outcome) => match show(&outcome, layout).map_err(not_json)? {
+        Ok(outcome) => match (app.show)(&outcome, layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },
         },
@@ -313,14 +296,14 @@ fn place_of(args: &RunArgs) -> At {
 
 /// Starts or redrives a run of a deployed workflow, waits for its end, and shows its timeline.
 #[cfg(feature = "deployed")]
-async fn deployed<W: Workflow>(
+async fn deployed(
     args: &RunArgs,
     key: &str,
-    client: &Client<W>,
-    begin: Begin<W::Input>,
-    show: Show<W::Output>,
+    client: &Client,
+    begin: Begin,
+    app: &App,
 ) -> Result<ExitCode, Trouble> {
-    let definition = W::definition();
+    let definition = app.definition();
     let run = client.run_id(key);
     match begin.with(client, key).await {
         Err(error) if is_no_such_run(&error) => return Err(no_such_run(args, key)),
@@ -336,8 +319,8 @@ async fn deployed<W: Workflow>(
         if args.deployed.database.is_some() { "go on with it" } else { "the run goes on, follow it" };
     interrupt::on_interrupt(move || say(format!("interrupted; {goes_on}: {again}")));
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
-    let ended = match client.result(&run).await {
-        Ok(outcome) => match show(&outcome, layout).map_err(not_json)? {
+    let ended = match client.any_result(&run).await {
+        Ok(outcome) => match (app.show)(&outcome, layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },
         },
@@ -381,7 +364,7 @@ pub(super) enum Before {
     Ended,
 }
 
-async fn before<W: Workflow>(client: &Client<W>, key: &str) -> Result<Before, Trouble> {
+async fn before(client: &Client, key: &str) -> Result<Before, Trouble> {
     match client.status(&client.run_id(key)).await {
         Ok(Status::Running | Status::Cancelling) => Ok(Before::Started),
         Ok(_) => Ok(Before::Ended),
@@ -465,10 +448,6 @@ fn not_run(error: &EmbeddedError) -> Trouble {
         other => Trouble::of(other),
     };
     trouble.code(FAILED)
-}
-
-fn not_json(error: serde_json::Error) -> Trouble {
-    Trouble::new(format!("the run has ended, but its result cannot be written as JSON: {error}"))
 }
 
 #[cfg(test)]

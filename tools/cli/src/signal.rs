@@ -8,7 +8,7 @@ use std::{
 use serde::Serialize;
 
 use super::{
-    Platforms,
+    App,
     args::{SignalArgs, program_name},
     exit::{Trouble, say},
     json,
@@ -20,22 +20,21 @@ use jointlambda_runtime::{
     InstanceState, SignalError, Ticket,
     client::{Client, RunError, RunReport},
     definition::{Definition, NodeDef, NodeKind, WaitKind},
-    machine::Workflow,
 };
 
 /// The longest text of an answer, in bytes. The value in it has a lower limit.
 const MAX_TEXT: u64 = 1024 * 1024;
 
 /// Sends an answer, and prints whether it counts.
-pub(super) fn signal<W: Workflow>(args: &SignalArgs, platforms: Platforms) -> Result<ExitCode, Trouble> {
+pub(super) fn signal(args: &SignalArgs, app: &App) -> Result<ExitCode, Trouble> {
     let value = read(&args.value, io::stdin().lock())?;
     let answered = match args.ticket.parse::<Ticket>() {
-        Ok(ticket) => answer::<W>(args, &ticket, &value, platforms)?,
+        Ok(ticket) => answer(args, &ticket, &value, app)?,
         Err(no_ticket) => Err(no_ticket.into()),
     };
     if args.json {
         let why = answered.as_ref().err().map(word);
-        print(&json::document(W::definition().name, Signalled { answered: answered.is_ok(), why })?)?;
+        print(&json::document(app.definition().name, Signalled { answered: answered.is_ok(), why })?)?;
     }
     answered.map_err(|error| refused(&error))?;
     say(match args.at.store {
@@ -45,13 +44,13 @@ pub(super) fn signal<W: Workflow>(args: &SignalArgs, platforms: Platforms) -> Re
     Ok(ExitCode::SUCCESS)
 }
 
-fn answer<W: Workflow>(
+fn answer(
     args: &SignalArgs,
     ticket: &Ticket,
     value: &str,
-    platforms: Platforms,
+    app: &App,
 ) -> Result<Result<(), SignalError>, Trouble> {
-    let ask = async |client: &Client<W>| {
+    let ask = async |client: &Client| {
         // With embedded clouds, functions run only in the process that has the store open. This process ends
         // at once, so it leaves the run to a sweep there.
         let client = match args.at.store {
@@ -63,7 +62,7 @@ fn answer<W: Workflow>(
             answered => Ok(answered),
         }
     };
-    runtime()?.block_on(args.at.ask(platforms, Use::Change, ask))?.map_err(|error| Trouble::of(&error))
+    runtime()?.block_on(args.at.ask(app, Use::Change, ask))?.map_err(|error| Trouble::of(&error))
 }
 
 /// The JSON of an answer, from the command line or stdin.

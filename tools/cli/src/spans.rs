@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use serde::Deserialize;
 
 use super::{
-    Platforms,
+    App,
     args::StoredRun,
     exit::{Trouble, say},
     figures, operate,
@@ -14,7 +14,7 @@ use super::{
     post::Collector,
     print,
 };
-use jointlambda_runtime::{definition::Definition, machine::Workflow};
+use jointlambda_runtime::definition::Definition;
 use jointlambda_trace::{Errors, HEADERS, Ids, Options, Span, address, chrome, headers, requests, spans};
 
 /// What `trace` does with spans.
@@ -48,17 +48,12 @@ enum Format {
 
 impl SpanArgs {
     /// Exports the run if a flag asks for it.
-    pub(super) fn trace<W: Workflow>(
-        &self,
-        run: &StoredRun,
-        platforms: Platforms,
-    ) -> Result<Option<ExitCode>, Trouble> {
+    pub(super) fn trace(&self, run: &StoredRun, app: &App) -> Result<Option<ExitCode>, Trouble> {
         if self.otlp.is_none() && self.format.is_none() {
             return Ok(None);
         }
-        let traced =
-            operate::of_run::<W, _>(run, platforms, Use::Look, async |client, run| client.traced(run).await)?;
-        let definition = W::definition();
+        let traced = operate::of_run(run, app, Use::Look, async |client, run| client.traced(run).await)?;
+        let definition = app.definition();
         let options = self.options();
         let all: Vec<_> = traced.iter().flat_map(|run| spans(definition, run, &options)).collect();
         if traced.iter().any(|run| !run.is_whole) {

@@ -4,14 +4,13 @@ use jointlambda_text::{cut, left, right, widest};
 use std::{fmt::Write as _, process::ExitCode, sync::Arc, time::Duration};
 
 use super::{
-    Platforms,
+    App,
     args::TraceArgs,
     chart::{Canvas, chart},
     exit::{Trouble, one_line},
     figures, list,
     operate::{self, Told},
     page, print,
-    show::Show,
 };
 use jointlambda_local::{Span, SpanOutcome, Timeline};
 use jointlambda_runtime::{
@@ -19,7 +18,6 @@ use jointlambda_runtime::{
     backend::Timestamp,
     client::RunReport,
     definition::{CloudIndex, Definition, NodeDef},
-    machine::Workflow,
 };
 
 /// Up to this many calls have one line each. Beyond that, each function has one line.
@@ -28,22 +26,18 @@ const MAX_LINES: usize = 60;
 const COLUMNS: std::ops::RangeInclusive<usize> = 20..=120;
 
 /// Draws the timeline of a run.
-pub(super) fn trace<W: Workflow>(
-    args: &TraceArgs,
-    show: Show<W::Output>,
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
-    if let Some(code) = args.spans.trace::<W>(&args.run, platforms)? {
+pub(super) fn trace(args: &TraceArgs, app: &App) -> Result<ExitCode, Trouble> {
+    if let Some(code) = args.spans.trace(&args.run, app)? {
         return Ok(code);
     }
-    let told = Told::of::<W>(&args.run, show, platforms)?;
+    let told = Told::of(&args.run, app)?;
     if let Some(file) = &args.html {
-        page::write(file, W::definition(), (&told.run, &told.report), told.error(), None)?;
+        page::write(file, app.definition(), (&told.run, &told.report), told.error(), None)?;
         return Ok(ExitCode::SUCCESS);
     }
     print(&match args.json {
-        true => told.json(W::definition().name)?,
-        false => text(&told.report, told.error(), W::definition(), Canvas::of_stdout(), list::now()),
+        true => told.json(app.definition().name)?,
+        false => text(&told.report, told.error(), app.definition(), Canvas::of_stdout(), list::now()),
     })?;
     Ok(ExitCode::SUCCESS)
 }

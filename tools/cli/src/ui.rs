@@ -16,21 +16,23 @@ use clap::{Args, Command};
 use tokio::{runtime::Handle, task::block_in_place};
 
 use super::{
-    Platforms,
+    App,
     exit::{Trouble, chain, one_line},
     figures, interrupt, page,
     place::{At, Place, Use},
     print,
     run::{SETTLE, refused, runtime},
-    show::{Layout, Show, Shown},
+    show::{Layout, Shown},
 };
-use jointlambda_local::{Config, STORE_FILE, Storage, embedded::Embedded};
+use jointlambda_local::{
+    Config, STORE_FILE, Storage,
+    embedded::{Embedded, config_of},
+};
 use jointlambda_page::web::{Access, Action, Matches, Refused, Runs, Told};
 use jointlambda_runtime::{
     client::{Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
     id::RunId,
-    machine::Workflow,
     runtime::Options,
 };
 
@@ -61,20 +63,15 @@ pub(super) fn command(name: &str) -> Command {
 }
 
 /// Serves the pages until the process is ended.
-pub(super) fn ui<W: Workflow>(
-    args: UiArgs,
-    show: Show<W::Output>,
-    platforms: Platforms,
-) -> Result<ExitCode, Trouble> {
+pub(super) fn ui(args: UiArgs, app: App) -> Result<ExitCode, Trouble> {
     let access = if args.read_only { Access::Look } else { Access::Change };
-    let desk = Desk::<W> {
+    let desk = Desk {
         at: args.at,
-        platforms,
-        show,
         shows_values: args.show_values,
-        source: page::source(W::definition()).map(Arc::from),
+        source: page::source(app.definition()).map(Arc::from),
         seen: Mutex::new(None),
         working: Arc::new(Mutex::new(Working { clouds: None, runs: 0 })),
+        app,
     };
     let desk = Arc::new(desk);
     let runtime = runtime()?;
@@ -96,20 +93,19 @@ pub(super) fn ui<W: Workflow>(
 }
 
 /// The place of the runs, and what is open there.
-struct Desk<W: Workflow> {
+struct Desk {
     at: At,
-    platforms: Platforms,
-    show: Show<W::Output>,
+    app: App,
     shows_values: bool,
     source: Option<Arc<str>>,
     /// The place that was last opened for reading, and the state of the store at that time.
-    seen: Mutex<Option<(Mark, Arc<Place<W>>)>>,
-    working: Arc<Mutex<Working<W>>>,
+    seen: Mutex<Option<(Mark, Arc<Place>)>>,
+    working: Arc<Mutex<Working>>,
 }
 
 /// The embedded clouds that continue redriven runs, and how many such runs there are.
-struct Working<W: Workflow> {
-    clouds: Option<Arc<Embedded<W>>>,
+struct Working {
+    clouds: Option<Arc<Embedded>>,
     runs: usize,
 }
 
@@ -120,13 +116,13 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl<W: Workflow> Desk<W> {
-    fn working(&self) -> Option<Arc<Embedded<W>>> {
+impl Desk {
+    fn working(&self) -> Option<Arc<Embedded>> {
         locked(&self.working).clouds.clone()
     }
 
     /// Asks a client. Other threads answer other requests meanwhile.
-    fn ask<T>(&self, to: Use, ask: impl AsyncFn(&Client<W>) -> Result<T, RunError>) -> Result<T, String> {
+    fn ask<T>(&self, to: Use, ask: impl AsyncFn(&Client) -> Result<T, RunError>) -> Result<T, String> {
         let answer = block_in_place(|| {
             Handle::current().block_on(async {
                 if let Some(clouds) = self.working() {
@@ -134,7 +130,7 @@ impl<W: Workflow> Desk<W> {
                 }
                 match to {
                     Use::Look => self.look(ask).await,
-                    Use::Change => self.at.ask::<W, T>(self.platforms, to, ask).await,
+                    Use::Change => self.at.ask(&self.app, to, ask).await,
                 }
             })
         });
@@ -143,7 +139,7 @@ impl<W: Workflow> Desk<W> {
 
     async fn look<T>(
         &self,
-        ask: impl AsyncFn(&Client<W>) -> Result<T, RunError>,
+        ask: impl AsyncFn(&Client) -> Result<T, RunError>,
     ) -> Result<Result<T, RunError>, Trouble> {
         let mark = self.at.store.as_deref().and_then(mark);
         let known = locked(&self.seen).clone().filter(|(of, _)| *of == mark);
@@ -152,7 +148,7 @@ impl<W: Workflow> Desk<W> {
         {
             return Ok(Ok(answer));
         }
-        let place = Arc::new(self.at.open_to_look::<W>(self.platforms).await?);
+        let place = Arc::new(self.at.open_to_look(&self.app).await?);
         let answer = ask(place.client()).await;
         // Do not keep access through another process: its data changes without the file, and it ends with
         // that process.
@@ -166,7 +162,7 @@ impl<W: Workflow> Desk<W> {
         &self,
         key: &str,
         to: Use,
-        ask: impl AsyncFn(&Client<W>, &RunId) -> Result<T, RunError>,
+        ask: impl AsyncFn(&Client, &RunId) -> Result<T, RunError>,
     ) -> Result<T, Refused> {
         let answer = self.ask(to, async |client| match ask(client, &client.run_id(key)).await {
             Err(RunError::NoSuchRun(_)) => Ok(None),
@@ -181,8 +177,9 @@ impl<W: Workflow> Desk<W> {
         let clouds = match opened {
             Some(clouds) => clouds,
             None => {
-                let config = Config { storage: Storage::Disk(store.to_owned()), ..Embedded::<W>::config() };
-                let clouds = Embedded::<W>::new(config, Options::default());
+                let config =
+                    Config { storage: Storage::Disk(store.to_owned()), ..config_of(self.app.definition()) };
+                let clouds = Embedded::of(self.app.workflow, config, Options::default());
                 Arc::new(clouds.map_err(|error| one_line(&refused(&error).lines()))?)
             }
         };
@@ -197,7 +194,7 @@ impl<W: Workflow> Desk<W> {
         let follow = move || {
             runtime.block_on(async {
                 // Ignore the result: the page of the run shows it.
-                let _ = clouds.follow(&run).await;
+                let _ = clouds.follow_any(&run).await;
                 let _ = tokio::time::timeout(SETTLE, clouds.clouds().idle()).await;
             });
             let mut working = locked(&working);
@@ -215,9 +212,9 @@ impl<W: Workflow> Desk<W> {
 }
 
 #[async_trait]
-impl<W: Workflow> Runs for Desk<W> {
+impl Runs for Desk {
     fn definition(&self) -> &'static Definition {
-        W::definition()
+        self.app.definition()
     }
 
     fn place(&self) -> String {
@@ -229,9 +226,8 @@ impl<W: Workflow> Runs for Desk<W> {
     }
 
     async fn list(&self, which: Which, most: usize, matches: Matches) -> Result<RunList, Refused> {
-        let ask = async |client: &Client<W>| {
-            client.list_matching(which, most, |run: &RunSummary| matches(run)).await
-        };
+        let ask =
+            async |client: &Client| client.list_matching(which, most, |run: &RunSummary| matches(run)).await;
         self.ask(Use::Look, ask).map_err(Refused::Failed)
     }
 
@@ -243,10 +239,10 @@ impl<W: Workflow> Runs for Desk<W> {
                 Status::Returned => self.shows_values,
                 _ => false,
             };
-            let outcome = if is_read { client.result(run).await.ok() } else { None };
+            let outcome = if is_read { client.any_result(run).await.ok() } else { None };
             Ok((run.clone(), report, outcome))
         })?;
-        let (error, value) = match outcome.map(|outcome| (self.show)(&outcome, Layout::Pretty)) {
+        let (error, value) = match outcome.map(|outcome| (self.app.show)(&outcome, Layout::Pretty)) {
             Some(Ok(Shown::Error { text, .. })) => (Some(text), None),
             Some(Ok(Shown::Value(json))) if json.len() > LONGEST_VALUE => {
                 (None, Some(format!("{} of JSON: `result` prints it", figures::bytes(json.len() as u64))))

@@ -4,15 +4,20 @@
 use std::error::Error as StdError;
 
 use futures_util::future::BoxFuture;
+use jointlambda_runtime::untyped::AnyWorkflow;
 
 use super::{
     exit::{Trouble, one_line},
     place::deployed::Deployed,
 };
+use crate::App;
 
 /// Starts workers in this process that take all events of a workflow from the database at an address. Only
 /// programs with the feature `server` have this.
-pub type Start = fn(String) -> BoxFuture<'static, Result<Workers, Box<dyn StdError + Send + Sync>>>;
+pub type Start = fn(AnyWorkflow, String) -> Starting;
+
+/// Workers that are starting.
+pub type Starting = BoxFuture<'static, Result<Workers, Box<dyn StdError + Send + Sync>>>;
 
 /// Running workers.
 pub struct Workers {
@@ -26,15 +31,15 @@ pub struct Workers {
 /// workers have started. If a function kills its process, the workers start this same command again to run
 /// the event, and pass the event on its standard input.
 pub(super) async fn beside<I, T>(
-    start: Option<Start>,
+    app: &App,
     place: &Deployed,
     input: impl FnOnce() -> Result<I, Trouble>,
     what: impl AsyncFnOnce(I) -> Result<T, Trouble>,
 ) -> Result<T, Trouble> {
-    let (Some(address), Some(start)) = (place.checked_database()?, start) else {
+    let (Some(address), Some(start)) = (place.checked_database()?, app.workers) else {
         return what(input()?).await;
     };
-    let started = start(address.to_owned()).await.map_err(|error| Trouble::of(&*error))?;
+    let started = start(app.workflow, address.to_owned()).await.map_err(|error| Trouble::of(&*error))?;
     let Workers { ended, stop } = started;
     let input = input()?;
     let done = tokio::select! {

@@ -9,7 +9,6 @@ use crate::harness::CLIENT_TRIES;
 use jointlambda_runtime::{
     SignalError, Travel,
     client::Client,
-    machine::Workflow,
     testing::{CreatedTicket, Subscription, encode_answer, on_ticket},
     wait::Span,
 };
@@ -64,12 +63,7 @@ impl Answers {
     /// Answers the tickets that are created on this thread with a client, as somebody outside would do. This
     /// lasts until the returned value is dropped. If the client crashes, it is started again. The test holds
     /// `starting` for writing while it starts the run.
-    pub fn by<W: Workflow>(
-        &self,
-        client: &Arc<Client<W>>,
-        faults: &Arc<Faults>,
-        starting: &Arc<RwLock<()>>,
-    ) -> Subscription {
+    pub fn by(&self, client: &Arc<Client>, faults: &Arc<Faults>, starting: &Arc<RwLock<()>>) -> Subscription {
         let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());
         self.tell(move |made, answer| {
             let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());

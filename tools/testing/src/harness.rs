@@ -5,19 +5,21 @@
 //! happened. [`Conditions`](crate::Conditions) does this for users. The tests of jointlambda itself do more
 //! between the steps. If a step returns `Err`, it says what went wrong.
 
-use std::{convert::Infallible, future::pending, slice, sync::Arc, time::Duration};
+use std::{convert::Infallible, future::pending, iter, slice, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use jointlambda_local::{
-    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, embedded::Embedded,
+    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, embedded::config_of,
 };
 use jointlambda_runtime::{
     Fusion, Runtime,
-    backend::{Backend, Band, Handler, IndexPart, Timestamp},
+    backend::{Backend, Band, Handler, IndexPart, Table, Timestamp},
     client::{Client, RunError},
     definition::Definition,
     id::RunId,
     machine::Workflow,
     runtime::Options,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
 };
 use jointlambda_testkit::fault::{Faults, Schedule};
 
@@ -132,7 +134,7 @@ pub fn deploy<W: Workflow>(
 
 /// A deployment of `W` on its own clouds, whose operations may fail, with the clients and sweepers of its
 /// runs.
-pub struct Harness<W> {
+pub struct Harness<W = Untyped> {
     /// Numbers all operations, and injects the faults.
     pub faults: Arc<Faults>,
     /// The embedded clouds.
@@ -149,6 +151,17 @@ pub struct Harness<W> {
     pub sweeper: Arc<Runtime>,
     /// The handler of each cloud's events.
     pub handlers: Vec<Arc<dyn Handler>>,
+    driver: Driver,
+}
+
+/// The part of a [`Harness`] that drives runs. It does not know the workflow's types, and is compiled once.
+struct Driver {
+    faults: Arc<Faults>,
+    client: Client,
+    observer: Client,
+    sweeper: Arc<Runtime>,
+    /// The home table, without faults.
+    table: Arc<dyn Table>,
     sweeps: bool,
     sweeps_when_idle: bool,
     longest: Duration,
@@ -167,39 +180,14 @@ impl<W: Workflow> Harness<W> {
         options: Options,
         change: impl FnOnce(&mut Config),
     ) -> Result<Self, String> {
-        let placed = parts.placed(W::definition());
-        let mut config = Config { epoch_ms: Some(EPOCH_MS), ..Embedded::<W>::config_of(placed) };
+        let workflow = AnyWorkflow::of::<W>();
+        let mut config = config(workflow, parts);
         change(&mut config);
-        let options = options.fusion(parts.fusion()).placed(placed);
-        let clouds = LocalClouds::new(parts.config(config)).map_err(|error| error.to_string())?;
-        parts.begins(&faults);
-        let from = |cloud| faults.wrap(parts.services(clouds.backends_from(cloud)));
-        let mut handlers = Vec::new();
-        for cloud in 0..W::definition().clouds.len() {
-            let runtime = Runtime::new::<W>(parts.backends(cloud, from(cloud)), options.clone()).on(cloud);
-            let handler = faults.handler(parts.handler(Arc::new(runtime)));
-            clouds.serve(cloud, handler.clone());
-            handlers.push(handler);
-        }
-        let outside = || parts.services(clouds.backends_for_client());
-        let client = |backends| Client::<W>::new(backends, options.clone());
-        let starter = client(parts.client(faults.wrap(outside())));
-        let stopper = client(parts.stopper(from(0)));
-        let observer = client(parts.client(outside()));
-        let sweeper = Runtime::new::<W>(parts.sweeper(from(0)), options.clone());
-        Ok(Harness {
-            client: Arc::new(starter),
-            stopper: Arc::new(stopper),
-            observer,
-            sweeper: Arc::new(sweeper),
-            handlers,
-            sweeps: parts.sweeps(),
-            sweeps_when_idle: parts.sweeps_when_idle(),
-            longest: parts.longest(),
-            faults,
-            clouds,
-            options,
-        })
+        let Harness { faults, clouds, options, client, stopper, observer, sweeper, handlers, driver } =
+            Harness::deploy(workflow, parts, faults, options, config)?;
+        let (client, stopper, observer) =
+            (Arc::new(client.cast()), Arc::new(stopper.cast()), observer.cast());
+        Ok(Harness { faults, clouds, options, client, stopper, observer, sweeper, handlers, driver })
     }
 
     /// Starts the run with this `key`.
@@ -207,15 +195,8 @@ impl<W: Workflow> Harness<W> {
     where
         W::Input: Clone,
     {
-        let mut why = String::new();
-        for _ in 0..CLIENT_TRIES {
-            match self.faults.client(self.client.start(key, input.clone())).await {
-                Some(Ok(run)) => return Ok(run),
-                Some(Err(error)) => why = format!(": {error}"),
-                None => {} // its process crashed, so the next one starts the same run
-            }
-        }
-        Err(format!("the run could not be started{why}"))
+        let inputs = iter::repeat_n(input, CLIENT_TRIES).cloned().map(AnyInput::of).collect();
+        self.driver.start(key, inputs).await
     }
 
     /// Waits for the end of a run, with a sweep every minute.
@@ -226,19 +207,147 @@ impl<W: Workflow> Harness<W> {
 
     /// Waits for the end of several runs.
     pub async fn ends_of(&self, runs: &[RunId]) -> Result<Vec<Result<W::Output, RunError>>, String> {
-        let all = async {
-            let mut ends = Vec::with_capacity(runs.len());
-            for run in runs {
-                ends.push(self.observer.result(run).await);
-            }
-            ends
-        };
-        tokio::select! {
-            biased;
-            ends = all => Ok(ends),
-            never = self.sweep_for_ever() => match never {},
-            () = tokio::time::sleep(self.longest) => Err(format!("the run did not end in {:?}", self.longest)),
+        let mut ends = Vec::with_capacity(runs.len());
+        for end in self.driver.ends_of(runs).await? {
+            ends.push(end.and_then(|output| Ok(output.decode()?)));
         }
+        Ok(ends)
+    }
+}
+
+impl Harness {
+    /// Like [`Harness::of`], for a workflow whose type is not known.
+    pub fn of_any(
+        workflow: AnyWorkflow,
+        parts: &dyn Parts,
+        schedule: &Schedule,
+        options: Options,
+    ) -> Result<Self, String> {
+        Harness::deploy(workflow, parts, Faults::new(schedule), options, config(workflow, parts))
+    }
+
+    fn deploy(
+        workflow: AnyWorkflow,
+        parts: &dyn Parts,
+        faults: Arc<Faults>,
+        options: Options,
+        config: Config,
+    ) -> Result<Self, String> {
+        let placed = parts.placed(workflow.definition);
+        let options = options.fusion(parts.fusion()).placed(placed);
+        let clouds = LocalClouds::new(parts.config(config)).map_err(|error| error.to_string())?;
+        parts.begins(&faults);
+        let from = |cloud| faults.wrap(parts.services(clouds.backends_from(cloud)));
+        let mut handlers = Vec::new();
+        for cloud in 0..workflow.definition.clouds.len() {
+            let runtime =
+                Runtime::of(workflow, parts.backends(cloud, from(cloud)).into(), options.clone()).on(cloud);
+            let handler = faults.handler(parts.handler(Arc::new(runtime)));
+            clouds.serve(cloud, handler.clone());
+            handlers.push(handler);
+        }
+        let outside = || parts.services(clouds.backends_for_client());
+        let client = |backends| Client::of(workflow, backends, options.clone());
+        let starter = client(parts.client(faults.wrap(outside())));
+        let stopper = client(parts.stopper(from(0)));
+        let observer = client(parts.client(outside()));
+        let sweeper = Runtime::of(workflow, parts.sweeper(from(0)).into(), options.clone());
+        let (sweeper, home) = (Arc::new(sweeper), usize::from(workflow.definition.home));
+        let driver = Driver {
+            faults: faults.clone(),
+            client: starter.clone(),
+            observer: observer.clone(),
+            sweeper: sweeper.clone(),
+            table: clouds.backends_from(home).swap_remove(home).table,
+            sweeps: parts.sweeps(),
+            sweeps_when_idle: parts.sweeps_when_idle(),
+            longest: parts.longest(),
+        };
+        let (client, stopper) = (Arc::new(starter), Arc::new(stopper));
+        Ok(Harness { faults, clouds, options, client, stopper, observer, sweeper, handlers, driver })
+    }
+
+    /// Like [`Harness::start`]. `input` makes the input anew for each try.
+    pub async fn start_any(&self, key: &str, input: &dyn Fn() -> AnyInput) -> Result<RunId, String> {
+        self.driver.start(key, iter::repeat_with(input).take(CLIENT_TRIES).collect()).await
+    }
+
+    /// Like [`Harness::ends_of`].
+    pub async fn any_ends_of(&self, runs: &[RunId]) -> Result<Vec<Result<AnyOutput, RunError>>, String> {
+        self.driver.ends_of(runs).await
+    }
+}
+
+impl<W> Harness<W> {
+    /// Sweeps once. The sweeper may crash, because its platform calls it again.
+    pub async fn sweep(&self) {
+        self.driver.sweep().await;
+    }
+
+    /// Waits until all late events have arrived. They must find nothing to do.
+    pub async fn drain_events(&self) {
+        tokio::time::sleep(LATEST).await;
+        self.clouds.idle().await;
+    }
+
+    /// Checks that no operation broke the promises of the protocol.
+    pub fn check(&self) -> Result<(), String> {
+        self.faults.violations().first().map_or(Ok(()), |violation| Err(violation.clone()))
+    }
+
+    /// How many rows and objects the clouds hold now.
+    pub fn holdings(&self) -> Result<Holdings, String> {
+        self.clouds.holdings().map_err(|error| error.to_string())
+    }
+
+    /// Checks that nothing is left after all rows and objects have expired. `lag` is the longest delay of an
+    /// expiry.
+    pub async fn leaves_nothing(&self, lag: Duration) -> Result<(), String> {
+        tokio::time::sleep(self.options.retention + DEFAULT_OBJECT_LIFETIME + lag).await;
+        self.clouds.sweep_expired().await.map_err(|error| error.to_string())?;
+        let holdings = self.holdings()?;
+        if holdings.rows > 0 || holdings.objects > 0 {
+            return Err(format!("{} rows and {} objects are left", holdings.rows, holdings.objects));
+        }
+        Ok(())
+    }
+}
+
+impl Driver {
+    /// Starts a run. Each try takes one of the `inputs`.
+    fn start<'a>(&'a self, key: &'a str, inputs: Vec<AnyInput>) -> BoxFuture<'a, Result<RunId, String>> {
+        Box::pin(async move {
+            let mut why = String::new();
+            for input in inputs {
+                match self.faults.client(self.client.start_any(key, input)).await {
+                    Some(Ok(run)) => return Ok(run),
+                    Some(Err(error)) => why = format!(": {error}"),
+                    None => {} // its process crashed, so the next one starts the same run
+                }
+            }
+            Err(format!("the run could not be started{why}"))
+        })
+    }
+
+    fn ends_of<'a>(
+        &'a self,
+        runs: &'a [RunId],
+    ) -> BoxFuture<'a, Result<Vec<Result<AnyOutput, RunError>>, String>> {
+        Box::pin(async move {
+            let all = async {
+                let mut ends = Vec::with_capacity(runs.len());
+                for run in runs {
+                    ends.push(self.observer.any_result(run).await);
+                }
+                ends
+            };
+            tokio::select! {
+                biased;
+                ends = all => Ok(ends),
+                never = self.sweep_for_ever() => match never {},
+                () = tokio::time::sleep(self.longest) => Err(format!("the run did not end in {:?}", self.longest)),
+            }
+        })
     }
 
     async fn sweep_for_ever(&self) -> Infallible {
@@ -273,8 +382,7 @@ impl<W: Workflow> Harness<W> {
 
     /// How long it is until anything is due in the run index.
     async fn due_in(&self) -> Duration {
-        let home = usize::from(W::definition().home);
-        let table = self.clouds.backends_from(home).swap_remove(home).table;
+        let table = &self.table;
         let mut next = Timestamp::MAX;
         for band in [Band::Young, Band::Old, Band::Waits, Band::Ended] {
             let part = IndexPart { deployment: self.sweeper.deployment(), band };
@@ -286,36 +394,14 @@ impl<W: Workflow> Harness<W> {
         Duration::from_millis(next.saturating_sub(table.now()))
     }
 
-    /// Sweeps once. The sweeper may crash, because its platform calls it again.
-    pub async fn sweep(&self) {
-        self.faults.client(self.sweeper.sweep(SWEPT_AT_ONCE)).await;
+    fn sweep(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.faults.client(self.sweeper.sweep(SWEPT_AT_ONCE)).await;
+        })
     }
+}
 
-    /// Waits until all late events have arrived. They must find nothing to do.
-    pub async fn drain_events(&self) {
-        tokio::time::sleep(LATEST).await;
-        self.clouds.idle().await;
-    }
-
-    /// Checks that no operation broke the promises of the protocol.
-    pub fn check(&self) -> Result<(), String> {
-        self.faults.violations().first().map_or(Ok(()), |violation| Err(violation.clone()))
-    }
-
-    /// How many rows and objects the clouds hold now.
-    pub fn holdings(&self) -> Result<Holdings, String> {
-        self.clouds.holdings().map_err(|error| error.to_string())
-    }
-
-    /// Checks that nothing is left after all rows and objects have expired. `lag` is the longest delay of an
-    /// expiry.
-    pub async fn leaves_nothing(&self, lag: Duration) -> Result<(), String> {
-        tokio::time::sleep(self.options.retention + DEFAULT_OBJECT_LIFETIME + lag).await;
-        self.clouds.sweep_expired().await.map_err(|error| error.to_string())?;
-        let holdings = self.holdings()?;
-        if holdings.rows > 0 || holdings.objects > 0 {
-            return Err(format!("{} rows and {} objects are left", holdings.rows, holdings.objects));
-        }
-        Ok(())
-    }
+/// The clouds of a deployment, before `parts` change them.
+fn config(workflow: AnyWorkflow, parts: &dyn Parts) -> Config {
+    Config { epoch_ms: Some(EPOCH_MS), ..config_of(parts.placed(workflow.definition)) }
 }

@@ -50,16 +50,22 @@ mod purity;
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    sync::Arc,
+    sync::{Arc, Mutex, PoisonError},
     thread,
     time::Duration,
 };
 
 use jointlambda_local::{Config, Profile, virtual_time};
 use jointlambda_runtime::{
-    Fusion, Travel, backend::Backend, client::RunError, machine::Workflow, runtime::Options, wait::Span,
+    Fusion, Travel,
+    backend::Backend,
+    client::RunError,
+    machine::Workflow,
+    runtime::Options,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
+    wait::Span,
 };
-use jointlambda_testkit::fault::{Action, Faults, FunctionsState, Operation, Outages, Schedule};
+use jointlambda_testkit::fault::{Action, FunctionsState, Operation, Outages, Schedule};
 
 use answers::Answers;
 pub use answers::Asked;
@@ -214,7 +220,8 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        self.fault_free::<W>(input).unwrap_or_else(|why| panic!("{why}")).ended
+        let attempt = self.fault_free(&Subject::of::<W>(input)).unwrap_or_else(|why| panic!("{why}"));
+        decoded(attempt.ended)
     }
 
     /// Like [`every_fault`], under these conditions. Faults from [`fault`](Self::fault) also happen in each
@@ -230,14 +237,18 @@ impl Conditions {
     where
         W::Input: Clone,
     {
+        self.try_every_fault(&Subject::of::<W>(input), &|ended| check(decoded(ended)))
+    }
+
+    fn try_every_fault(&self, subject: &Subject, check: &dyn Fn(Result<AnyOutput, RunError>)) -> usize {
         let given = &self.schedule.0;
         let attempt = |fault: &Schedule| {
             let schedule = merge_schedules(&self.schedule, fault);
-            let attempt = self.attempt::<W>(input.clone(), &schedule).unwrap_or_else(|why| panic!("{why}"));
+            let attempt = self.try_schedule(subject, &schedule).unwrap_or_else(|why| panic!("{why}"));
             check(attempt.ended);
             (attempt.operations, attempt.happened)
         };
-        let first = self.fault_free::<W>(input.clone()).unwrap_or_else(|why| panic!("{why}"));
+        let first = self.fault_free(subject).unwrap_or_else(|why| panic!("{why}"));
         check(first.ended);
         let (fault_free, already) = (first.operations, first.happened);
         let at = |(number, operation): (u64, &Operation)| {
@@ -267,14 +278,11 @@ impl Conditions {
     }
 
     /// Runs `W` once, and checks its `pure` functions.
-    fn fault_free<W: Workflow>(&self, input: W::Input) -> Result<Attempt<W::Output>, String>
-    where
-        W::Input: Clone,
-    {
+    fn fault_free(&self, subject: &Subject) -> Result<Attempt<AnyOutput>, String> {
         on_new_thread(|| {
             let calls = PureCalls::noted();
-            let attempt = virtual_time(0, self.attempt_here::<W>(input, &self.schedule))?;
-            let mut differing = virtual_time(0, calls.differing::<W>());
+            let attempt = virtual_time(0, self.attempt_here(subject, &self.schedule))?;
+            let mut differing = virtual_time(0, calls.differing(subject.workflow));
             differing.retain(|name| self.differing.iter().all(|other| other != name));
             if differing.is_empty() {
                 return Ok(attempt);
@@ -301,28 +309,53 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        on_new_thread(|| virtual_time(0, self.attempt_here::<W>(input, schedule)))
+        let Attempt { ended, operations, happened } =
+            self.try_schedule(&Subject::of::<W>(input), schedule)?;
+        Ok(Attempt { ended: decoded(ended), operations, happened })
     }
 
-    async fn attempt_here<W: Workflow>(
+    fn try_schedule(&self, subject: &Subject, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
+        on_new_thread(|| virtual_time(0, self.attempt_here(subject, schedule)))
+    }
+
+    async fn attempt_here(
         &self,
-        input: W::Input,
+        subject: &Subject,
         schedule: &Schedule,
-    ) -> Result<Attempt<W::Output>, String>
-    where
-        W::Input: Clone,
-    {
-        let harness = Harness::<W>::of(self, Faults::new(schedule), Options::default(), |_| ())?;
+    ) -> Result<Attempt<AnyOutput>, String> {
+        let harness = Harness::of_any(subject.workflow, self, schedule, Options::default())?;
         let starting = Arc::default();
         let _answering = self.answers.by(&harness.client, &harness.faults, &starting);
         let guard = starting.write().await;
-        let run = harness.start("test", &input).await?;
+        let run = harness.start_any("test", &*subject.input).await?;
         drop(guard);
-        let ended = harness.end_of(&run).await?;
+        let ended = harness.any_ends_of(&[run]).await?.remove(0);
         harness.drain_events().await;
         harness.check().map_err(|why| format!("the run broke a promise of jointlambda's: {why}"))?;
         Ok(Attempt { ended, operations: harness.faults.log(), happened: harness.faults.happened() })
     }
+}
+
+/// A workflow and its input without their types, so that the trials are compiled once, and not for each test.
+struct Subject {
+    workflow: AnyWorkflow,
+    input: Box<dyn Fn() -> AnyInput + Sync>,
+}
+
+impl Subject {
+    fn of<W: Workflow>(input: W::Input) -> Self
+    where
+        W::Input: Clone,
+    {
+        // An input need not be `Sync`.
+        let input = Mutex::new(input);
+        let input = move || AnyInput::of(input.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        Subject { workflow: AnyWorkflow::of::<W>(), input: Box::new(input) }
+    }
+}
+
+fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T, RunError> {
+    Ok(ended?.decode()?)
 }
 
 impl Parts for Conditions {

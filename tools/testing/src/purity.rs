@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use jointlambda_runtime::{
     definition::FunctionIndex,
-    machine::Workflow,
     testing::{Subscription, is_repeatable, on_pure_call},
+    untyped::AnyWorkflow,
 };
 
 /// How many different calls are repeated. A wide run has many similar ones.
@@ -35,12 +35,12 @@ impl PureCalls {
 
     /// Repeats each call twice. Returns the names of the functions with different results for the same
     /// arguments.
-    pub(crate) async fn differing<W: Workflow>(self) -> BTreeSet<&'static str> {
+    pub(crate) async fn differing(self, workflow: AnyWorkflow) -> BTreeSet<&'static str> {
         let mut differing = BTreeSet::new();
         let calls = self.calls.take();
         for (function, args) in &calls {
-            let name = W::definition().functions[usize::from(*function)].name;
-            if !differing.contains(name) && !is_repeatable::<W>(*function, args).await {
+            let name = workflow.definition.functions[usize::from(*function)].name;
+            if !differing.contains(name) && !is_repeatable(workflow, *function, args).await {
                 differing.insert(name);
             }
         }

@@ -3,13 +3,17 @@
 
 use std::{error::Error, str::FromStr};
 
-use jointlambda_local::{Sample, Takes, embedded::Embedded, virtual_time};
+use jointlambda_local::{
+    Sample, Takes,
+    embedded::{Embedded, config_of},
+    virtual_time,
+};
 use jointlambda_plan::{Front, Inputs, Plan};
 use jointlambda_runtime::{
     Fusion,
-    definition::{CloudIndex, Definition},
-    machine::Workflow,
+    definition::CloudIndex,
     runtime::Options,
+    untyped::{AnyInput, AnyWorkflow},
 };
 
 use super::{latencies::Latencies, picture::time};
@@ -58,17 +62,17 @@ pub(super) struct Simulated<'f> {
 }
 
 /// The facts that are needed to run plans.
-pub(super) struct Simulation<'s, I> {
-    pub(super) definition: &'static Definition,
+pub(super) struct Simulation<'s> {
+    pub(super) workflow: AnyWorkflow,
     pub(super) inputs: &'s Inputs,
     pub(super) latencies: &'s Latencies,
     /// Makes the input of a run.
-    pub(super) input: &'s dyn Fn() -> Result<I, Trouble>,
+    pub(super) input: &'s dyn Fn() -> Result<AnyInput, Trouble>,
 }
 
-impl<I> Simulation<'_, I> {
+impl Simulation<'_> {
     /// The cheapest plan that meets the deadline in the given fraction of its runs.
-    pub(super) fn cheapest<'f, W: Workflow<Input = I>>(
+    pub(super) fn cheapest<'f>(
         &self,
         front: &'f Front,
         quantile: Quantile,
@@ -78,7 +82,7 @@ impl<I> Simulation<'_, I> {
         let plans = front.plans.iter().rev().filter(|plan| plan.at.time_ms() <= deadline_ms).take(PLANS);
         let mut least = f64::INFINITY;
         for (index, plan) in plans.enumerate() {
-            let sample = self.run::<W>(plan, quantile.runs())?;
+            let sample = self.run(plan, quantile.runs())?;
             let (_, surely_ms) = quantile.of(&sample);
             if surely_ms as f64 <= deadline_ms {
                 return Ok(Simulated { plan, sample, tried: index + 1 });
@@ -92,13 +96,16 @@ impl<I> Simulation<'_, I> {
         Err(Trouble::new(format!("no plan keeps {} in this part of its runs: {why}", time(deadline_ms))))
     }
 
-    fn run<W: Workflow<Input = I>>(&self, plan: &Plan, runs: usize) -> Result<Sample, Trouble> {
-        let placed =
-            self.definition.placed(&plan.placement(self.definition)).map_err(|error| Trouble::of(&error))?;
-        let mut config = Embedded::<W>::config_of(placed);
+    fn run(&self, plan: &Plan, runs: usize) -> Result<Sample, Trouble> {
+        let placed = self
+            .workflow
+            .definition
+            .placed(&plan.placement(self.workflow.definition))
+            .map_err(|error| Trouble::of(&error))?;
+        let mut config = config_of(placed);
         self.latencies.apply(&mut config);
         let inputs = (0..=runs).map(|_| (self.input)()).collect::<Result<Vec<_>, _>>()?;
-        let times = plan.times(self.definition, self.inputs);
+        let times = plan.times(self.workflow.definition, self.inputs);
         let takes = move |name: &str, cloud: CloudIndex| {
             let took = times.get(name).and_then(|on| on.get(usize::from(cloud)));
             took.map_or(Takes::default(), |took| Takes {
@@ -109,8 +116,8 @@ impl<I> Simulation<'_, I> {
         let fusion = if self.inputs.fuses { Fusion::On } else { Fusion::Off };
         let options = Options::default().placed(placed).fusion(fusion).pace(Takes::pace(0, takes));
         virtual_time(0, async {
-            let clouds = Embedded::<W>::new(config, options).map_err(|error| Trouble::of(&error))?;
-            clouds.sample(inputs, 0).await.map_err(|error| {
+            let clouds = Embedded::of(self.workflow, config, options).map_err(|error| Trouble::of(&error))?;
+            clouds.sample_any(inputs, 0).await.map_err(|error| {
                 Trouble::of(&error)
                     .hint("`--quantile` runs the workflow's functions with the input, in this process")
             })

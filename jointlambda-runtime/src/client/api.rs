@@ -1,0 +1,341 @@
+//! The public face of the client. It only knows the workflow's types, and leaves the work to [`Core`], which is
+//! compiled once.
+
+use std::{fmt, marker::PhantomData, sync::Arc, time::Duration};
+
+use super::{
+    Answers, Core, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SignalError,
+    StartError, Status, Which,
+};
+use crate::{
+    backend::{Backend, Table},
+    id::RunId,
+    lang::{
+        answers,
+        machine::{Travel, Workflow},
+        untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
+    },
+    recovery::traced::Traced,
+    runtime::{Options, Runtime, clocks::ClocksApart},
+    time::Timestamp,
+    wire::ticket::Ticket,
+};
+
+/// Starts runs of the workflow `W` and reads their results.
+pub struct Client<W = Untyped> {
+    core: Core,
+    workflow: PhantomData<fn() -> W>,
+}
+
+impl<W: Workflow> Client<W> {
+    /// A client for the clouds of a deployment. `clouds` are in the order of the definition.
+    pub fn new(clouds: Vec<Backend>, options: Options) -> Self {
+        Client::of(AnyWorkflow::of::<W>(), clouds, options).cast()
+    }
+
+    /// Starts the run that `key` names, or finds it. The same key with the same input always names the same
+    /// run. A run that stopped half-way continues: the first repeated start sends the open calls again,
+    /// because the earlier client may have crashed before it sent them. After that, sweeps do this. (Inputs
+    /// are compared as encoded, with maps in order. The order of a `HashSet` is not known, so use a
+    /// `BTreeSet` if another process may resume the run.)
+    ///
+    /// # Errors
+    /// [`StartError::OtherInput`] if the key names a run with another input. Nothing is changed.
+    pub async fn start(&self, key: &str, input: W::Input) -> Result<RunId, StartError> {
+        self.core.start(key, AnyInput::of(input)).await
+    }
+
+    /// Waits for the end of a run, and returns the workflow function's value. If the run was redriven, this
+    /// waits for the run that continues it.
+    ///
+    /// # Errors
+    /// [`RunError::Failed`] if the run failed: a function panicked, timed out or could not be invoked, on
+    /// every attempt of its platform. An `Err` that the workflow function returns is a value, not a failure.
+    /// [`RunError::Cancelled`] if the run was cancelled.
+    pub async fn result(&self, run: &RunId) -> Result<W::Output, RunError> {
+        Ok(self.core.result(run).await?.decode()?)
+    }
+
+    /// Like [`result`](Self::result), for at most `time`. `None` if the run has not ended by then.
+    ///
+    /// # Errors
+    /// The errors of [`result`](Self::result).
+    pub async fn result_within(&self, run: &RunId, time: Duration) -> Result<Option<W::Output>, RunError> {
+        tokio::time::timeout(time, self.result(run)).await.map_or(Ok(None), |result| result.map(Some))
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// A client of a workflow whose type is not known.
+    pub fn of(workflow: AnyWorkflow, clouds: Vec<Backend>, options: Options) -> Self {
+        let runtime = Runtime::of(workflow, clouds.into(), options);
+        let core = Core {
+            runtime,
+            moved_from: Vec::new(),
+            events_lost_before: 0,
+            sent_again: Arc::default(),
+            goes_on: true,
+        };
+        Client { core, workflow: PhantomData }
+    }
+
+    /// Like [`Client::start`].
+    pub async fn start_any(&self, key: &str, input: AnyInput) -> Result<RunId, StartError> {
+        self.core.start(key, input).await
+    }
+
+    /// Like [`Client::result`].
+    pub async fn any_result(&self, run: &RunId) -> Result<AnyOutput, RunError> {
+        self.core.result(run).await
+    }
+}
+
+impl<W> Client<W> {
+    /// The run that `key` names.
+    pub fn run_id(&self, key: &str) -> RunId {
+        self.core.run_id(key)
+    }
+
+    /// What a run is doing.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key.
+    pub async fn status(&self, run: &RunId) -> Result<Status, RunError> {
+        self.core.status(run).await
+    }
+
+    /// What a run is doing, as an entry of a list.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key.
+    pub async fn summary(&self, run: &RunId) -> Result<RunSummary, RunError> {
+        self.core.summary(run).await
+    }
+
+    /// Reports what a run is doing, with every instance of it. It reads only rows, one for each instance.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key. [`RunError::OtherDeployment`] if the run
+    /// belongs to another deployment of the workflow.
+    pub async fn report(&self, run: &RunId) -> Result<RunReport, RunError> {
+        self.core.report(run).await
+    }
+
+    /// The newest runs: `most` of them, and at most [`MAX_LISTED`](super::MAX_LISTED). A redriven run counts as one run.
+    ///
+    /// # Errors
+    /// [`RunError::Fault`] if the stores failed.
+    pub async fn list(&self, which: Which, most: usize) -> Result<RunList, RunError> {
+        self.list_matching(which, most, |_| true).await
+    }
+
+    /// Like [`list`](Self::list), but only runs that match, for example by status, key or time. To get the
+    /// next page, match the runs that, according to [`is_before`](RunSummary::is_before), come after the last
+    /// run of this page.
+    ///
+    /// This always reads all runs. For [`Which::Open`] it reads only the open ones, if there are at most
+    /// [`MAX_LISTED`](super::MAX_LISTED).
+    ///
+    /// # Errors
+    /// [`RunError::Fault`] if the stores failed.
+    pub async fn list_matching(
+        &self,
+        which: Which,
+        most: usize,
+        matches: impl Fn(&RunSummary) -> bool + Send + Sync,
+    ) -> Result<RunList, RunError> {
+        self.core.list_matching(which, most, &matches).await
+    }
+
+    /// Returns what happened in each incarnation of a run: first the original one, then each redrive.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key. [`RunError::OtherDeployment`] if the run
+    /// belongs to another deployment of the workflow.
+    pub async fn traced(&self, run: &RunId) -> Result<Vec<Traced>, RunError> {
+        self.core.traced(run).await
+    }
+
+    /// Answers what a run waits for, see [`callback`](crate::lang::wait::callback). The first answer to a ticket
+    /// counts. The same answer again is `Ok` again. The answer may come before the run waits for it. If a run
+    /// needs only the first few answers, a later one is accepted, too, and changes nothing.
+    ///
+    /// The run continues at once. A run of another deployment of the workflow continues within a minute.
+    ///
+    /// # Errors
+    /// See [`SignalError`]. It is safe to answer again.
+    pub async fn signal<T: Travel>(&self, ticket: &Ticket, answer: T) -> Result<(), SignalError> {
+        let claims = ticket.claims(&self.core.runtime.options.keys)?;
+        if claims.shape != answers::shape_of::<T>() {
+            return Err(SignalError::OtherType);
+        }
+        self.core.answer(&claims, &answers::encode(&answer)?).await
+    }
+
+    /// Like [`signal`](Self::signal), with an answer as JSON. It is read as the type that the workflow waits
+    /// for.
+    ///
+    /// # Errors
+    /// The errors of [`signal`](Self::signal), and [`SignalError::NotOfItsType`].
+    pub async fn signal_json(&self, ticket: &Ticket, json: &str) -> Result<(), SignalError> {
+        self.core.signal_json(ticket, json).await
+    }
+
+    /// Like [`signal`](Self::signal), with an answer that is already encoded.
+    ///
+    /// # Errors
+    /// The errors of [`signal`](Self::signal).
+    #[cfg(feature = "testing")]
+    #[doc(hidden)]
+    pub async fn signal_encoded(&self, ticket: &Ticket, answer: &bytes::Bytes) -> Result<(), SignalError> {
+        self.core.answer(&ticket.claims(&self.core.runtime.options.keys)?, answer).await
+    }
+
+    /// Cancels a run: every open part of it is decided as cancelled, so that nothing more starts, and the run
+    /// ends as [`Status::Cancelled`]. A function that is running continues, and its return value is dropped.
+    /// A function whose event is under way may begin, and is dropped as soon as its row has been read (with
+    /// `dedupe = before` it does not begin). Returns how the run ended, because it may have ended differently
+    /// before.
+    ///
+    /// If a cancellation is interrupted, the next sweep finishes it, or another call of this function. That
+    /// includes deleting what was stored for the run. A run of over a million parts with late branches among
+    /// them may be too large for this, and is cancelled at its deadline.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key.
+    pub async fn cancel(&self, run: &RunId) -> Result<Status, RunError> {
+        self.core.cancel(run).await
+    }
+
+    /// Resumes a run that stopped half-way, as [`start`](Self::start) does with the same key and input.
+    /// Returns what the run is doing.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key.
+    pub async fn resume(&self, run: &RunId) -> Result<Status, RunError> {
+        self.core.resume(run).await
+    }
+
+    /// Continues a run that failed, returned an `Err`, or was cancelled. Committed outcomes are kept, and
+    /// everything else is called again, including the functions that returned the `Err`. The redriven run has
+    /// its own id and deadline. The deadline is no earlier than the first run's. From then on the key and the
+    /// id of the first run lead to the new one. Returns its id. Idempotent.
+    ///
+    /// The new deadline is before the rows of the first run expire, see
+    /// [`Options::retention`](crate::runtime::Options::retention).
+    ///
+    /// # Errors
+    /// [`RedriveError::NotFailed`] if the run is still going on or has returned a value.
+    /// [`RedriveError::OwnErr`] if the `Err` came from the workflow's own code, not from a function.
+    /// [`RedriveError::Gone`] if a cancelled run had values in an object store, which a cancellation deletes.
+    /// [`RedriveError::TooLate`] if the rows of the run expire soon.
+    pub async fn redrive(&self, run: &RunId) -> Result<RunId, RedriveError> {
+        self.core.redrive(run).await
+    }
+
+    /// Deletes everything that is stored for an ended run: its input, its values and its result, in tables
+    /// and object stores. Its key can then be used again. (Rows of batches are shared with other runs, and
+    /// expire later.)
+    ///
+    /// This reads the whole tables. It is refused for a day after the end of the run, because a late event
+    /// would find no outcome, and run its function again. On embedded clouds, a process that was started
+    /// after the end of the run need not wait. If a purge fails half-way, repeat it.
+    ///
+    /// # Errors
+    /// [`PurgeError::NotEnded`] for a run that has not ended. [`PurgeError::TooEarly`] for a run that ended
+    /// less than a day ago.
+    pub async fn purge(&self, run: &RunId) -> Result<(), PurgeError> {
+        self.core.purge(run).await
+    }
+
+    /// Checks the stores of each cloud by reading a row and an object that do not exist.
+    pub async fn answers(&self) -> Vec<Answers> {
+        self.core.answers().await
+    }
+
+    /// How many secrets of the workflow this client has.
+    pub fn secrets(&self) -> usize {
+        self.core.runtime.options.keys.len()
+    }
+
+    /// The two tables whose clocks are furthest apart, if they differ by 10 s or more. Only tables that have
+    /// answered this client count. Deadlines use the earliest time of all tables.
+    pub fn clocks_apart(&self) -> Option<ClocksApart> {
+        self.core.runtime.clocks_apart()
+    }
+
+    /// How long the most overdue entry of the run index has waited for a sweep. Sweeps run every minute.
+    /// `None` if nothing is due.
+    ///
+    /// # Errors
+    /// [`RunError::Fault`] if the stores failed.
+    pub async fn unswept_for(&self) -> Result<Option<Duration>, RunError> {
+        self.core.unswept_for().await
+    }
+
+    /// Sets the `tables` that held run rows before, see `moved_from` in `jointlambda.toml`. The client reads
+    /// each of them before it does anything with a key or a run. A run that it finds there belongs to another
+    /// deployment, and is not started again.
+    #[must_use]
+    pub fn moved_from(mut self, tables: Vec<Arc<dyn Table>>) -> Self {
+        self.core.moved_from = tables;
+        self
+    }
+
+    /// Sets the `time` before which all accepted events are lost. Embedded clouds keep events in a process,
+    /// which may have ended since. When such a run is started again, the client sends all its open calls.
+    #[must_use]
+    pub fn events_lost_before(mut self, time: Timestamp) -> Self {
+        self.core.events_lost_before = time;
+        self
+    }
+
+    /// Makes [`signal`](Self::signal) leave the run to the next sweep instead of continuing it. Embedded
+    /// clouds need this: their functions run only in the process that sweeps them.
+    #[must_use]
+    pub fn leaves_runs_to_sweeps(mut self) -> Self {
+        self.core.goes_on = false;
+        self
+    }
+
+    /// Another handle on the same clouds, with the workflow's type or without it.
+    #[doc(hidden)]
+    pub fn cast<V>(&self) -> Client<V> {
+        Client { core: self.core.clone(), workflow: PhantomData }
+    }
+}
+
+impl<W> Clone for Client<W> {
+    /// Another handle on the same clouds.
+    fn clone(&self) -> Self {
+        self.cast()
+    }
+}
+
+impl<W> fmt::Debug for Client<W> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("workflow", &self.core.runtime.definition.name).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_sent<T: Send>(_: T) {}
+
+    /// Every future of a client can be spawned. It is enough that this compiles.
+    #[expect(dead_code, reason = "it need not run")]
+    fn all_can_be_spawned<W: Workflow>(client: &Client<W>, run: &RunId, ticket: &Ticket, input: W::Input) {
+        is_sent(client.start("key", input));
+        is_sent(client.result(run));
+        is_sent(client.status(run));
+        is_sent(client.report(run));
+        is_sent(client.cancel(run));
+        is_sent(client.redrive(run));
+        is_sent(client.signal(ticket, 1));
+        is_sent(client.signal_json(ticket, "1"));
+        is_sent(client.list(Which::All, 1));
+    }
+}

@@ -1,0 +1,85 @@
+//! The part of the command that knows the workflow's types. It is compiled in each program, so it stays small.
+
+use std::{fmt::Display, marker::PhantomData, process::ExitCode};
+
+use jointlambda_runtime::{
+    machine::Workflow,
+    untyped::{AnyInput, AnyWorkflow},
+};
+
+use crate::{
+    App, Flags, Platforms,
+    exit::Trouble,
+    input,
+    show::{Layout, Show},
+};
+
+/// The command of the workflow `W`.
+pub struct Program<W> {
+    app: App,
+    workflow: PhantomData<fn() -> W>,
+}
+
+impl<W: Workflow> Program<W> {
+    /// A command that shows outcomes with `show`.
+    pub fn new(show: Show<W::Output>, platforms: Platforms) -> Self {
+        let app = App {
+            workflow: AnyWorkflow::of::<W>(),
+            platforms,
+            #[cfg(feature = "deployed")]
+            workers: None,
+            version: None,
+            flags: None,
+            parse: |text, params| input::parse::<W::Input>(text, params).map(AnyInput::of),
+            show: Box::new(move |output, layout| {
+                show(&output.decode().map_err(|fault| Trouble::of(&fault))?, layout).map_err(not_json)
+            }),
+            plain: Box::new(move |input| {
+                let called = W::plain(input.downcast().expect("`parse` and `flags` make this type"));
+                Box::pin(async move { show(&called.await, Layout::Pretty).map_err(not_json) })
+            }),
+        };
+        Program { app, workflow: PhantomData }
+    }
+
+    /// Makes `run --database` start workers in its own process.
+    #[cfg(feature = "deployed")]
+    #[must_use]
+    pub fn workers(mut self, start: crate::workers::Start) -> Self {
+        self.app.workers = Some(start);
+        self
+    }
+
+    /// Sets the version that `--version` prints.
+    #[must_use]
+    pub fn version(mut self, version: Option<&'static str>) -> Self {
+        self.app.version = version;
+        self
+    }
+
+    /// Adds flags to `run` that make the workflow's input.
+    #[must_use]
+    pub fn flags<F>(mut self) -> Self
+    where
+        F: clap::Args + TryInto<W::Input>,
+        F::Error: Display,
+    {
+        self.app.flags = Some(Flags {
+            augment: F::augment_args,
+            input: |matches| {
+                let flags = F::from_arg_matches(matches).map_err(|error| error.to_string())?;
+                flags.try_into().map(AnyInput::of).map_err(|error| error.to_string())
+            },
+        });
+        self
+    }
+
+    /// Runs the command line.
+    pub fn main(self) -> ExitCode {
+        self.app.main()
+    }
+}
+
+fn not_json(error: serde_json::Error) -> Trouble {
+    Trouble::new(format!("the run has ended, but its result cannot be written as JSON: {error}"))
+}
