@@ -5,11 +5,12 @@
 use std::fmt::Debug;
 
 use jointlambda::{Embedded, Options, Workflow};
-use jointlambda_local::{Config, LocalClouds, Profile, virtual_time};
+use jointlambda_local::{Config, LocalClouds, Profile, embedded::config_of, virtual_time};
+use jointlambda_runtime::untyped::AnyOutput;
 use jointlambda_testing::harness::Harness;
-use jointlambda_testkit::fault::{Faults, Schedule};
+use jointlambda_testkit::fault::Schedule;
 
-use crate::{elsewhere::moved, one_cloud::OneCloud, unfused};
+use crate::{elsewhere::moved, one_cloud::OneCloud, trial::Runs, unfused};
 
 /// Runs `W` on each input, plain and distributed, and compares the results.
 pub(crate) fn agree<W: Workflow>(inputs: impl IntoIterator<Item = W::Input>)
@@ -18,8 +19,7 @@ where
     W::Output: PartialEq + Debug,
 {
     for input in inputs {
-        let expected = virtual_time(0, W::plain(input.clone()));
-        agree_where::<W>(input, |output| *output == expected);
+        compare(&Runs::of::<W>(vec![input]));
     }
 }
 
@@ -30,43 +30,36 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let name = W::definition().name;
-    let plain = virtual_time(0, W::plain(input.clone()));
-    assert!(accepts(&plain), "{name}, plain: {plain:?}");
+    compare(&Runs::any_of::<W>(input, accepts));
+}
+
+fn compare(runs: &Runs<'_>) {
+    let (workflow, definition) = (runs.workflow, runs.workflow.definition);
+    let check = |how: &str, output: AnyOutput| {
+        (runs.check)(0, &output).unwrap_or_else(|why| panic!("{}, {how}: {why}", definition.name));
+    };
+    let embedded = |how: &str, seed, config, options| {
+        virtual_time(seed, async {
+            let clouds = Embedded::of(workflow, config, options).unwrap();
+            check(how, clouds.run_any("key", (runs.input)(0)).await.unwrap());
+            drained(clouds.clouds()).await;
+        });
+    };
+    embedded("in order", 1, config_of(definition), unfused::options());
     virtual_time(1, async {
-        let clouds = unfused::in_memory::<W>();
-        let got = clouds.run("key", input.clone()).await.unwrap();
-        assert!(accepts(&got), "{name}, in order: {got:?}, plain {plain:?}");
-        drained(clouds.clouds()).await;
-    });
-    virtual_time(1, async {
-        let faults = Faults::new(&Schedule::default());
-        let harness = Harness::<W>::of(&OneCloud, faults, Options::default(), |_| ()).unwrap();
-        let run = harness.start("key", &input).await.unwrap();
-        let got = harness.end_of(&run).await.unwrap().unwrap();
-        assert!(accepts(&got), "{name}, on one cloud: {got:?}, plain {plain:?}");
+        let harness = Harness::of_any(workflow, &OneCloud, &Schedule::default(), Options::default()).unwrap();
+        let run = harness.start_any("key", &|| (runs.input)(0)).await.unwrap();
+        check("on one cloud", harness.any_ends_of(&[run]).await.unwrap().remove(0).unwrap());
         drained(&harness.clouds).await;
         harness.check().unwrap();
     });
-    virtual_time(1, async {
-        let placed = moved(W::definition());
-        let options = Options::default().placed(placed);
-        let clouds = Embedded::<W>::new(Embedded::<W>::config_of(placed), options).unwrap();
-        let got = clouds.run("key", input.clone()).await.unwrap();
-        assert!(accepts(&got), "{name}, elsewhere: {got:?}, plain {plain:?}");
-        drained(clouds.clouds()).await;
-    });
+    let placed = moved(definition);
+    embedded("elsewhere", 1, config_of(placed), Options::default().placed(placed));
     let unfused = (0..3).map(|seed| (seed, unfused::options()));
     let fused = (0..2).map(|seed| (seed, Options::default()));
     for (seed, options) in unfused.chain(fused) {
-        let config = restless(Embedded::<W>::config(), seed);
-        virtual_time(seed, async {
-            let how = format!("restless, seed {seed}, fusion {:?}", options.fusion);
-            let clouds = Embedded::<W>::new(config, options).unwrap();
-            let got = clouds.run("key", input.clone()).await.unwrap();
-            assert!(accepts(&got), "{name}, {how}: {got:?}, plain {plain:?}");
-            drained(clouds.clouds()).await;
-        });
+        let how = format!("restless, seed {seed}, fusion {:?}", options.fusion);
+        embedded(&how, seed, restless(config_of(definition), seed), options);
     }
 }
 
@@ -85,55 +78,27 @@ async fn drained(clouds: &LocalClouds) {
     clouds.idle().await;
 }
 
-/// A module with a workflow on two clouds, its functions, and a test that compares its results.
-macro_rules! shape {
-    ($(#[$doc:meta])* $name:ident: $workflow:ident($($input:expr),+ $(,)?) { $($items:tt)* }) => {
-        $(#[$doc])*
-        #[allow(clippy::all, dead_code, reason = "shapes are odd on purpose, and few use all functions")]
-        mod $name {
-            use jointlambda::prelude::*;
+/// The tests of a workflow of `shape!`.
+macro_rules! shape_tests {
+    ($workflow:ident($($input:expr),+)) => {
+        #[test]
+        fn agrees() {
+            crate::agree::agree::<$workflow>([$($input),+]);
+        }
 
-            jointlambda::workflow! {
-                const AWS: Cloud = Cloud::aws("ap-northeast-1");
-                const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
+        #[test]
+        fn survives_every_single_fault() {
+            $(crate::faulty::survive_single_faults::<$workflow>($input);)+
+        }
 
-                #[function(on = AWS)]
-                async fn double(x: u64) -> u64 {
-                    2 * x
-                }
+        #[test]
+        fn survives_faults_where_processes_go_on() {
+            $(crate::fused::survive_some_single_faults::<$workflow>($input);)+
+        }
 
-                #[function(on = ALI, failover = [AWS])]
-                async fn add(x: u64, y: u64) -> u64 {
-                    x + y
-                }
-
-                #[function(on = ALI)]
-                async fn halve(x: u64) -> Result<u64> {
-                    if x % 2 == 0 { Ok(x / 2) } else { Err(Error::new(format!("{x} is odd"))) }
-                }
-
-                $($items)*
-            }
-
-            #[test]
-            fn agrees() {
-                crate::agree::agree::<$workflow>([$($input),+]);
-            }
-
-            #[test]
-            fn survives_every_single_fault() {
-                $(crate::faulty::survive_single_faults::<$workflow>($input);)+
-            }
-
-            #[test]
-            fn survives_faults_where_processes_go_on() {
-                $(crate::fused::survive_some_single_faults::<$workflow>($input);)+
-            }
-
-            #[test]
-            fn survives_faults_where_a_plan_has_it() {
-                $(crate::elsewhere::survive_some_single_faults::<$workflow>($input);)+
-            }
+        #[test]
+        fn survives_faults_where_a_plan_has_it() {
+            $(crate::elsewhere::survive_some_single_faults::<$workflow>($input);)+
         }
     };
 }

@@ -7,10 +7,11 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use jointlambda::{Client, RunError, RunId, Status, Workflow, runs::InstanceState};
+use jointlambda::{Client, RunError, RunId, Status, runs::InstanceState};
 use jointlambda_runtime::{
     Fault, GivenUp,
     backend::{Delivery, Handler},
+    definition::Definition,
     envelope::{Envelope, Failure},
 };
 use jointlambda_testkit::fault::{Faults, Operation};
@@ -36,11 +37,11 @@ impl Deliveries {
 
     /// Checks a failure of a run of `W`. The failure must name a call on which the platform gave up, after as
     /// many deliveries, which all failed for the same cause. Returns what does not match.
-    fn unaccounted<W: Workflow>(&self, failure: &Failure) -> Option<String> {
+    fn unaccounted(&self, definition: &Definition, failure: &Failure) -> Option<String> {
         let is_of = |wire: &Bytes| {
             let Some(envelope) = Envelope::peek(wire) else { return false };
             let mut calls = envelope.calls().into_iter();
-            calls.any(|(_, call)| W::definition().nodes[usize::from(call.node)].name == failure.at)
+            calls.any(|(_, call)| definition.nodes[usize::from(call.node)].name == failure.at)
         };
         let used_up = |event: &Event| {
             let failed = event.delivered - event.answered;
@@ -54,16 +55,17 @@ impl Deliveries {
 
     /// Checks a failed run after all late events have arrived. The platform must have given up on the call
     /// that the failure names, the report must name the same call, and neither may change any more.
-    pub(crate) async fn account_for<W: Workflow>(
+    pub(crate) async fn account_for(
         &self,
-        client: &Client<W>,
+        definition: &Definition,
+        client: &Client,
         run: &RunId,
         failure: &Failure,
     ) -> Result<(), String> {
-        if let Some(why) = self.unaccounted::<W>(failure) {
+        if let Some(why) = self.unaccounted(definition, failure) {
             return Err(why);
         }
-        match client.result(run).await {
+        match client.any_result(run).await {
             Err(RunError::Failed(now)) if now == *failure => {}
             other => return Err(format!("the failure became {:?}", other.map(|_| "a result"))),
         }

@@ -7,11 +7,10 @@ use std::{
 };
 
 use jointlambda::Workflow;
-use jointlambda_local::virtual_time;
 use jointlambda_runtime::definition::{CloudIndex, Definition, FunctionDef, NodeKind};
 use jointlambda_settings::Placement;
 
-use crate::faulty::{Parts, Subject};
+use crate::faulty::{Parts, Runs, Subject};
 
 /// How many single faults of each run are tried. The workflows as written are tested with all faults.
 const TRIED: usize = 30;
@@ -36,9 +35,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let expected = virtual_time(0, W::plain(input.clone()));
-    let accepts = Box::new(move |_, output: &W::Output| *output == expected);
-    Subject::<W>::of_parts(&|| Box::new(Elsewhere), vec![input], accepts).survive_about(TRIED);
+    Subject::of_parts(&|| Box::new(Elsewhere), Runs::of::<W>(vec![input])).survive_about(TRIED);
 }
 
 /// The definition of the workflow in such a deployment.

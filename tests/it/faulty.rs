@@ -10,11 +10,11 @@ use std::{
 };
 
 use jointlambda::Workflow;
-use jointlambda_local::virtual_time;
-
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
-pub(crate) use crate::trial::{Accepts, MakeParts, SCHEDULES, Sound, Trial, attempt, count_schedule, sound};
+pub(crate) use crate::trial::{
+    MakeParts, Runs, SCHEDULES, Sound, Trial, attempt, attempt_runs, count_schedule, sound,
+};
 use crate::{
     replay::Replay,
     schedules::{crashes, drawn, every_of_each_kind, pairs_from, singles, stride},
@@ -42,58 +42,42 @@ const SAMPLED: usize = 11;
 const LONGEST: usize = 2000;
 const SAMPLED_OF_LONGEST: usize = 101;
 
-/// Simultaneous runs of `W`, one for each input, that are tried under many schedules.
-pub(crate) struct Subject<'p, W: Workflow> {
+/// Runs that are tried under many schedules.
+pub(crate) struct Subject<'p> {
     parts: MakeParts<'p>,
-    inputs: Vec<W::Input>,
-    accepts: Accepts<W>,
+    runs: Runs<'p>,
     fault_free: Vec<Operation>,
     rows: u64,
     /// How many calls run in the process of the call before them.
     pub(crate) fused: usize,
 }
 
-impl<'p, W: Workflow> Subject<'p, W>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    fn new(inputs: Vec<W::Input>) -> Self {
-        let expected: Vec<_> = inputs.iter().map(|input| virtual_time(0, W::plain(input.clone()))).collect();
-        Self::of(inputs, Box::new(move |number, output| *output == expected[number]))
+impl<'p> Subject<'p> {
+    fn new(runs: Runs<'p>) -> Self {
+        Self::of_parts(&sound, runs)
     }
 
-    /// A run that may end in several ways. `accepts` must also accept the plain run's result.
-    fn accepting(input: W::Input, accepts: impl Fn(&W::Output) -> bool + 'static) -> Self {
-        let plain = virtual_time(0, W::plain(input.clone()));
-        assert!(accepts(&plain), "{}: the plain run gives {plain:?}", W::definition().name);
-        Self::of(vec![input], Box::new(move |_, output| accepts(output)))
-    }
-
-    fn of(inputs: Vec<W::Input>, accepts: Accepts<W>) -> Self {
-        Self::of_parts(&sound, inputs, accepts)
-    }
-
-    pub(crate) fn of_parts(parts: MakeParts<'p>, inputs: Vec<W::Input>, accepts: Accepts<W>) -> Self {
-        let fault_free = attempt::<W>(parts, &inputs, &accepts, &Schedule::default())
-            .unwrap_or_else(|why| panic!("{} without faults: {why}", W::definition().name));
+    pub(crate) fn of_parts(parts: MakeParts<'p>, runs: Runs<'p>) -> Self {
+        let definition = runs.workflow.definition;
+        let fault_free = attempt_runs(parts, &runs, &Schedule::default())
+            .unwrap_or_else(|why| panic!("{} without faults: {why}", definition.name));
         let mut rows = fault_free.rows;
-        if W::definition().functions.iter().any(|function| function.batch.is_some()) {
+        if definition.functions.iter().any(|function| function.batch.is_some()) {
             // A late call may find other calls to batch with. At worst, each member is in its own row.
             rows += fault_free.operations.iter().filter(|one| **one == Operation::Arrive).count() as u64;
         }
-        if W::definition().functions.iter().any(|function| function.retry.attempts > 1) {
+        if definition.functions.iter().any(|function| function.retry.attempts > 1) {
             // A failed attempt may have a row beside that of its call.
             rows *= 2;
         }
-        Subject { parts, inputs, accepts, fault_free: fault_free.operations, rows, fused: fault_free.fused }
+        Subject { parts, runs, fault_free: fault_free.operations, rows, fused: fault_free.fused }
     }
 
     /// Runs under a schedule. Returns the trial, or what went wrong.
     fn attempt(&self, schedule: &Schedule) -> Result<Trial, String> {
         let faults = schedule.0.len();
         let bound = self.fault_free.len() * (1 + REDONE * faults) + 60 * faults;
-        match attempt::<W>(self.parts, &self.inputs, &self.accepts, schedule) {
+        match attempt_runs(self.parts, &self.runs, schedule) {
             // As many crashes as deliveries can use up one event, so that the run fails. Fewer cannot.
             Ok(trial) if crashes(schedule) < DELIVERIES && !trial.failures.is_empty() => {
                 Err(format!("{}: the run failed: {}", self.named(schedule), trial.failures[0]))
@@ -115,12 +99,14 @@ where
 
     /// The schedule, in the form for a replay.
     fn named(&self, schedule: &Schedule) -> Replay {
-        Replay::of::<W>(None, schedule)
+        Replay::named(self.name(), None, schedule)
     }
 
     /// Whether `JOINTLAMBDA_SCHEDULE` asked for a schedule. If so, that one was tried.
     fn replayed(&self) -> bool {
-        let Some(wanted) = Replay::wanted::<W>(|replay| replay.moment.is_none()) else { return false };
+        let Some(wanted) = Replay::wanted_of(self.name(), &|replay| replay.moment.is_none()) else {
+            return false;
+        };
         for replay in wanted {
             let trial = self.attempt(&replay.schedule);
             replay.tell(trial.as_ref().map(|trial| &*trial.operations));
@@ -147,7 +133,7 @@ where
 
     /// Tries each fault at every `stride`-th operation of each kind.
     fn survive_sampled(&self, stride: usize) {
-        let (name, operations) = (W::definition().name, self.fault_free.len());
+        let (name, operations) = (self.name(), self.fault_free.len());
         if self.replayed() {
             return;
         }
@@ -170,7 +156,7 @@ where
         }
         let schedules = singles(&self.fault_free, 0).into_iter().filter(|one| one.0[0].1 != Action::Drop);
         let failures: Vec<_> = schedules.filter_map(|schedule| self.attempt(&schedule).err()).collect();
-        Self::report(&failures);
+        report_of(self.name(), &failures);
     }
 
     fn survive_some(&self, all: &[Schedule], stride: usize) {
@@ -182,7 +168,7 @@ where
                 Err(why) => failures.push(why),
             }
         }
-        Self::report(&failures);
+        report_of(self.name(), &failures);
     }
 
     /// The kind of a single fault: its operation and its action.
@@ -191,15 +177,18 @@ where
         (self.fault_free[number as usize], action)
     }
 
-    fn report(failures: &[String]) {
-        report::<W>(failures);
+    fn name(&self) -> &'static str {
+        self.runs.workflow.definition.name
     }
 }
 
 /// Prints how many schedules were tried. Panics with the failures, if there are any.
 pub(crate) fn report<W: Workflow>(failures: &[String]) {
+    report_of(W::definition().name, failures);
+}
+
+fn report_of(name: &str, failures: &[String]) {
     let shown = failures.len().min(20);
-    let name = W::definition().name;
     let schedules = SCHEDULES.load(Relaxed);
     if schedules >= SAID.load(Relaxed) + SAY_EVERY {
         SAID.store(schedules, Relaxed);
@@ -224,7 +213,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    Subject::<W>::new(vec![input]).survive_single_faults();
+    Subject::new(Runs::of::<W>(vec![input])).survive_single_faults();
 }
 
 /// Tries each single fault of a run of `W` at every `stride`-th operation of each kind. For long runs.
@@ -233,7 +222,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    Subject::<W>::new(vec![input]).survive_sampled(stride);
+    Subject::new(Runs::of::<W>(vec![input])).survive_sampled(stride);
 }
 
 /// Tries every single fault of a run of `W` on a deployment with these `parts`.
@@ -242,9 +231,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let expected = virtual_time(0, W::plain(input.clone()));
-    let accepts = Box::new(move |_, output: &W::Output| *output == expected);
-    Subject::<W>::of_parts(parts, vec![input], accepts).survive_single_faults();
+    Subject::of_parts(parts, Runs::of::<W>(vec![input])).survive_single_faults();
 }
 
 /// Tries every single fault of a run that may end in several ways.
@@ -255,8 +242,7 @@ pub(crate) fn survive_single_faults_where<W: Workflow>(
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let subject = Subject::<W>::accepting(input, accepts);
-    subject.survive_single_faults();
+    Subject::new(Runs::any_of::<W>(input, accepts)).survive_single_faults();
 }
 
 /// Tries every single fault of simultaneous runs of `W`, one for each input.
@@ -265,7 +251,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    Subject::<W>::new(inputs).survive_single_faults();
+    Subject::new(Runs::of::<W>(inputs)).survive_single_faults();
 }
 
 /// Tries every single fault except lost events, on a deployment without sweeps. A platform delivers each
@@ -276,7 +262,7 @@ where
     W::Output: PartialEq + Debug,
 {
     let parts: MakeParts<'_> = &|| Box::new(Sound { sweeps: false });
-    Subject { parts, ..Subject::<W>::new(inputs) }.survive_all_but_drops();
+    Subject { parts, ..Subject::new(Runs::of::<W>(inputs)) }.survive_all_but_drops();
 }
 
 /// Runs `W` on a deployment with these `parts`, without faults.
@@ -317,8 +303,12 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let subject = Subject { parts, ..Subject::<W>::new(inputs.clone()) };
-    let baseline = Subject { parts: baseline, ..Subject::<W>::new(inputs) };
+    let subject = Subject { parts, ..Subject::new(Runs::of::<W>(inputs.clone())) };
+    let baseline = Subject { parts: baseline, ..Subject::new(Runs::of::<W>(inputs)) };
+    first_new_failure(&subject, &baseline)
+}
+
+fn first_new_failure(subject: &Subject<'_>, baseline: &Subject<'_>) -> Option<String> {
     let singles = singles(&subject.fault_free, 0);
     let late = |(number, &operation): (u64, &Operation)| {
         (operation == Operation::Invoke).then_some((number, Action::Delay(Duration::from_millis(40))))
@@ -340,7 +330,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    pairs_of(&Subject::<W>::new(vec![input]), stride);
+    pairs_of(&Subject::new(Runs::of::<W>(vec![input])), stride);
 }
 
 /// Tries pairs of faults in simultaneous runs, one for each input.
@@ -349,7 +339,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    pairs_of(&Subject::<W>::new(inputs), stride);
+    pairs_of(&Subject::new(Runs::of::<W>(inputs)), stride);
 }
 
 /// Tries pairs of faults in a run that may end in several ways.
@@ -361,19 +351,15 @@ pub(crate) fn survive_pairs_where<W: Workflow>(
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    pairs_of(&Subject::<W>::accepting(input, accepts), stride);
+    pairs_of(&Subject::new(Runs::any_of::<W>(input, accepts)), stride);
 }
 
-pub(crate) fn pairs_of<W: Workflow>(subject: &Subject<'_, W>, stride: usize)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
+pub(crate) fn pairs_of(subject: &Subject<'_>, stride: usize) {
     if subject.replayed() {
         return;
     }
     let attempt = |schedule: &Schedule| subject.attempt(schedule).map(|trial| trial.operations);
-    Subject::<W>::report(&pairs_from(&subject.fault_free, 0, stride, attempt).failures);
+    report_of(subject.name(), &pairs_from(&subject.fault_free, 0, stride, attempt).failures);
 }
 
 /// Tries `count` random schedules of two to five faults. `seed` determines them.
@@ -382,7 +368,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    random_of(&Subject::<W>::new(vec![input]), count, seed);
+    random_of(&Subject::new(Runs::of::<W>(vec![input])), count, seed);
 }
 
 /// Tries random schedules in simultaneous runs, one for each input.
@@ -391,7 +377,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    random_of(&Subject::<W>::new(inputs), count, seed);
+    random_of(&Subject::new(Runs::of::<W>(inputs)), count, seed);
 }
 
 /// Tries random schedules in a run that may end in several ways.
@@ -404,14 +390,10 @@ pub(crate) fn survive_random_where<W: Workflow>(
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    random_of(&Subject::<W>::accepting(input, accepts), count, seed);
+    random_of(&Subject::new(Runs::any_of::<W>(input, accepts)), count, seed);
 }
 
-pub(crate) fn random_of<W: Workflow>(subject: &Subject<'_, W>, count: usize, seed: u64)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
+pub(crate) fn random_of(subject: &Subject<'_>, count: usize, seed: u64) {
     if subject.replayed() {
         return;
     }
@@ -426,12 +408,12 @@ where
             Err(why) => failures.push(format!("seed {seed}, {why}")),
         }
     }
-    Subject::<W>::report(&failures);
+    report_of(subject.name(), &failures);
 }
 
 #[test]
 fn a_printed_schedule_is_the_same_run_again() {
-    let subject = Subject::<crate::many_faults::fan::Fan>::new(vec![vec![2, 1, 5]]);
+    let subject = Subject::new(Runs::of::<crate::many_faults::fan::Fan>(vec![vec![2, 1, 5]]));
     let schedule = "3:CrashAfter 9:Duplicate(40ms) 14:HoldBefore".parse::<Schedule>().unwrap();
     let printed = subject.named(&schedule).to_string();
     let first = subject.attempt(&schedule).unwrap();
@@ -444,7 +426,7 @@ fn a_printed_schedule_is_the_same_run_again() {
 
 #[test]
 fn a_run_fails_once_its_faults_have_used_up_the_deliveries_and_says_so() {
-    let subject = Subject::<crate::many_faults::chain::Chain>::new(vec![3]);
+    let subject = Subject::new(Runs::of::<crate::many_faults::chain::Chain>(vec![3]));
     let begins = |operations: &[Operation], nth: usize| {
         let numbered = (0..).zip(operations).filter(|(_, one)| **one == Operation::Begin);
         numbered.map(|(number, _)| number).nth(nth).unwrap()

@@ -9,7 +9,7 @@ use jointlambda_local::{Config, Profile, Usage, virtual_time};
 use tokio::time::Instant;
 
 use crate::{
-    faulty::{MakeParts, Parts, Subject, pairs_of, random_of},
+    faulty::{MakeParts, Parts, Runs, Subject, pairs_of, random_of},
     many_faults::at_random,
     unfused,
 };
@@ -38,13 +38,12 @@ impl Parts for GoingOn {
 
 const GOING_ON: MakeParts<'static> = &|| Box::new(GoingOn { sweeps: true });
 
-fn subject<W: Workflow>(input: W::Input) -> Subject<'static, W>
+fn subject<W: Workflow>(input: W::Input) -> Subject<'static>
 where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let expected = virtual_time(0, W::plain(input.clone()));
-    Subject::of_parts(GOING_ON, vec![input], Box::new(move |_, output| *output == expected))
+    Subject::of_parts(GOING_ON, Runs::of::<W>(vec![input]))
 }
 
 /// Tries some single faults of a run of `W`, if fusion applies to it.
@@ -313,8 +312,7 @@ fn a_line_survives_many_faults_at_random() {
 #[test]
 fn a_line_needs_no_sweeper() {
     let parts: MakeParts<'_> = &|| Box::new(GoingOn { sweeps: false });
-    Subject::<ten::Ten>::of_parts(parts, vec![1], Box::new(|_, output| *output == 11))
-        .survive_all_but_drops();
+    Subject::of_parts(parts, Runs::of::<ten::Ten>(vec![1])).survive_all_but_drops();
 }
 
 mod long {

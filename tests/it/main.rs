@@ -3,6 +3,8 @@
 
 #[macro_use]
 mod agree;
+#[macro_use]
+mod shape;
 
 mod answering;
 mod at_most_once;

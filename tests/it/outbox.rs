@@ -8,7 +8,7 @@ use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Operation, Schedule};
 
 use crate::{
-    faulty::{Subject, pairs_of, random_of, sound},
+    faulty::{Runs, Subject, pairs_of, random_of, sound},
     many_faults::at_random,
     trial::Sound,
 };
@@ -70,13 +70,12 @@ mod mapped {
     }
 }
 
-fn subject<W: Workflow>(input: W::Input) -> Subject<'static, W>
+fn subject<W: Workflow>(input: W::Input) -> Subject<'static>
 where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let expected = virtual_time(0, W::plain(input.clone()));
-    Subject::of_parts(&sound, vec![input], Box::new(move |_, output| *output == expected))
+    Subject::of_parts(&sound, Runs::of::<W>(vec![input]))
 }
 
 #[test]

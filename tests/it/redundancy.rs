@@ -33,6 +33,7 @@ async fn never<T>() -> jointlambda::Result<T> {
 macro_rules! redundant {
     ($(#[$doc:meta])* $name:ident: $workflow:ident($($input:expr),+ $(,)?) is $accepts:expr; { $($items:tt)* }) => {
         $(#[$doc])*
+        #[expect(clippy::allow_attributes, reason = "it depends on the expansion whether the lint fires")]
         #[allow(clippy::all, dead_code, reason = "shapes are odd on purpose, and few use all functions")]
         mod $name {
             use jointlambda::prelude::*;

@@ -35,14 +35,21 @@ pub(crate) struct Replay {
 
 impl Replay {
     pub(crate) fn of<W: Workflow>(moment: Option<Moment>, schedule: &Schedule) -> Self {
-        let workflow = W::definition().name.to_owned();
-        Replay { workflow, moment, given_up: None, schedule: schedule.clone() }
+        Replay::named(W::definition().name, moment, schedule)
+    }
+
+    pub(crate) fn named(workflow: &str, moment: Option<Moment>, schedule: &Schedule) -> Self {
+        Replay { workflow: workflow.to_owned(), moment, given_up: None, schedule: schedule.clone() }
     }
 
     /// The schedules of `W` in the variable that `fit` this test. `None` if there are none.
     pub(crate) fn wanted<W: Workflow>(fit: impl Fn(&Replay) -> bool) -> Option<Vec<Replay>> {
+        Replay::wanted_of(W::definition().name, &fit)
+    }
+
+    pub(crate) fn wanted_of(workflow: &str, fit: &dyn Fn(&Replay) -> bool) -> Option<Vec<Replay>> {
         let wanted: Replay = std::env::var(VARIABLE).ok()?.parse().expect(VARIABLE);
-        let fits = wanted.workflow == W::definition().name && fit(&wanted);
+        let fits = wanted.workflow == workflow && fit(&wanted);
         Some(if fits { vec![wanted] } else { Vec::new() })
     }
 

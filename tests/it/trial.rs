@@ -9,9 +9,12 @@ use std::{
     time::Duration,
 };
 
-use jointlambda::{Fusion, RunError, Workflow};
+use jointlambda::{Fusion, RunError, Travel, Workflow};
 use jointlambda_local::{Holdings, virtual_time};
-use jointlambda_runtime::envelope::Failure;
+use jointlambda_runtime::{
+    envelope::Failure,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
+};
 use jointlambda_testing::harness::{Harness, Parts};
 use jointlambda_testkit::fault::{Faults, Operation, Schedule};
 
@@ -68,8 +71,69 @@ pub(crate) fn sound() -> Box<dyn Parts> {
     Box::new(Sound { sweeps: true })
 }
 
-/// Whether the plain run could also have this outcome. The first argument is the index of the input.
-pub(crate) type Accepts<W> = Box<dyn Fn(usize, &<W as Workflow>::Output) -> bool>;
+/// Simultaneous runs of a workflow, one for each input. It hides the workflow's types, so that the trials are
+/// compiled once, and not for each of the hundreds of workflows here.
+pub(crate) struct Runs<'r> {
+    pub(crate) workflow: AnyWorkflow,
+    pub(crate) count: usize,
+    /// Makes the input with this index.
+    pub(crate) input: Box<dyn Fn(usize) -> AnyInput + 'r>,
+    /// Checks the result of the run with this index. An `Err` shows a result that the direct call cannot have.
+    pub(crate) check: Box<Check<'r>>,
+}
+
+type Check<'r> = dyn Fn(usize, &AnyOutput) -> Result<(), String> + 'r;
+
+impl<'r> Runs<'r> {
+    /// Runs whose results must be those of the direct call.
+    pub(crate) fn of<W: Workflow>(inputs: Vec<W::Input>) -> Self
+    where
+        W::Input: Clone,
+        W::Output: PartialEq + Debug,
+    {
+        let mut expected = Vec::new();
+        for input in &inputs {
+            expected.push(virtual_time(0, W::plain(input.clone())));
+        }
+        Runs::accepting::<W>(inputs, Box::new(move |number, output| *output == expected[number]))
+    }
+
+    /// A run that may end in several ways. `accepts` must also accept the direct call's result.
+    pub(crate) fn any_of<W: Workflow>(input: W::Input, accepts: impl Fn(&W::Output) -> bool + 'r) -> Self
+    where
+        W::Input: Clone,
+        W::Output: Debug,
+    {
+        let plain = virtual_time(0, W::plain(input.clone()));
+        assert!(accepts(&plain), "{}: the plain run gives {plain:?}", W::definition().name);
+        Runs::accepting::<W>(vec![input], Box::new(move |_, output| accepts(output)))
+    }
+
+    /// Runs whose results `accepts` judges, given the index of the input.
+    pub(crate) fn accepting<W: Workflow>(inputs: Vec<W::Input>, accepts: Accepts<'r, W::Output>) -> Self
+    where
+        W::Input: Clone,
+        W::Output: Debug,
+    {
+        Runs::of_types(AnyWorkflow::of::<W>(), inputs, accepts)
+    }
+
+    /// Most workflows here share their types, and so this code.
+    fn of_types<I: Travel + Clone, O: Travel + Debug>(
+        workflow: AnyWorkflow,
+        inputs: Vec<I>,
+        accepts: Accepts<'r, O>,
+    ) -> Self {
+        let check = move |number, output: &AnyOutput| {
+            let output: O = output.decode().map_err(|fault| fault.to_string())?;
+            if accepts(number, &output) { Ok(()) } else { Err(format!("the outcome is {output:?}")) }
+        };
+        let (count, input) = (inputs.len(), move |number: usize| AnyInput::of(inputs[number].clone()));
+        Runs { workflow, count, input: Box::new(input), check: Box::new(check) }
+    }
+}
+
+type Accepts<'r, O> = Box<dyn Fn(usize, &O) -> bool + 'r>;
 
 /// Counts a schedule, if any of its faults happened.
 pub(crate) fn count_schedule(faults: &Faults) {
@@ -87,24 +151,35 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
+    attempt_runs(parts, &Runs::accepting::<W>(inputs.to_vec(), Box::new(accepts)), schedule)
+}
+
+/// Like [`attempt`].
+pub(crate) fn attempt_runs(
+    parts: MakeParts<'_>,
+    subject: &Runs<'_>,
+    schedule: &Schedule,
+) -> Result<Trial, String> {
     let parts = parts();
     virtual_time(0, async {
-        let harness = Harness::<W>::of(&*parts, Faults::new(schedule), unfused::options(), |_| ())?;
+        let harness = Harness::of_any(subject.workflow, &*parts, schedule, unfused::options())?;
         let Harness { faults, clouds, observer, .. } = &harness;
         let deliveries = Arc::<Deliveries>::default();
         for (cloud, handler) in harness.handlers.iter().enumerate() {
             clouds.serve(cloud, deliveries.handler(handler.clone()));
         }
         let mut started = Vec::new();
-        for (number, input) in inputs.iter().enumerate() {
-            started.push(harness.start(&format!("key {number}"), input).await);
+        for number in 0..subject.count {
+            started.push(harness.start_any(&format!("key {number}"), &|| (subject.input)(number)).await);
         }
         let runs = started.into_iter().collect::<Result<Vec<_>, _>>()?;
         let mut ended = Vec::new();
-        for (number, result) in harness.ends_of(&runs).await?.into_iter().enumerate() {
+        for (number, result) in harness.any_ends_of(&runs).await?.into_iter().enumerate() {
             match result {
-                Ok(output) if accepts(number, &output) => ended.push(Ok(output)),
-                Ok(output) => return Err(format!("the outcome is {output:?}")),
+                Ok(output) => {
+                    (subject.check)(number, &output)?;
+                    ended.push(Ok(output));
+                }
                 Err(RunError::Failed(failure)) => ended.push(Err(failure)),
                 Err(error) => return Err(format!("no result: {error}")),
             }
@@ -114,15 +189,15 @@ where
         for (run, ended) in runs.iter().zip(ended) {
             match ended {
                 Ok(output) => {
-                    let after = observer.result(run).await.map_err(|e| e.to_string())?;
+                    let after = observer.any_result(run).await.map_err(|e| e.to_string())?;
                     if after != output {
-                        return Err(format!("the outcome became {after:?}"));
+                        return Err("the outcome changed after the end".to_owned());
                     }
                 }
                 Err(failure) => {
                     // A platform that gives up at a chosen moment is not one that uses up its deliveries.
                     if !parts.gives_up() {
-                        deliveries.account_for(observer, run, &failure).await?;
+                        deliveries.account_for(subject.workflow.definition, observer, run, &failure).await?;
                     }
                     failures.push(failure);
                 }

@@ -9,10 +9,12 @@ use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 /// The hash of a workflow with these types beside it.
 macro_rules! hash {
     ($($types:item)*) => {{
+        #[expect(clippy::allow_attributes, reason = "it depends on the expansion whether the lint fires")]
+        #[allow(dead_code, reason = "some types are not used")]
         mod one {
             use jointlambda::prelude::*;
 
-            $(#[allow(dead_code, reason = "some types are not used")] #[derive(Clone, Default, Serialize, Deserialize)] $types)*
+            $(#[derive(Clone, Default, Serialize, Deserialize)] $types)*
 
             jointlambda::workflow! {
                 const AWS: Cloud = Cloud::aws("us-east-1");

@@ -67,6 +67,7 @@ fn answered<T: Travel>(answer: T) -> Conditions {
 /// A workflow with the functions that most tests call.
 macro_rules! module {
     ($name:ident { $($items:tt)* }) => {
+        #[expect(clippy::allow_attributes, reason = "it depends on the expansion whether the lint fires")]
         #[allow(dead_code, reason = "few use all functions")]
         mod $name {
             use jointlambda::prelude::*;

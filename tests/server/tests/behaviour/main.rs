@@ -28,44 +28,19 @@ use jointlambda_server_tests::{
 };
 use tokio::{runtime, time::timeout};
 
-/// A module with a workflow on two clouds, its functions, and a test that it agrees. The shapes are those of `tests/it`, whose
-/// `agree.rs` has the same functions.
-macro_rules! shape {
-    ($(#[$doc:meta])* $name:ident: $workflow:ident($($input:expr),+ $(,)?) { $($items:tt)* }) => {
-        $(#[$doc])*
-        #[allow(clippy::all, dead_code, reason = "shapes are odd on purpose, and few use all functions")]
-        mod $name {
-            use jointlambda::prelude::*;
-
-            jointlambda::workflow! {
-                const AWS: Cloud = Cloud::aws("ap-northeast-1");
-                const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
-
-                #[function(on = AWS)]
-                async fn double(x: u64) -> u64 {
-                    2 * x
-                }
-
-                #[function(on = ALI, failover = [AWS])]
-                async fn add(x: u64, y: u64) -> u64 {
-                    x + y
-                }
-
-                #[function(on = ALI)]
-                async fn halve(x: u64) -> Result<u64> {
-                    if x % 2 == 0 { Ok(x / 2) } else { Err(Error::new(format!("{x} is odd"))) }
-                }
-
-                $($items)*
-            }
-
-            #[test]
-            fn agrees() {
-                crate::agree::<$workflow>(module_path!(), [$($input),+]);
-            }
+/// The test of a workflow of `shape!`.
+macro_rules! shape_tests {
+    ($workflow:ident($($input:expr),+)) => {
+        #[test]
+        fn agrees() {
+            crate::agree::<$workflow>(module_path!(), [$($input),+]);
         }
     };
 }
+
+#[macro_use]
+#[path = "../../../it/shape.rs"]
+mod shape;
 
 #[path = "../../../it/batches/shapes.rs"]
 mod batches;
