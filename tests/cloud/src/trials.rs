@@ -32,6 +32,37 @@ const POLL_INTERVAL: Duration = Duration::from_secs(20);
 /// here, so some faults meet an operation that cannot have them.
 const HAPPENING_PERCENT: usize = 60;
 
+/// Defines a test for each small workflow of a module of `shapes`. `survives` tries every single fault in one.
+#[macro_export]
+macro_rules! single_fault_tests {
+    ($survives:ident, $shapes:ident) => {
+        #[test]
+        fn a_chain_survives_every_single_fault() {
+            $survives::<$shapes::chain::Chain>(3);
+        }
+
+        #[test]
+        fn a_fan_out_survives_every_single_fault() {
+            $survives::<$shapes::fan::Fan>(vec![2, 5]);
+        }
+
+        #[test]
+        fn a_pick_of_the_first_survives_every_single_fault() {
+            $survives::<$shapes::pick::Pick>(vec![0, 7]);
+        }
+
+        #[test]
+        fn a_wait_survives_every_single_fault() {
+            $survives::<$shapes::pause::Pause>(3);
+        }
+
+        #[test]
+        fn branches_in_turn_survive_every_single_fault() {
+            $survives::<$shapes::turns::Turns>(vec![2, 5]);
+        }
+    };
+}
+
 /// The real services.
 #[derive(Clone)]
 pub struct Services {

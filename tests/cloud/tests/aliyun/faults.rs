@@ -4,7 +4,8 @@ use std::fmt::Debug;
 
 use jointlambda::Workflow;
 use jointlambda_cloud_tests::{
-    shapes::aliyun::{chain::Chain, fan::Fan, heavy::Heavy, pause::Pause, pick::Pick, turns::Turns},
+    shapes::aliyun::{self, heavy::Heavy},
+    single_fault_tests,
     trials::Subject,
 };
 
@@ -18,30 +19,7 @@ where
     Subject::<W>::new(Real::start().services::<W>(), input).survives_single_faults();
 }
 
-#[test]
-fn a_chain_survives_every_single_fault() {
-    survives::<Chain>(3);
-}
-
-#[test]
-fn a_fan_out_survives_every_single_fault() {
-    survives::<Fan>(vec![2, 5]);
-}
-
-#[test]
-fn a_pick_of_the_first_survives_every_single_fault() {
-    survives::<Pick>(vec![0, 7]);
-}
-
-#[test]
-fn a_wait_survives_every_single_fault() {
-    survives::<Pause>(3);
-}
-
-#[test]
-fn branches_in_turn_survive_every_single_fault() {
-    survives::<Turns>(vec![2, 5]);
-}
+single_fault_tests!(survives, aliyun);
 
 #[test]
 fn a_row_that_is_an_object_survives_every_single_fault() {

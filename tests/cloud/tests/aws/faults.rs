@@ -8,7 +8,8 @@ use std::{
 use jointlambda::Workflow;
 use jointlambda_cloud_tests::{
     Account, Standin, exchange,
-    shapes::aws::{chain::Chain, fan::Fan, pause::Pause, pick::Pick, turns::Turns},
+    shapes::aws::{self, chain::Chain},
+    single_fault_tests,
     trials::{Services, Subject},
 };
 use jointlambda_testkit::fault::Schedule;
@@ -36,30 +37,7 @@ where
     Subject::<W>::new(services, input).survives_single_faults();
 }
 
-#[test]
-fn a_chain_survives_every_single_fault() {
-    survives::<Chain>(3);
-}
-
-#[test]
-fn a_fan_out_survives_every_single_fault() {
-    survives::<Fan>(vec![2, 5]);
-}
-
-#[test]
-fn a_pick_of_the_first_survives_every_single_fault() {
-    survives::<Pick>(vec![0, 7]);
-}
-
-#[test]
-fn a_wait_survives_every_single_fault() {
-    survives::<Pause>(3);
-}
-
-#[test]
-fn branches_in_turn_survive_every_single_fault() {
-    survives::<Turns>(vec![2, 5]);
-}
+single_fault_tests!(survives, aws);
 
 /// Errors that do not depend on the request: the same request succeeds the next time. Those without a code
 /// come from a proxy.
