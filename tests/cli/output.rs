@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_run_prints_its_result_a_chart_and_a_table() {
+fn a_run_prints_its_result_a_timeline_and_a_line_of_cost() {
     let ran = run(WORD_COUNT, &["run", "--latency", "tokyo", "--input", &pages(3, 1)]);
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert!(
@@ -16,6 +16,24 @@ fn a_run_prints_its_result_a_chart_and_a_table() {
         assert!(ran.stdout.contains(text), "{text} is missing in\n{}", ran.stdout);
     }
     assert!(!ran.stdout.contains('\u{1b}') && !ran.stderr.contains('\u{1b}'), "{ran:?}");
+}
+
+#[test]
+fn the_table_of_usage_needs_a_flag() {
+    let input = pages(3, 0);
+    assert!(!run(WORD_COUNT, &["run", "--input", &input]).stdout.contains("table writes"));
+    let full = run(WORD_COUNT, &["run", "--full", "--input", &input]);
+    assert!(full.stdout.contains("table writes") && full.stdout.contains("of this run"), "{full:?}");
+}
+
+#[test]
+fn a_program_keeps_its_own_flag_named_full() {
+    let own = run(GREETER, &["run", "--name", "Ada", "--full"]);
+    assert!(
+        own.stdout.starts_with("\"hello dear Ada\"\n") && own.stdout.contains("`--full-report`"),
+        "{own:?}"
+    );
+    assert!(run(GREETER, &["run", "--name", "Ada", "--full-report"]).stdout.contains("table writes"));
 }
 
 #[test]

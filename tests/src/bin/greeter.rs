@@ -18,16 +18,19 @@ struct Flags {
     /// How often
     #[arg(long, default_value_t = 1)]
     times: usize,
+    /// Whether to greet in full
+    #[arg(long)]
+    full: bool,
 }
 
 impl TryFrom<Flags> for Greeting {
     type Error = Error;
 
-    fn try_from(Flags { name, times }: Flags) -> Result<Greeting> {
+    fn try_from(Flags { name, times, full }: Flags) -> Result<Greeting> {
         if times > 100 {
             return Err(Error::new(format!("{times} greetings are too many")));
         }
-        Ok(Greeting { name, times })
+        Ok(Greeting { name: if full { format!("dear {name}") } else { name }, times })
     }
 }
 

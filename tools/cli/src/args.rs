@@ -16,6 +16,9 @@ use jointlambda_runtime::{
     runtime::Options,
 };
 
+/// The id of the flag `--full`. No field of a program's own flags can have it.
+const FULL: &str = "full report";
+
 /// `run`.
 #[derive(Debug, Args)]
 #[group(skip)]
@@ -44,6 +47,9 @@ pub(super) struct RunArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     pub(super) json: bool,
+    /// Print the whole result, and the table of usage and cost
+    #[arg(long = "full", id = FULL, conflicts_with = "json")]
+    pub(super) full: bool,
     /// Also write a page about the run, for a browser: one file that needs nothing else
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
@@ -213,11 +219,14 @@ pub(super) struct ResumeArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     json: bool,
+    /// Print the whole result, and the table of usage and cost
+    #[arg(long = "full", id = FULL, conflicts_with = "json")]
+    full: bool,
 }
 
 impl From<ResumeArgs> for AgainArgs {
-    fn from(ResumeArgs { run, latency, retention, json }: ResumeArgs) -> Self {
-        AgainArgs { run, latency, times: Times { deadline: None, retention }, json }
+    fn from(ResumeArgs { run, latency, retention, json, full }: ResumeArgs) -> Self {
+        AgainArgs { run, latency, times: Times { deadline: None, retention }, json, full }
     }
 }
 
@@ -234,6 +243,9 @@ pub(super) struct AgainArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     pub(super) json: bool,
+    /// Print the whole result, and the table of usage and cost
+    #[arg(long = "full", id = FULL, conflicts_with = "json")]
+    pub(super) full: bool,
 }
 
 /// `result`.
@@ -312,7 +324,8 @@ pub(super) fn command(
     augment: Option<fn(Command) -> Command>,
 ) -> Result<Command, Trouble> {
     let name = program_name(definition);
-    let run = run_command(definition, augment, &name)?;
+    let named = |command: Command| command.mut_arg(FULL, |full| full.long(full_flag(augment)));
+    let run = named(run_command(definition, augment, &name)?);
     let status = StatusArgs::augment_args(Command::new("status"))
         .about("Print what has become of a run, with every instance of it")
         .after_help(format!("Example:\n  {name} status monday --store runs"));
@@ -338,10 +351,10 @@ pub(super) fn command(
     let purge = StoredRun::augment_args(Command::new("purge"))
         .about("Remove all that is kept of a run that has ended; its key can then be used again")
         .after_help(format!("Example:\n  {name} purge monday --store runs"));
-    let resume = ResumeArgs::augment_args(Command::new("resume"))
+    let resume = named(ResumeArgs::augment_args(Command::new("resume")))
         .about("Go on with a run that stopped half-way, without its input")
         .after_help(format!("Example:\n  {name} resume monday --store runs"));
-    let redrive = AgainArgs::augment_args(Command::new("redrive"))
+    let redrive = named(AgainArgs::augment_args(Command::new("redrive")))
         .about("Go on with a run that failed, returned an `Err` or was cancelled, keeping what was committed")
         .after_help(format!("Example:\n  {name} redrive monday --store runs"));
     let graph = GraphArgs::augment_args(Command::new("graph"))
@@ -377,6 +390,15 @@ pub(super) fn command(
     Ok(command)
 }
 
+/// The name of the flag for the full report. A program's own `--full` keeps its meaning.
+pub(super) fn full_flag(augment: Option<fn(Command) -> Command>) -> &'static str {
+    let own = augment.map(|augment| augment(Command::new("run")));
+    let is_full = |arg: &Arg| {
+        arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()).any(|name| name == "full")
+    };
+    if own.is_some_and(|own| own.get_arguments().any(is_full)) { "full-report" } else { "full" }
+}
+
 fn run_command(
     definition: &Definition,
     augment: Option<fn(Command) -> Command>,
@@ -387,7 +409,8 @@ fn run_command(
     if let Some(augment) = augment {
         own = augment(own);
     }
-    let plain = RunArgs::augment_args(Command::new("run"));
+    let plain =
+        RunArgs::augment_args(Command::new("run")).mut_arg(FULL, |full| full.long(full_flag(augment)));
     if let Some(taken) = own.get_arguments().find(|arg| plain.get_arguments().any(|other| clash(arg, other)))
     {
         let name = taken.get_long().unwrap_or(taken.get_id().as_str());

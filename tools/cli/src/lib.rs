@@ -6,6 +6,7 @@
 
 mod args;
 mod chart;
+mod detail;
 mod doctor;
 mod exit;
 mod input;

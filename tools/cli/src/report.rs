@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use super::{
     chart::{Canvas, chart},
+    detail::Detail,
     exit::{ERR_VALUE, FAILED, Trouble},
     figures, json, operate,
     run::Before,
-    usage,
 };
 use jointlambda_local::{CloudUsage, CostItem, Span, Timeline, Usage};
 use jointlambda_runtime::{
@@ -46,6 +46,14 @@ impl Ended {
         match self {
             Ended::Error { text, .. } => Some(text),
             _ => None,
+        }
+    }
+
+    /// The value that the run returned, as the start of a report.
+    pub(super) fn value(&self, canvas: Canvas, detail: Detail) -> String {
+        match self {
+            Ended::Value(json) => detail.result(json, canvas),
+            _ => String::new(),
         }
     }
 
@@ -154,13 +162,9 @@ impl Report {
         json::document(self.definition.name, object)
     }
 
-    /// The report as text: the result, the chart, the table.
-    pub(super) fn text(&self, canvas: Canvas) -> String {
-        let mut text = String::new();
-        if let Ended::Value(json) = &self.ended {
-            text.push_str(json);
-            text.push_str("\n\n");
-        }
+    /// The report as text: the result, the timeline, the cost.
+    pub(super) fn text(&self, canvas: Canvas, detail: Detail) -> String {
+        let mut text = self.ended.value(canvas, detail);
         text.push_str(&match &self.skipped {
             Some(report) => operate::table(report, self.ended.error()),
             None => {
@@ -172,15 +176,15 @@ impl Report {
             }
         });
         text.push('\n');
-        text.push_str(&usage::table(&self.usage, canvas));
+        text.push_str(&detail.cost(&self.usage, canvas));
         let took = figures::duration(self.took);
         text.push_str(&match self.before {
-            Before::Nothing if self.skipped.is_some() => format!("\nwithout its waits the run took {took}\n"),
-            Before::Nothing => format!("\nthe run took {took}\n"),
+            Before::Nothing if self.skipped.is_some() => format!("without its waits the run took {took}\n"),
+            Before::Nothing => format!("the run took {took}\n"),
             Before::Started => {
-                format!("\nresumed, and took {took} from there; what was done before is not counted\n")
+                format!("resumed, and took {took} from there; what was done before is not counted\n")
             }
-            Before::Ended => "\nthe run had ended before; this is its result\n".to_owned(),
+            Before::Ended => "the run had ended before; this is its result\n".to_owned(),
         });
         text
     }
@@ -207,7 +211,8 @@ mod tests {
         let calls = samples::report(&Status::Returned, Some(1_005), &[call]);
         assert_eq!(fused(&sample::ALL, &calls, |_| true), BTreeMap::new());
         let fused = fused(&sample::ALL, &calls, |name| name == leader);
-        let text = Report { fused, ..report(Ended::Cancelled) }.text(Canvas { width: 100, colour: false });
+        let text = Report { fused, ..report(Ended::Cancelled) }
+            .text(Canvas { width: 100, colour: false }, Detail::of_stdout(false, "full"));
         assert!(text.contains(&format!("{function} ran in the process of {leader}\n")), "{text}");
     }
 

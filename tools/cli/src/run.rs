@@ -15,6 +15,7 @@ use super::{
     App,
     args::{self, AgainArgs, RunArgs},
     chart::Canvas,
+    detail::Detail,
     exit::{ERR_VALUE, FAILED, Trouble, one_line, say},
     interrupt, page,
     place::At,
@@ -64,7 +65,7 @@ pub(super) fn run(
 
 /// Continues a run and prints the report, as [`run`] does.
 pub(super) fn again(args: AgainArgs, begin: Begin, app: &App) -> Result<ExitCode, Trouble> {
-    let AgainArgs { run, latency, times, json } = args;
+    let AgainArgs { run, latency, times, json, full } = args;
     let (id, at) = (run.key().to_owned(), run.at);
     let args = RunArgs {
         input: None,
@@ -76,6 +77,7 @@ pub(super) fn again(args: AgainArgs, begin: Begin, app: &App) -> Result<ExitCode
         skip_time: false,
         times,
         json,
+        full,
         html: None,
         plain: false,
     };
@@ -272,7 +274,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, app: &App) -> Result<ExitCode, 
         timeline,
         usage,
     };
-    finish(args, &key, report)
+    finish(args, &key, report, app)
 }
 
 fn is_no_such_run(error: &EmbeddedError) -> bool {
@@ -335,8 +337,8 @@ async fn deployed(
     let text = if args.json {
         json::document(definition.name, json::Instances::of(&run, &report, Some(&ended))?)?
     } else {
-        let value = if let Ended::Value(json) = &ended { format!("{json}\n\n") } else { String::new() };
-        value + &trace::text(&report, None, definition, Canvas::of_stdout(), list::now())
+        let canvas = Canvas::of_stdout();
+        ended.value(canvas, detail(args, app)) + &trace::text(&report, None, definition, canvas, list::now())
     };
     print(&text)?;
     match ended.trouble(command_for("redrive", args, definition, key)) {
@@ -402,18 +404,22 @@ fn on_ctrl_c(
     });
 }
 
-fn finish(args: &RunArgs, key: &str, report: Report) -> Result<ExitCode, Trouble> {
+fn finish(args: &RunArgs, key: &str, report: Report, app: &App) -> Result<ExitCode, Trouble> {
     let code = report.ended.exit_code();
     let trouble = report.ended.trouble(command_for("redrive", args, report.definition, key));
     if args.json {
         print(&report.json()?)?;
     } else {
-        print(&report.text(Canvas::of_stdout()))?;
+        print(&report.text(Canvas::of_stdout(), detail(args, app)))?;
     }
     match trouble {
         Some(trouble) => Err(trouble),
         None => Ok(ExitCode::from(code)),
     }
+}
+
+fn detail(args: &RunArgs, app: &App) -> Detail {
+    Detail::of_stdout(args.full, args::full_flag(app.flags.as_ref().map(|flags| flags.augment)))
 }
 
 /// A random key of 64 bits, which is enough for the runs of one store.
