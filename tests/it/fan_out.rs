@@ -10,6 +10,18 @@ shape! {
 }
 
 shape! {
+    /// Only the turbofish says what the errors of the branches are converted to.
+    types_in_a_turbofish: Turbofish(vec![2, 4], vec![2, 3]) {
+        #[workflow]
+        async fn turbofish(list: Vec<u64>) -> Result<Vec<u64>> {
+            let all = try_fan_out::<_, _, _, Error>(list, async |x| Ok(halve(x).await? + 1)).await?;
+            let first = first_ok::<_, _, u64, Error>(2, all, async |x| Ok(double(x).await)).await?;
+            Ok(fan_out::<Vec<u64>, _, u64>(first, async |x| double(x).await).await)
+        }
+    }
+}
+
+shape! {
     a_map_is_followed: Followed(vec![3, 1, 2], vec![]) {
         #[workflow]
         async fn followed(list: Vec<u64>) -> u64 {

@@ -26,6 +26,22 @@ impl FanOut {
         }
     }
 
+    /// The type of a branch's result, if the call has it in a turbofish: `try_fan_out::<_, _, u32, Error>`.
+    pub(super) fn branch_type(self, function: &Expr) -> Option<Type> {
+        let Expr::Path(path) = unwrapped(function) else { return None };
+        let PathArguments::AngleBracketed(generics) = &path.path.segments.last()?.arguments else {
+            return None;
+        };
+        match (self, &generics.args.iter().collect::<Vec<_>>()[..]) {
+            (FanOut::All, [_, _, GenericArgument::Type(value)]) => Some(value.clone()),
+            (
+                FanOut::Try | FanOut::FirstOk,
+                [_, _, GenericArgument::Type(value), GenericArgument::Type(error)],
+            ) => Some(syn::parse_quote!(::core::result::Result<#value, #error>)),
+            _ => None,
+        }
+    }
+
     /// The number of arguments, their description, and an example.
     pub(super) fn takes(self) -> (usize, &'static str, &'static str) {
         match self {
@@ -55,6 +71,17 @@ pub(super) fn is_fan_out(expr: &Expr) -> Option<FanOut> {
         "first_ok" => Some(FanOut::FirstOk),
         _ => None,
     }
+}
+
+/// A function's path without its turbofish.
+pub(super) fn without_generics(function: &Expr) -> Expr {
+    let mut function = unwrapped(function).clone();
+    if let Expr::Path(path) = &mut function
+        && let Some(name) = path.path.segments.last_mut()
+    {
+        name.arguments = PathArguments::None;
+    }
+    function
 }
 
 /// A function of the language.

@@ -6,7 +6,7 @@ use syn::{Expr, ExprCall, parse_quote, spanned::Spanned};
 use super::{Builder, Dest, binding, drawn::compact};
 use crate::lower::{
     Bound, NodeId, NodeKind, Op, Outcomes, Outline, Over, Region, RegionId, SeqId, StateId, VarId, Wait,
-    constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep},
+    constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep, without_generics},
     path_ident, unwrapped,
 };
 use crate::model::Param;
@@ -45,7 +45,7 @@ impl Builder<'_> {
 
     /// The call in a `catch`, and its function.
     fn caught<'e>(&mut self, caught: &'e ExprCall) -> (usize, &'e ExprCall) {
-        self.out.words.push((Word::Catch, (*caught.func).clone()));
+        self.out.words.push((Word::Catch, without_generics(&caught.func)));
         let Some(Expr::Call(call)) = caught.args.first().map(unwrapped) else {
             unreachable!("`rules` has checked it")
         };
@@ -115,7 +115,7 @@ impl Builder<'_> {
             [first, items, Expr::Closure(closure)] => (Some(first), items, closure),
             _ => unreachable!("`rules` has checked the arguments"),
         };
-        self.out.words.push((Word::FanOut(each), (*call.func).clone()));
+        self.out.words.push((Word::FanOut(each), without_generics(&call.func)));
         let mut over_text = compact(items);
         let (name, items, bound) = match (first, bound) {
             (Some(first), _) => ("first", self.value(&parse_quote!((#first, #items))), None),
@@ -139,7 +139,7 @@ impl Builder<'_> {
         let node = self.node(name, kind, call.func.span());
         let output = match &closure.output {
             syn::ReturnType::Type(_, ty) => Some((**ty).clone()),
-            syn::ReturnType::Default => None,
+            syn::ReturnType::Default => each.branch_type(&call.func),
         };
         let pat = closure.inputs[0].clone();
         let (region, branch, body) = self.branch(output, closure.body.span(), |this| {
