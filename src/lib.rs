@@ -84,6 +84,25 @@
 //!
 //! A run that has not ended by its [deadline](Options::deadline) fails.
 //!
+//! # Keep runs on disk
+//! With [`Storage::Disk`], the runs of [`Embedded`] outlive the process.
+//!
+//! ```no_run
+//! use jointlambda::{Config, Embedded, Options, Storage};
+//! # use jointlambda::prelude::*;
+//! # jointlambda::workflow! {
+//! #     const AWS: Cloud = Cloud::aws("us-east-1");
+//! #     #[workflow]
+//! #     pub async fn greet(name: String) -> String { hello(name).await }
+//! #     #[function]
+//! #     async fn hello(name: String) -> String { format!("Hello, {name}!") }
+//! # }
+//! # #[tokio::main] async fn main() -> Result<()> {
+//! let config = Config { storage: Storage::Disk("runs".into()), ..Embedded::<Greet>::config() };
+//! let clouds = Embedded::<Greet>::new(config, Options::default())?;
+//! # Ok(()) }
+//! ```
+//!
 //! # Use it as a command
 //! In `src/main.rs`, [`main!`] turns a workflow into a command. It runs the workflow on embedded clouds,
 //! lists runs, shows and draws their state, cancels and redrives them, and prints the workflow as a graph or
@@ -388,10 +407,14 @@ pub use jointlambda_macros::workflow_mod;
 pub use jointlambda_macros::init;
 
 #[cfg(feature = "local")]
-pub use jointlambda_local::embedded::{Embedded, EmbeddedError};
+pub use jointlambda_local::{
+    Config, OpenError, Profile, Storage,
+    embedded::{Embedded, EmbeddedError},
+};
 pub use jointlambda_runtime::{
     Client, Cloud, Error, Failed, Fusion, Options, Result, RunError, StartError, Status, Travel, Workflow,
     current::{CurrentCall, call},
+    envelope::Failure,
     id::RunId,
     state::state,
 };
@@ -485,6 +508,11 @@ pub mod runs {
 
 #[doc(hidden)]
 pub mod private;
+
+#[doc(hidden)]
+mod deprecated;
+#[doc(hidden)]
+pub use self::deprecated::*;
 
 /// Everything that a workflow's file needs, including the functions and macros of the language: `use
 /// jointlambda::prelude::*;`.
