@@ -124,6 +124,17 @@ impl fmt::Debug for Incarnation {
 pub struct DeploymentId(pub u64);
 
 impl DeploymentId {
+    /// The deployment of runs that were migrated from a store of the release 930fd55.
+    pub(crate) const UNNUMBERED: Self = DeploymentId(0x0930_fd55);
+
+    /// Says whose run it is, and what to do, if it is not of the deployment `ours`. `remedy` is the usual advice.
+    pub(crate) fn instead_of(self, ours: Self, remedy: &str) -> String {
+        if self == Self::UNNUMBERED {
+            return "of an earlier release: its steps need a build of jointlambda 930fd55, and the original store, which is in the directory `930fd55` of this one".to_owned();
+        }
+        format!("of another deployment of the workflow ({self}, this one is {ours}): {remedy}")
+    }
+
     /// The deployment of the workflow `name`, whose definition has this hash. `tables` has one table for each
     /// cloud, in the order of the definition.
     pub fn of<'t>(name: &'t str, definition: u64, tables: impl IntoIterator<Item = &'t str>) -> Self {

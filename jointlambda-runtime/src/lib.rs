@@ -72,5 +72,5 @@ pub use sweep::Swept;
 pub use wire::{
     envelope, keys,
     ticket::{NoTicket, Ticket},
-    trace_id,
+    trace_id, unnumbered,
 };

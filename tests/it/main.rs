@@ -59,6 +59,7 @@ mod pure;
 mod purging;
 mod redriving;
 mod redundancy;
+mod release_930fd55;
 mod repair;
 mod repeated_events;
 mod replay;

@@ -236,6 +236,16 @@ pub enum OpenError {
         /// The owner that wants to open it.
         ours: String,
     },
+    /// A later release wrote the store.
+    #[error("the store {} has format {theirs}, and this build reads format {ours}: use a newer build", .path.display())]
+    Newer {
+        /// The store's file.
+        path: PathBuf,
+        /// The format of the store.
+        theirs: String,
+        /// The latest format that this build reads.
+        ours: u32,
+    },
     /// The file system failed, or the file is damaged.
     #[error("failed to open the store {}: {cause}", .path.display())]
     Store {

@@ -16,7 +16,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use redb::{Database, DatabaseError, ReadableTable as _, TableDefinition, WriteTransaction};
+use redb::{Database, DatabaseError, WriteTransaction};
 use tokio::{
     runtime::{Handle, RuntimeFlavor},
     sync::{Notify, oneshot},
@@ -24,6 +24,7 @@ use tokio::{
 
 use super::{
     config::OpenError,
+    format,
     layout::{self, CloudTables, Names, Refusal},
     table::{Outcome, lock},
 };
@@ -38,10 +39,6 @@ pub const MAX_WAITING_WRITES: usize = 65_536;
 pub const MAX_GROUP: usize = 4_096;
 /// How much of the file is cached in memory, in bytes.
 const CACHE_BYTES: usize = 256 * 1024 * 1024;
-
-/// The store's own properties, such as its owner.
-const FACTS: TableDefinition<'_, &str, &str> = TableDefinition::new("facts");
-const OWNER: &str = "owner";
 
 /// Applies a write inside its group's transaction.
 type Apply = Box<dyn FnOnce(&mut CloudTables<'_>) -> Result<Applied, redb::Error> + Send>;
@@ -122,12 +119,9 @@ impl Disk {
             .iter()
             .map(|(name, provider)| CloudLayout { names: Names::of(name), provider: *provider })
             .collect();
-        let theirs = undamaged(|| make_tables(&database, &clouds, owner))
-            .map_err(|what| failed(damaged(&what)))?
-            .map_err(|error| failed(error.to_string()))?;
-        if let (Some(ours), Some(theirs)) = (owner, theirs) {
-            return Err(OpenError::OtherOwner { path, theirs, ours: ours.to_owned() });
-        }
+        let names: Vec<_> = clouds.iter().map(|cloud| &cloud.names).collect();
+        undamaged(|| format::prepare(&database, directory, &names, owner))
+            .map_err(|what| failed(damaged(&what)))??;
         sync_directory(directory).map_err(|error| failed(error.to_string()))?;
         let shared = Arc::new(Shared {
             clouds,
@@ -306,31 +300,8 @@ impl Drop for CloseInbox<'_> {
     }
 }
 
-/// Creates the missing tables. If the store has another owner, creates nothing and returns that owner.
-fn make_tables(
-    database: &Database,
-    clouds: &[CloudLayout],
-    owner: Option<&str>,
-) -> Result<Option<String>, redb::Error> {
-    let transaction = database.begin_write()?;
-    if let Some(owner) = owner {
-        let mut facts = transaction.open_table(FACTS)?;
-        let theirs = facts.get(OWNER)?.map(|theirs| theirs.value().to_owned());
-        match theirs {
-            Some(theirs) if theirs != owner => return Ok(Some(theirs)),
-            Some(_) => {}
-            None => drop(facts.insert(OWNER, owner)?),
-        }
-    }
-    for cloud in clouds {
-        CloudTables::open(&transaction, &cloud.names, cloud.provider)?;
-    }
-    transaction.commit()?;
-    Ok(None)
-}
-
 /// Makes the directory entries of the file and of its directory durable.
-fn sync_directory(directory: &Path) -> std::io::Result<()> {
+pub(super) fn sync_directory(directory: &Path) -> std::io::Result<()> {
     if cfg!(unix) {
         let directory = directory.canonicalize()?;
         for directory in directory.ancestors().take(2) {

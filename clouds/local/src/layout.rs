@@ -8,6 +8,7 @@
 //! - when each object was stored.
 
 mod head;
+pub(super) mod unnumbered;
 
 use bytes::Bytes;
 use redb::{
@@ -51,6 +52,15 @@ impl Names {
             objects: format!("{cloud}/objects"),
             puts: format!("{cloud}/puts"),
         }
+    }
+
+    /// Creates the tables that are missing.
+    pub(super) fn create(&self, transaction: &WriteTransaction) -> Result<(), TableError> {
+        transaction.open_table(self.rows())?;
+        transaction.open_table(self.slots())?;
+        transaction.open_table(self.index())?;
+        transaction.open_table(self.objects())?;
+        transaction.open_table(self.puts()).map(drop)
     }
 
     fn rows(&self) -> TableDefinition<'_, &'static str, &'static [u8]> {

@@ -11,6 +11,7 @@ mod config;
 mod cost;
 mod disk;
 pub mod embedded;
+mod format;
 mod function;
 mod journal;
 mod layout;

@@ -11,7 +11,7 @@ use crate::{
 
 /// The run belongs to another deployment of the workflow, and this one cannot judge it.
 #[derive(Debug, Error)]
-#[error("the run is of another deployment of the workflow ({theirs}, this one is {ours}): use that one")]
+#[error("the run is {}", .theirs.instead_of(*.ours, "use that one"))]
 #[non_exhaustive]
 pub struct OtherDeployment {
     /// The deployment of the run.

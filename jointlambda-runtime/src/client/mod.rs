@@ -31,11 +31,11 @@ pub use self::{
 pub use crate::dispatch::start::{MAX_KEY_BYTES, StartError};
 use crate::{
     backend::{Row, Table},
-    codec,
+    codec::{self, Dialect},
     commit::finish::Cleaner,
     dispatch::start,
     error::Fault,
-    id::{Incarnation, RowKey, RunId},
+    id::{DeploymentId, Digest, Incarnation, RowKey, RunId},
     lang::untyped::{AnyInput, AnyOutput},
     recovery::repair::Repair,
     runtime::{Runtime, actor::Actor},
@@ -109,10 +109,11 @@ impl Core {
             if let Some(OtherDeployment { theirs, ours }) = self.find_in_old_tables(&run).await? {
                 return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
             }
-            let (digest, input) = input.into_parts()?;
+            let (encoded, input) = input.into_parts()?;
+            let digest = Digest::of(&codec::canonical(&encoded));
             match start::start(runtime, key, input, digest).await? {
                 None => Ok(run),
-                Some(row) => self.start_again(key, run, digest, row).await,
+                Some(row) => self.start_again(key, run, (digest, &encoded), row).await,
             }
         })
     }
@@ -123,13 +124,20 @@ impl Core {
             loop {
                 let (run, row, _) =
                     self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+                let (theirs, ours) = (record_of(&row)?.deployment, self.runtime.deployment);
+                let dialect =
+                    if theirs == DeploymentId::UNNUMBERED { Dialect::Unnumbered } else { Dialect::Current };
                 match ended(&row)?.map(|end| end.ended) {
                     Some(Ended::Returned(value) | Ended::Err(value)) => {
                         let of = Incarnation::of(&run, row.inc.unwrap_or_default());
-                        return Ok(AnyOutput(Values::of(&self.runtime).fetch(&of, &value).await?));
+                        return Ok(AnyOutput(Values::of(&self.runtime).fetch(&of, &value).await?, dialect));
                     }
                     Some(Ended::Failed(failure)) => return Err(RunError::Failed(failure)),
                     Some(Ended::Cancelled) => return Err(RunError::Cancelled),
+                    // A migrated run never ends in this store.
+                    None if dialect == Dialect::Unnumbered => {
+                        return Err(OtherDeployment { theirs, ours }.into());
+                    }
                     None => self.rows().changed(&RowKey::run(&run)).await,
                 }
             }

@@ -1,7 +1,6 @@
 //! Redrives: continues a run that ended without the wanted result, and links it to the run that continues it.
 
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
 
 use super::{Core, RedriveError, Status, record_of, status_of};
 use crate::{
@@ -15,15 +14,18 @@ use crate::{
     recovery::{redrive, repair::Repair},
     runtime::actor::Actor,
     store::payload::Values,
-    time::Timestamp,
     wire::{
         envelope::{CloudSet, Continuation, Term},
-        record::{CANCEL, END, REDRIVEN, RunRecord},
+        record::{CANCEL, END, Link, REDRIVEN, RunRecord},
     },
 };
 
 /// How often a run can be redriven.
 pub const MAX_REDRIVES: usize = 100;
+
+/// The last run of a chain of redrives, its row, and the number of redrives.
+type Latest = (RunId, Row, usize);
+
 impl Core {
     pub(super) fn redrive<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<RunId, RedriveError>> {
         Box::pin(async move {
@@ -122,10 +124,7 @@ impl Core {
     }
 
     /// The run that continues `run`, its row, and how often the run was redriven.
-    pub(super) fn latest<'a>(
-        &'a self,
-        run: &'a RunId,
-    ) -> BoxFuture<'a, Result<Option<(RunId, Row, usize)>, Fault>> {
+    pub(super) fn latest<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Option<Latest>, Fault>> {
         Box::pin(async move {
             let Some(mut row) = self.rows().run(run).await? else { return Ok(None) };
             let (mut run, mut redrives) = (run.clone(), 0);
@@ -140,14 +139,6 @@ impl Core {
             Ok(Some((run, row, redrives)))
         })
     }
-}
-
-/// The link from a run to the run that continues it.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Link {
-    pub(super) run: RunId,
-    /// The start time, which identifies the new run's incarnation, unless its row belongs to another one.
-    started_at: Timestamp,
 }
 
 pub(super) fn link_of(row: &Row) -> Result<Option<Link>, Fault> {

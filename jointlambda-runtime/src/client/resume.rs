@@ -7,12 +7,13 @@ use crate::{
     backend::Row,
     commit::finish::Cleaner,
     error::Fault,
-    id::{Digest, RunId},
+    id::{DeploymentId, Digest, RunId},
     recovery::repair::Repair,
     runtime::actor::Actor,
     wire::{
         envelope::CloudSet,
         record::{CANCEL, END, RunRecord, SENT_AGAIN},
+        unnumbered,
     },
 };
 use futures_util::future::BoxFuture;
@@ -23,12 +24,16 @@ impl Core {
         &self,
         key: &str,
         run: RunId,
-        input: Digest,
+        (digest, encoded): (Digest, &[u8]),
         row: Row,
     ) -> Result<RunId, StartError> {
         let is_over = row.slots.contains_key(&END) || row.slots.contains_key(&CANCEL);
         let record = record_of(&row)?;
-        if record.input != input {
+        let digest = match record.deployment {
+            DeploymentId::UNNUMBERED => unnumbered::input_digest(encoded)?,
+            _ => digest,
+        };
+        if record.input != digest {
             return Err(StartError::OtherInput { key: key.to_owned() });
         }
         let actor = Actor::client_or_sweep(run.clone(), record.term);

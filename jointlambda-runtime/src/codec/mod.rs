@@ -41,7 +41,25 @@ pub(crate) fn encode<T: Serialize + ?Sized>(value: &T, what: &str) -> Result<Byt
 
 /// Decodes a user's value. `what` names it in the error.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, Fault> {
-    read::read(bytes).map_err(|error| fault("decode", what, &error))
+    decode_dialect(bytes, Dialect::Current, what)
+}
+
+/// Which encoder wrote a user's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    Current,
+    /// That of the release 930fd55. It wrote addresses and the like in their compact form, and a unit struct as an
+    /// empty list.
+    Unnumbered,
+}
+
+/// Like [`decode`], for the value of any release.
+pub(crate) fn decode_dialect<T: DeserializeOwned>(
+    bytes: &[u8],
+    dialect: Dialect,
+    what: &str,
+) -> Result<T, Fault> {
+    read::read(bytes, dialect).map_err(|error| fault("decode", what, &error))
 }
 
 /// Encodes a value that is sent to other functions. A debug build reads it back at once. So a type whose

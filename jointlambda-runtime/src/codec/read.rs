@@ -7,11 +7,11 @@ use serde::{
     forward_to_deserialize_any,
 };
 
-use super::{MAX_NESTING, Malformed, SMALL_NUMBERS, too_deep};
+use super::{Dialect, MAX_NESTING, Malformed, SMALL_NUMBERS, too_deep};
 
 /// Reads the value from all of the bytes.
-pub(super) fn read<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, Malformed> {
-    let mut reader = Reader::new(bytes);
+pub(super) fn read<'de, T: Deserialize<'de>>(bytes: &'de [u8], dialect: Dialect) -> Result<T, Malformed> {
+    let mut reader = Reader { dialect, ..Reader::new(bytes) };
     let value = T::deserialize(&mut reader)?;
     reader.end()?;
     Ok(value)
@@ -27,11 +27,12 @@ pub(super) struct Reader<'de> {
     pub(super) rest: &'de [u8],
     /// How many lists, maps and options enclose the next value.
     depth: usize,
+    dialect: Dialect,
 }
 
 impl<'de> Reader<'de> {
     pub(super) fn new(bytes: &'de [u8]) -> Self {
-        Reader { rest: bytes, depth: 0 }
+        Reader { rest: bytes, depth: 0, dialect: Dialect::Current }
     }
 
     /// Checks that nothing follows the value.
@@ -239,8 +240,24 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         self.nested(|reader| visitor.visit_enum(Variant { reader, has_content: true }))
     }
 
+    fn deserialize_unit_struct<V: Visitor<'de>>(
+        self,
+        _name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Malformed> {
+        if self.dialect == Dialect::Unnumbered && self.marker() == Some(Marker::FixArray(0)) {
+            self.bytes(1)?;
+            return visitor.visit_unit();
+        }
+        self.deserialize_any(visitor)
+    }
+
+    fn is_human_readable(&self) -> bool {
+        self.dialect == Dialect::Current
+    }
+
     forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf unit unit_struct seq tuple
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf unit seq tuple
         tuple_struct map struct identifier ignored_any
     }
 }
@@ -323,7 +340,8 @@ impl<'de> SeqAccess<'de> for &mut SmallNumbers<'de> {
         let Some((&number, rest)) = self.rest.split_first() else { return Ok(None) };
         self.rest = rest;
         // An item may ask for more than a number, for example for an option.
-        seed.deserialize(&mut Reader { rest: &BY_ITSELF[usize::from(number)], depth: self.depth }).map(Some)
+        seed.deserialize(&mut Reader { depth: self.depth, ..Reader::new(&BY_ITSELF[usize::from(number)]) })
+            .map(Some)
     }
 
     fn size_hint(&self) -> Option<usize> {

@@ -54,7 +54,7 @@ pub enum StartError {
     },
     /// The key names a run of another deployment of the workflow: another version, or other tables.
     #[error(
-        "the key `{key}` names a run of another deployment of the workflow ({theirs}, this one is {ours}): use another key"
+        "the key `{key}` names a run {}", .theirs.instead_of(*.ours, "use another key")
     )]
     OtherDeployment {
         /// The key.

@@ -8,7 +8,11 @@ use std::any::{Any, type_name};
 use bytes::Bytes;
 
 use super::machine::{Code, Travel, Workflow};
-use crate::{codec, definition::Definition, error::Fault, id::Digest};
+use crate::{
+    codec::{self, Dialect},
+    definition::Definition,
+    error::Fault,
+};
 
 /// Takes the place of the workflow's type in `Client<W>` and the like, where it is not known.
 #[derive(Debug)]
@@ -48,15 +52,15 @@ impl AnyInput {
         self.value.downcast().ok().map(|value| *value)
     }
 
-    /// The digest by which two starts compare their inputs, and the value.
-    pub(crate) fn into_parts(self) -> Result<(Digest, Box<dyn Any + Send>), Fault> {
-        Ok((Digest::of(&codec::canonical(&self.encoded?)), self.value))
+    /// The encoded value, by which two starts compare their inputs, and the value itself.
+    pub(crate) fn into_parts(self) -> Result<(Bytes, Box<dyn Any + Send>), Fault> {
+        Ok((self.encoded?, self.value))
     }
 }
 
 /// What a workflow function returned, encoded.
 #[derive(Clone, PartialEq, Eq)]
-pub struct AnyOutput(pub(crate) Bytes);
+pub struct AnyOutput(pub(crate) Bytes, pub(crate) Dialect);
 
 impl AnyOutput {
     /// Decodes the value.
@@ -64,6 +68,6 @@ impl AnyOutput {
     /// # Errors
     /// It is of another type.
     pub fn decode<T: Travel>(&self) -> Result<T, Fault> {
-        codec::decode(&self.0, "the result")
+        codec::decode_dialect(&self.0, self.1, "the result")
     }
 }

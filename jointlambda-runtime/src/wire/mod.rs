@@ -11,4 +11,5 @@ pub(crate) mod stamp;
 pub(crate) mod summary;
 pub(crate) mod ticket;
 pub mod trace_id;
+pub mod unnumbered;
 pub(crate) mod value;

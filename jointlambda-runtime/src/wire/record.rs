@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    id::{DeploymentId, Digest},
+    id::{DeploymentId, Digest, RunId},
     time::Timestamp,
     wire::{
         envelope::{CloudSet, Term, Value},
@@ -34,4 +34,12 @@ pub(crate) struct RunRecord {
     pub(crate) first: Value,
     /// The content of `first` without its values, if `first` is stored elsewhere.
     pub(crate) summary: Option<Summary>,
+}
+
+/// The link from a run to the run that continues it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Link {
+    pub(crate) run: RunId,
+    /// The start time, which identifies the new run's incarnation, unless its row belongs to another one.
+    pub(crate) started_at: Timestamp,
 }
