@@ -324,16 +324,22 @@ impl Account {
     /// If the stand-in refuses it.
     pub async fn create_secret(&self, name: &str, text: &str) -> String {
         let body = serde_json::json!({ "Name": name, "SecretString": text }).to_string();
-        let scope = format!("Credential=test/20260101/{}/secretsmanager/aws4_request", self.region);
-        let request = reqwest::Client::new()
-            .post(&self.url)
+        let request = self
+            .request("secretsmanager", reqwest::Method::POST, "")
             .header("content-type", "application/x-amz-json-1.1")
             .header("x-amz-target", "secretsmanager.CreateSecret")
-            .header("authorization", format!("AWS4-HMAC-SHA256 {scope}, SignedHeaders=host, Signature=0"))
             .body(body);
         let answer = request.send().await.expect("the stand-in answers").bytes().await.expect("whole");
         let answer: serde_json::Value = serde_json::from_slice(&answer).expect("in JSON");
         answer["ARN"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+    }
+
+    /// A request to a service. The stand-in does not check the signature.
+    fn request(&self, service: &str, method: reqwest::Method, path: &str) -> reqwest::RequestBuilder {
+        let scope = format!("Credential=test/20260101/{}/{service}/aws4_request", self.region);
+        reqwest::Client::new()
+            .request(method, format!("{}{path}", self.url))
+            .header("authorization", format!("AWS4-HMAC-SHA256 {scope}, SignedHeaders=host, Signature=0"))
     }
 
     fn dynamodb(&self) -> aws_sdk_dynamodb::Client {

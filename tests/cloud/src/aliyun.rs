@@ -441,7 +441,7 @@ impl AliyunAccount {
         (name, key): (&str, &str),
         query: &[(String, Option<String>)],
         bytes: Vec<u8>,
-    ) -> String {
+    ) -> Bytes {
         let (host, date) = (self.emulator.oss().to_string(), time::compact(Clock::of_day()));
         let headers = [("host", &*host), ("x-oss-content-sha256", oss::UNSIGNED), ("x-oss-date", &*date)];
         let request = oss::Request { method, bucket: Some(name), key, query, headers: &headers };
@@ -455,8 +455,8 @@ impl AliyunAccount {
         }
         let answer = building.header("authorization", authorization).send().await.expect("it answers");
         let status = answer.status();
-        let text = answer.text().await.expect("it answers whole");
-        assert!(status.is_success(), "{text}");
-        text
+        let body = answer.bytes().await.expect("it answers whole");
+        assert!(status.is_success(), "{}", String::from_utf8_lossy(&body));
+        body
     }
 }

@@ -13,6 +13,7 @@ pub mod failover;
 pub mod forged;
 pub mod gate;
 pub mod given_up;
+pub mod golden;
 pub mod instance;
 pub mod kills;
 pub mod meeting;
@@ -120,7 +121,7 @@ impl Standin {
         let errors = output.try_clone().expect("a file can be opened twice");
         let child = command.stdin(Stdio::null()).stdout(output).stderr(errors).spawn();
         let child = child.unwrap_or_else(|error| {
-            panic!("{name} cannot be started ({error}): run tests/cloud/install first, as ./test does")
+            panic!("{name} cannot be started ({error}): run `./test clouds`, which installs it")
         });
         let mut standin = Standin { child, url: format!("http://127.0.0.1:{port}"), log, folder };
         let began = Instant::now();

@@ -1,9 +1,18 @@
-//! Reads all rows and objects of an account.
+//! Reads and writes all rows and objects of an account.
 
 use std::collections::BTreeMap;
 
+use reqwest::Method;
+use serde_json::{Value, json};
+
 use super::{Account, BUCKET};
-use crate::forged::Stored;
+use crate::{
+    forged::Stored,
+    golden::{Dump, OBJECTS, listed},
+};
+
+/// The items of the table in a [`Dump`], in DynamoDB's JSON.
+const ITEMS: &str = "items.json";
 
 impl Account {
     /// The rows of a table, and the list of all objects.
@@ -29,5 +38,42 @@ impl Account {
         let objects = self.ask("s3", "GET", &format!("/{BUCKET}?list-type=2"), "");
         stored.insert("objects".to_owned(), objects);
         stored
+    }
+
+    /// The items of a table, and all objects.
+    pub async fn dump(&self, table: &str) -> Dump {
+        let page = self.items("Scan", json!({ "TableName": table })).await;
+        assert!(page["LastEvaluatedKey"].is_null(), "the table has more than one page");
+        let mut dump = Dump::from([(ITEMS.to_owned(), serde_json::to_vec_pretty(&page["Items"]).unwrap())]);
+        for key in listed(&self.ask("s3", "GET", &format!("/{BUCKET}?list-type=2"), "")) {
+            dump.insert(format!("{OBJECTS}{key}"), self.object(Method::GET, key, Vec::new()).await);
+        }
+        dump
+    }
+
+    /// Puts a [`dump`](Self::dump) back.
+    pub async fn load(&self, table: &str, dump: &Dump) {
+        for item in serde_json::from_slice::<Vec<Value>>(&dump[ITEMS]).unwrap() {
+            self.items("PutItem", json!({ "TableName": table, "Item": item })).await;
+        }
+        for (name, bytes) in dump {
+            if let Some(key) = name.strip_prefix(OBJECTS) {
+                self.object(Method::PUT, key, bytes.clone()).await;
+            }
+        }
+    }
+
+    async fn items(&self, operation: &str, body: Value) -> Value {
+        let request = self
+            .request("dynamodb", Method::POST, "")
+            .header("content-type", "application/x-amz-json-1.0")
+            .header("x-amz-target", format!("DynamoDB_20120810.{operation}"));
+        let answer = request.body(body.to_string()).send().await.unwrap().error_for_status().unwrap();
+        serde_json::from_slice(&answer.bytes().await.unwrap()).unwrap()
+    }
+
+    async fn object(&self, method: Method, key: &str, body: Vec<u8>) -> Vec<u8> {
+        let answer = self.request("s3", method, &format!("/{BUCKET}/{key}")).body(body).send().await.unwrap();
+        answer.error_for_status().unwrap().bytes().await.unwrap().into()
     }
 }

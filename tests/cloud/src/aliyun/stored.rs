@@ -1,14 +1,20 @@
-//! Reads all rows and objects of an account.
+//! Reads and writes all rows and objects of an account.
 
 use aliyun_wire::tablestore::{
-    message::{Direction, GetRangeRequest, GetRangeResponse},
+    message::{Direction, GetRangeRequest, GetRangeResponse, PutRowRequest},
     plain_buffer,
     row::{Row, Value},
 };
 use prost::Message as _;
 
 use super::{AliyunAccount, BUCKET, INSTANCE, TABLE};
-use crate::forged::Stored;
+use crate::{
+    forged::Stored,
+    golden::{Dump, OBJECTS, listed},
+};
+
+/// The table of the run index, and its key.
+const INDEX: (&str, &[&str]) = ("rows_due", &["shard", "check_at", "key"]);
 
 impl AliyunAccount {
     /// The number of rows in the table.
@@ -23,11 +29,47 @@ impl AliyunAccount {
             Value::String(key) => (key.clone(), format!("{row:?}")),
             other => panic!("a key is text: {other:?}"),
         });
-        let due = self.rows_of(&format!("{TABLE}_due"), &["shard", "check_at", "key"]).await;
+        let due = self.rows_of(INDEX.0, INDEX.1).await;
         let due = due.into_iter().map(|row| (format!("due {:?}", row.key), format!("{row:?}")));
+        rows.chain(due).chain([("objects".to_owned(), self.listing().await)]).collect()
+    }
+
+    /// The rows of both tables in TableStore's PlainBuffer, and all objects.
+    pub async fn dump(&self) -> Dump {
+        let mut dump = Dump::new();
+        for (table, keys) in [(TABLE, &["key"][..]), INDEX] {
+            dump.insert(table.to_owned(), plain_buffer::encode(&self.rows_of(table, keys).await));
+        }
+        for key in listed(&self.listing().await) {
+            dump.insert(
+                format!("{OBJECTS}{key}"),
+                self.object("GET", (BUCKET, key), &[], Vec::new()).await.into(),
+            );
+        }
+        dump
+    }
+
+    /// Puts a [`dump`](Self::dump) back.
+    pub async fn load(&self, dump: &Dump) {
+        for (name, bytes) in dump {
+            if let Some(key) = name.strip_prefix(OBJECTS) {
+                self.put_object(BUCKET, key, bytes.clone()).await;
+                continue;
+            }
+            for mut row in plain_buffer::decode(bytes).expect("they are rows") {
+                // The table's time to live counts from these times.
+                row.cells.iter_mut().for_each(|cell| cell.timestamp_ms = None);
+                let row = plain_buffer::encode(&[row]);
+                let request = PutRowRequest { table_name: name.clone(), row, ..PutRowRequest::default() };
+                self.table(INSTANCE, "PutRow", request.encode_to_vec()).await;
+            }
+        }
+    }
+
+    async fn listing(&self) -> String {
         let list = [("list-type".to_owned(), Some("2".to_owned()))];
-        let objects = self.object("GET", (BUCKET, ""), &list, Vec::new()).await;
-        rows.chain(due).chain([("objects".to_owned(), objects)]).collect()
+        String::from_utf8(self.object("GET", (BUCKET, ""), &list, Vec::new()).await.into())
+            .expect("it is XML")
     }
 
     async fn rows_of(&self, table: &str, keys: &[&str]) -> Vec<Row> {

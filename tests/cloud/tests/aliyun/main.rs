@@ -10,6 +10,7 @@ mod disorder;
 mod examples;
 mod faults;
 mod forged;
+mod golden;
 mod instances;
 mod logs;
 mod moves;

@@ -12,6 +12,7 @@ mod examples;
 mod faults;
 mod forged;
 mod frozen;
+mod golden;
 mod logs;
 mod refusals;
 mod rights;
