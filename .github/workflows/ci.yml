@@ -20,7 +20,7 @@ env:
   CARGO_PROFILE_TEST_DEBUG: 0
 
 jobs:
-  # Format, lints, all tests and the documentation. The runner has Python, Node.js, Java, PostgreSQL and Chromium.
+  # Format, lints, all suites of tests, and the documentation.
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -28,13 +28,12 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - name: Install the pinned Rust
-        # One test asks rust-analyzer, which reads the sources of the standard library.
-        run: |
-          rustup toolchain install
-          rustup component add rust-analyzer rust-src
+      - run: rustup toolchain install
+      - uses: hashicorp/setup-terraform@v3
+        with:
+          terraform_wrapper: false
       - uses: Swatinem/rust-cache@v2
-      - run: ./test
+      - run: .ci/run
 
   # `./test` builds the features of `jointlambda` together. Here each one is built alone, and each crate is packed.
   features:

@@ -1,7 +1,4 @@
 //! Tests how an editor sees a workflow: asks rust-analyzer as editors do.
-//!
-//! If rust-analyzer is not installed (`rustup component add rust-analyzer rust-src`), the test says so and
-//! checks nothing.
 
 use std::{
     collections::BTreeSet,
@@ -238,10 +235,11 @@ fn project() -> PathBuf {
 
 #[test]
 fn an_editor_finds_renames_and_explains_each_name_as_in_plain_rust() {
-    if !Command::new("rust-analyzer").arg("--version").output().is_ok_and(|output| output.status.success()) {
-        eprintln!("rust-analyzer is not installed, so nothing was asked");
-        return;
-    }
+    let version = Command::new("rust-analyzer").arg("--version").output();
+    assert!(
+        version.is_ok_and(|output| output.status.success()),
+        "run `rustup component add rust-analyzer rust-src`"
+    );
     let mut editor = Editor::open(&project());
     let expected = [
         ("call", "async fn price_of"),

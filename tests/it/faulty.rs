@@ -17,7 +17,7 @@ pub(crate) use crate::trial::{
 };
 use crate::{
     replay::Replay,
-    schedules::{crashes, drawn, every_of_each_kind, pairs_from, singles, stride},
+    schedules::{crashes, drawn, every_of_each_kind, pairs_from, sample, singles, stride},
 };
 pub(crate) use jointlambda_testing::harness::{CLIENT_TRIES, Harness, Parts};
 
@@ -155,13 +155,18 @@ impl<'p> Subject<'p> {
             return;
         }
         let schedules = singles(&self.fault_free, 0).into_iter().filter(|one| one.0[0].1 != Action::Drop);
-        let failures: Vec<_> = schedules.filter_map(|schedule| self.attempt(&schedule).err()).collect();
+        let failures: Vec<_> = sample(self.name(), schedules)
+            .iter()
+            .filter_map(|schedule| self.attempt(schedule).err())
+            .collect();
         report_of(self.name(), &failures);
     }
 
     fn survive_some(&self, all: &[Schedule], stride: usize) {
         let mut failures = Vec::new();
-        for schedule in every_of_each_kind(stride, all, |schedule| self.kind_of(schedule)) {
+        for schedule in
+            sample(self.name(), every_of_each_kind(stride, all, |schedule| self.kind_of(schedule)))
+        {
             match self.attempt(schedule) {
                 Ok(trial) if trial.happened == 0 => failures.push(format!("{schedule}: it did not happen")),
                 Ok(_) => {}
@@ -399,8 +404,7 @@ pub(crate) fn random_of(subject: &Subject<'_>, count: usize, seed: u64) {
     }
     let mut random = fastrand::Rng::with_seed(seed);
     let mut failures = Vec::new();
-    for _ in 0..count {
-        let schedule = drawn(&mut random, &subject.fault_free, 0);
+    for schedule in sample(subject.name(), (0..count).map(|_| drawn(&mut random, &subject.fault_free, 0))) {
         match subject.attempt(&schedule) {
             Ok(_) => {}
             // Each of the client's attempts has met a fault.

@@ -128,6 +128,5 @@ fn a_loop_of_joins_survives_many_faults_at_random() {
 /// How many random schedules each workflow gets: `JOINTLAMBDA_SCHEDULES`, or by default enough for over
 /// 100,000 in all tests together.
 pub(crate) fn at_random() -> usize {
-    let set = std::env::var("JOINTLAMBDA_SCHEDULES").ok();
-    set.map_or(10_000, |set| set.parse().expect("JOINTLAMBDA_SCHEDULES is a number"))
+    crate::schedules::random_count(10_000)
 }

@@ -1,10 +1,31 @@
 //! Chooses schedules of faults: every single fault, pairs, and random ones.
 
-use std::{collections::HashMap, hash::Hash};
+use std::{collections::HashMap, env, hash::Hash};
 
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
 use crate::faulty::DELIVERIES;
+
+fn number(variable: &str) -> Option<usize> {
+    env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
+}
+
+/// About one in `JOINTLAMBDA_SAMPLE` of `all`, and at least one. `JOINTLAMBDA_SEED` and `name` decide which.
+pub(crate) fn sample<T>(name: &str, all: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut all: Vec<T> = all.into_iter().collect();
+    if let Some(one_in @ 2..) = number("JOINTLAMBDA_SAMPLE") {
+        let seed = number("JOINTLAMBDA_SEED").unwrap_or(0) as u64;
+        let seed = name.bytes().fold(seed, |seed, byte| seed.wrapping_mul(31).wrapping_add(byte.into()));
+        fastrand::Rng::with_seed(seed).shuffle(&mut all);
+        all.truncate(all.len().div_ceil(one_in));
+    }
+    all
+}
+
+/// How many random schedules a workflow gets: `JOINTLAMBDA_SCHEDULES`, or `usual`.
+pub(crate) fn random_count(usual: usize) -> usize {
+    number("JOINTLAMBDA_SCHEDULES").unwrap_or(usual)
+}
 
 /// The first schedule of each kind, and every `stride`-th after it.
 pub(crate) fn every_of_each_kind<K: Hash + Eq>(
@@ -42,7 +63,7 @@ pub(crate) struct Pairs {
 /// The `stride` for tests that try only some schedules. If `JOINTLAMBDA_SCHEDULES` asks for a longer test,
 /// all are tried.
 pub(crate) fn stride(usual: usize) -> usize {
-    if std::env::var_os("JOINTLAMBDA_SCHEDULES").is_some() { 1 } else { usual }
+    if env::var_os("JOINTLAMBDA_SCHEDULES").is_some() { 1 } else { usual }
 }
 
 /// Tries every single fault from operation `from` on, and every `stride`-th pair of such a fault with a later

@@ -8,8 +8,7 @@ use std::{
 };
 
 /// How to build a missing program.
-const HOW: &str =
-    "run ./test, or `cargo build --workspace --bins --features` with `aws` and `aliyun` of each example";
+const HOW: &str = "run `./test clouds`";
 
 /// The folder with the compiled programs. `program` is one of them.
 pub fn folder_of(program: &str) -> &Path {

@@ -7,7 +7,13 @@ use std::{
 };
 
 /// Terraform looks for providers in subfolders of these. Images install them there.
-const AROUND_MIRRORS: [&str; 3] = ["/usr/share/terraform", "/usr/local/share/terraform", "/opt"];
+/// `tests/install` uses the last one.
+const AROUND_MIRRORS: [&str; 4] = [
+    "/usr/share/terraform",
+    "/usr/local/share/terraform",
+    "/opt",
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/terraform"),
+];
 /// The folder of the provider.
 const PROVIDER: &str = "registry.terraform.io/hashicorp/aws";
 

@@ -137,8 +137,7 @@ fn runs_that_share_a_batch_survive_pairs_of_faults() {
 #[test]
 fn runs_that_share_batches_survive_many_faults_at_random() {
     // As in `many_faults.rs`, but fewer by default, because each schedule has several runs.
-    let set = std::env::var("JOINTLAMBDA_SCHEDULES").ok();
-    let count = set.map_or(4_000, |set| set.parse().expect("JOINTLAMBDA_SCHEDULES is a number"));
+    let count = crate::schedules::random_count(4_000);
     survive_random_of_runs::<middle::Middle>(vec![3, 4, 5], count, 4);
     survive_random_of_runs::<last::Last>(vec![3, 4, 6, 8], count, 5);
     survive_random_of_runs::<branches::Branches>(vec![2, 20_000], count, 6);

@@ -198,7 +198,7 @@ fn found(tool: &str) -> PathBuf {
     let mut folders = installed(Path::new("/"));
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     let found = folders.into_iter().map(|folder| folder.join(tool)).find(|path| path.is_file());
-    found.unwrap_or_else(|| panic!("`{tool}` of PostgreSQL is not there: run tests/server/install"))
+    found.unwrap_or_else(|| panic!("`{tool}` of PostgreSQL is not there: run tests/install"))
 }
 
 /// The folders where packages put PostgreSQL's programs, with the newest version first. `install` looks in

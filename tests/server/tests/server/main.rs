@@ -1,4 +1,4 @@
-//! Tests of workflows on a server of your own, with a real PostgreSQL. `tests/server/install` installs it if
+//! Tests of workflows on a server of your own, with a real PostgreSQL. `tests/install` installs it if
 //! it is missing.
 
 mod contract;

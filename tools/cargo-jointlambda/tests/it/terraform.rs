@@ -1,9 +1,8 @@
-//! Runs Terraform on the documents, if it is installed. It validates them, applies them to a stand-in for AWS
+//! Runs Terraform on the documents. It validates them, applies them to a stand-in for AWS
 //! on loopback, finds nothing more to do, and destroys what it created.
 
 use std::{
     env, fs,
-    io::{self, Write as _},
     net::{TcpListener, TcpStream},
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
@@ -14,7 +13,13 @@ use std::{
 use crate::harness::Project;
 
 /// Terraform looks for provider mirrors in subfolders of these by default, and images put mirrors there.
-const AROUND_MIRRORS: [&str; 3] = ["/usr/share/terraform", "/usr/local/share/terraform", "/opt"];
+/// `tests/install` uses the last one.
+const AROUND_MIRRORS: [&str; 4] = [
+    "/usr/share/terraform",
+    "/usr/local/share/terraform",
+    "/opt",
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/terraform"),
+];
 /// The path of the provider in a mirror.
 const PROVIDER: &str = "registry.terraform.io/hashicorp/aws";
 /// What says where the workflow is.
@@ -76,21 +81,23 @@ fn on_path(name: &str) -> Option<PathBuf> {
     find(env::split_paths(&env::var_os("PATH").unwrap_or_default()), name)
 }
 
-/// Terraform and the mirror that the test needs, or the reason why it is skipped.
-fn present() -> Result<(PathBuf, PathBuf), String> {
-    present_with(PROVIDER)
+fn program() -> PathBuf {
+    on_path("terraform").expect("terraform is installed: run tests/install")
 }
 
-/// Like [`present`], with another provider.
-fn present_with(provider: &str) -> Result<(PathBuf, PathBuf), String> {
-    let terraform = on_path("terraform").ok_or("terraform is not installed")?;
+/// A mirror with a provider, in a version that begins with `version`.
+fn mirror(provider: &str, version: &str) -> PathBuf {
     let named = env::var_os("TERRAFORM_MIRROR").map(PathBuf::from);
-    let around = AROUND_MIRRORS.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
-    let mut mirrors = named.into_iter().chain(around.map(|entry| entry.path()));
-    let mirror = mirrors.find(|mirror| mirror.join(provider).is_dir());
-    let none = || format!("no folder has the provider {provider}; TERRAFORM_MIRROR may name one");
-    let mirror = mirror.ok_or_else(none)?;
-    Ok((terraform, mirror))
+    let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
+    let around =
+        AROUND_MIRRORS.iter().flat_map(|folder| entries(Path::new(folder))).map(|entry| entry.path());
+    let has_it = |mirror: &PathBuf| {
+        entries(&mirror.join(provider)).any(|entry| entry.file_name().to_string_lossy().starts_with(version))
+    };
+    let found = named.into_iter().chain(around).find(has_it);
+    found.unwrap_or_else(|| {
+        panic!("no mirror has {provider} {version}*: run tests/install, or set TERRAFORM_MIRROR")
+    })
 }
 
 /// The stand-in for AWS. Dropping it stops the server.
@@ -100,7 +107,7 @@ struct Ministack {
 }
 
 impl Ministack {
-    /// Starts the stand-in if it is installed: on the PATH, or where `tests/cloud/install` puts it.
+    /// Starts the stand-in from the PATH, or from where `tests/cloud/install` puts it.
     fn start(state: &Path) -> Result<Self, String> {
         let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/cloud/python/bin");
         let program = find([target], "ministack").or_else(|| on_path("ministack"));
@@ -138,18 +145,10 @@ impl Drop for Ministack {
     }
 }
 
-/// Prints a line that is visible even if the test passes.
-fn say(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
-}
-
 #[test]
 fn terraform_takes_what_is_built_for_alibaba_cloud() {
     const PROVIDER: &str = "registry.terraform.io/aliyun/alicloud";
-    let (program, mirror) = match present_with(PROVIDER) {
-        Ok(present) => present,
-        Err(why) => return say(&format!("Alibaba Cloud's documents are held to the schema alone: {why}")),
-    };
+    let (program, mirror) = (program(), mirror(PROVIDER, ""));
     let project = Project::with_aliyun();
     project.build(&[]);
     let mut terraform = Terraform::of(&project, program, &mirror);
@@ -168,9 +167,7 @@ fn terraform_takes_providers_of_ones_own_from_an_override_file_alone() {
   }
 }
 "#;
-    let Some(program) = on_path("terraform") else {
-        return say("Override files are left out: terraform is not installed");
-    };
+    let program = program();
     let project = Project::new();
     project.build(&[]);
     let terraform = Terraform::of(&project, program, &project.path(""));
@@ -194,10 +191,7 @@ fn terraform_takes_providers_of_ones_own_from_an_override_file_alone() {
 #[test]
 fn terraform_takes_a_table_beside_an_earlier_one() {
     let project = Project::new();
-    let (program, mirror) = match present() {
-        Ok(present) => present,
-        Err(why) => return say(&format!("Terraform is left out: {why}")),
-    };
+    let (program, mirror) = (program(), mirror(PROVIDER, ""));
     project.build(&["--bucket", "AWS=first-bucket"]);
     project.replace(SETTINGS, "table = \"two-seas\"", "table = \"moved\"");
     project.replace(SETTINGS, "first-bucket", "second-bucket");
@@ -211,10 +205,7 @@ fn terraform_takes_a_table_beside_an_earlier_one() {
 #[test]
 fn terraform_takes_a_queue_that_delays_events() {
     let project = Project::new();
-    let (program, mirror) = match present() {
-        Ok(present) => present,
-        Err(why) => return say(&format!("Terraform is left out: {why}")),
-    };
+    let (program, mirror) = (program(), mirror(PROVIDER, ""));
     project.replace("src/aws.json", "\"retention_s\"", "\"has_precise_waits\": true, \"retention_s\"");
     project.build(&[]);
     let terraform = Terraform::of(&project, program, &mirror);
@@ -223,11 +214,8 @@ fn terraform_takes_a_queue_that_delays_events() {
 }
 
 #[test]
-fn terraform_takes_an_alias_and_an_address_for_answers() {
-    let (program, mirror) = match present() {
-        Ok(present) => present,
-        Err(why) => return say(&format!("Terraform is left out: {why}")),
-    };
+fn terraform_takes_an_alias() {
+    let (program, mirror) = (program(), mirror(PROVIDER, ""));
     let project = Project::new();
     project.build(&[]);
     project.replace(SETTINGS, "[clouds.AWS]\n", "[clouds.AWS]\nqualifier = \"live\"\n");
@@ -235,19 +223,18 @@ fn terraform_takes_an_alias_and_an_address_for_answers() {
     let terraform = Terraform::of(&project, program, &mirror);
     terraform.ok(&["init", "-input=false"]);
     terraform.ok(&["validate"]);
+}
 
+#[test]
+fn terraform_takes_an_address_for_answers() {
+    let project = Project::new();
     let address = r#""callbacks": { "name": "two-seas-01234567-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
   "retention_s""#;
     project.replace("src/aws.json", "\"retention_s\"", address);
     project.build(&[]);
-    let asked = terraform.run(&["init", "-input=false", "-upgrade"]);
-    if asked.status.success() {
-        terraform.ok(&["validate"]);
-    } else {
-        let said = String::from_utf8_lossy(&asked.stderr);
-        assert!(said.contains("no available releases match") && said.contains(">= 6.29.0"), "{said}");
-        say("Addresses for answers are held to the schema alone: the mirror has no provider from 6.29 on");
-    }
+    let terraform = Terraform::of(&project, program(), &mirror(PROVIDER, "6."));
+    terraform.ok(&["init", "-input=false"]);
+    terraform.ok(&["validate"]);
 }
 
 /// The workflow leaves the region of its second cloud: its functions go with it, and its store when that is asked for.
@@ -291,10 +278,7 @@ fn keeps_its_table(terraform: &Terraform) {
 #[test]
 fn terraform_applies_plans_nothing_more_and_destroys() {
     let project = Project::new();
-    let (program, mirror) = match present() {
-        Ok(present) => present,
-        Err(why) => return say(&format!("Terraform is left out, the schema must do: {why}")),
-    };
+    let (program, mirror) = (program(), mirror(PROVIDER, ""));
     let (ali, aws) =
         (r#""provider": "aliyun", "region": "cn-hongkong""#, r#""provider": "aws", "region": "us-east-1""#);
     project.replace("src/aws.json", ali, aws);
@@ -303,10 +287,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     terraform.ok(&["init", "-input=false"]);
     terraform.ok(&["validate"]);
 
-    let ministack = match Ministack::start(&project.path("")) {
-        Ok(ministack) => ministack,
-        Err(why) => return say(&format!("Terraform validates and applies nothing: {why}")),
-    };
+    let ministack = Ministack::start(&project.path("")).unwrap();
     terraform.endpoint.clone_from(&ministack.endpoint);
     let keep = "-var=keep_data=false";
     terraform.ok(&["apply", "-auto-approve", "-input=false", keep]);

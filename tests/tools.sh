@@ -1,0 +1,23 @@
+# Finds the tools of the heavy suites. `./test` and `tests/install` read this file, in the root of the repository.
+PATH=$PATH:$PWD/target/terraform/bin
+
+has() { type -P "$1" >/dev/null; }
+has_python() { python3 -c 'import ensurepip' >/dev/null 2>&1; }
+has_rust_analyzer() { rust-analyzer --version >/dev/null 2>&1 && [[ -d $(rustc --print sysroot)/lib/rustlib/src ]]; }
+
+has_postgres() {
+    local folder
+    for folder in /usr/lib/postgresql/*/bin /usr/pgsql-*/bin /opt/homebrew/opt/postgresql*/bin; do
+        [[ -x $folder/postgres ]] && return
+    done
+    has postgres
+}
+
+# Whether a mirror has a provider of Terraform. The argument is the start of its path: `hashicorp/aws/6.`.
+has_provider() {
+    local mirror
+    for mirror in "${TERRAFORM_MIRROR:-}" /usr/{,local/}share/terraform/* /opt/* target/terraform/*; do
+        compgen -G "$mirror/registry.terraform.io/$1*" >/dev/null && return
+    done
+    return 1
+}
