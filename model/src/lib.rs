@@ -21,11 +21,11 @@
 //! | in the model | in the code |
 //! |---|---|
 //! | `Deliver`, `Reply`, `Crash`, given-up events | `backend::Handler`, the platform's queue |
-//! | `ReadFound`, `Compute` | `handler/mod.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
+//! | `ReadFound`, `Compute` | `handler/call.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
 //! | `Commit` | `commit/mod.rs`: `commit`; for a fan-in, its use in `commit/join.rs`: `fan_in` |
-//! | `Node::line` | `handler/pure.rs`: `go_on`. A crash between two calls of a line has the same effect as one before the first |
+//! | `Node::line` | `handler/pure.rs`, and the loop in `handler/call.rs`. A crash between two calls of a line has the same effect as one before the first |
 //! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `commit/mod.rs`: `should_continue`; `commit/finish.rs`: `is_over` |
-//! | `Fail`, `ReadBack` | `handler/mod.rs`: `fail`; `commit/join.rs`: `commit_end`, its write and its read |
+//! | `Fail`, `ReadBack` | `handler/dead_letter.rs`: `fail`; `commit/join.rs`: `commit_end`, its write and its read |
 //! | `commit::home`, `settled`, `create` | `store/instance.rs`: `home`; `commit/mod.rs`: `settled`; `Table::create` |
 //! | `Todo::Arrive`, `join::fill`, `end` | `commit/join.rs`: `arrive`; `commit/finish.rs`: `end`; `Table::arrive` |
 //! | `join::fan_in` | `commit/join.rs`: `arrived`, `fan_in` |
@@ -34,7 +34,7 @@
 //! | `go_on_here`, `Todo::Follow` | `dispatch/fused.rs`: `onward`; `follow`, one read per step |
 //! | `dispatch::go_on`, `spread` | `dispatch/mod.rs`: `go_on`, `split` |
 //! | `Sweep`, `Todo::Walk`, `Todo::WalkBranches` | `sweep/mod.rs`: `look_after`; `recovery/walk.rs`: `call`, `fan_out`, one read per step |
-//! | `CreateRun`, `Role::Resume` | `client/mod.rs`: `start`; `client/resume.rs`: `send_again` |
+//! | `CreateRun`, `Role::Resume` | `dispatch/start.rs`: `start`; `client/resume.rs`: `send_again` |
 //! | `Cancel`, `Mark`, `Role::Stop`, `Todo::Cancel` | `client/mod.rs`: `cancel`; `recovery/repair.rs`: `stop`; `recovery/walk.rs`: `cancel`; `recovery/walk/fork.rs`: `fire` |
 //! | `Redrive`, `Role::Redrive`, `TakeOver`, `Link`, `GoOn` | `client/redrive.rs`: `redrive`, `take_over`; `recovery/redrive.rs`: `left_of` |
 //! | `TableDown`, `Cause`, events that decide nothing | `backend::StoreError`; `handler/mod.rs`: `abandon`, and the cause that the platform tells |

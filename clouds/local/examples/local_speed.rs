@@ -1,5 +1,5 @@
 //! How fast the embedded clouds are on this machine:
-//! `cargo run --release -p jointlambda-runtime --example local_speed`.
+//! `cargo run --release -p jointlambda-local --example local_speed`.
 
 use std::{
     sync::{
