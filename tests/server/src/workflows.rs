@@ -56,9 +56,13 @@ pub mod hazard {
         async fn risk(x: u64, sleep_ms: u64, kind: String) -> u64 {
             match &*kind {
                 "abort" => std::process::abort(),
-                "spin" => loop {
-                    std::hint::spin_loop();
-                },
+                "spin" => {
+                    // After a pause, it runs on the thread that drives the timers.
+                    super::pause(Duration::from_millis(sleep_ms)).await;
+                    loop {
+                        std::hint::spin_loop();
+                    }
+                }
                 _ => super::pause(Duration::from_millis(sleep_ms)).await,
             }
             x

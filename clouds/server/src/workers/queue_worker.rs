@@ -301,6 +301,9 @@ impl QueueWorker {
         let mut seen = 0;
         while seen < STUCK_CHECKS {
             sleep(CHECK_EVERY).await;
+            // If the thread that drove tokio's timers is stuck while the others are parked, no timeout fires.
+            // A new task wakes a thread, which then takes the timers over.
+            self.main.spawn(async {});
             seen = if functions_left() == 0 { 0 } else { seen + 1 };
         }
         tracing::error!("a function does not await, and cannot be ended but with its process");

@@ -69,7 +69,7 @@ async fn a_function_that_never_awaits_fails_its_own_run_alone() {
     let address = server.address();
     let client = client::<Hazard>(&address);
     with_worker(&address, &["--lease", "3s"], async {
-        let spins = start(&client, "spins", (0, 0, "spin".to_owned())).await;
+        let spins = start(&client, "spins", (0, 200, "spin".to_owned())).await;
         let other = start(&client, "other", (7, 1_000, "sleep".to_owned())).await;
         assert_eq!(client.result(&other).await.expect("it returns"), 7);
         let failed = client.result(&spins).await;
