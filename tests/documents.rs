@@ -162,7 +162,7 @@ fn the_model_names_code_that_there_is() {
         let text = read(Path::new("jointlambda-runtime/src").join(file));
         for name in names.filter(|name| name.chars().all(|c| c.is_alphanumeric() || c == '_')) {
             let is_there = ["fn", "struct", "enum"].iter().any(|kind| {
-                text.contains(&format!("{kind} {name}(")) || text.contains(&format!("{kind} {name} "))
+                ['(', '<', ' '].iter().any(|next| text.contains(&format!("{kind} {name}{next}")))
             });
             assert!(is_there, "model/src/lib.rs names `{name}` of {file}, which is not there");
             found += 1;
