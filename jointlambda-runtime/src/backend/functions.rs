@@ -47,7 +47,7 @@ pub enum Invoked {
     Unavailable(String),
     /// The platform will never accept the event: it is too large.
     Rejected(String),
-    /// The platform refuses it for a reason that can change: no such function, no right, or a deployment under way.
+    /// The platform refuses it for a reason that can change: no such function, no permission, or a deployment in progress.
     Denied(String),
     /// No answer came. The platform may have accepted the event.
     Unknown(String),

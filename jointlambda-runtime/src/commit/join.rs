@@ -171,7 +171,7 @@ impl<'r> Decider<'r> {
             let top = loop {
                 let key = rows.at(level, row);
                 let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
-                // Only branches that were under way are counted.
+                // Only branches that were in flight are counted.
                 let counts = level == 0 && frame.fan_in.limit().is_some();
                 let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
                 let arrival = Arrival { ok: counts, mode, ..arrival };

@@ -1,4 +1,4 @@
-//! Repairs a run that stands still, by sending its open calls again, or stops a run, by cancelling everything
+//! Repairs a stalled run, by sending its open calls again, or stops a run, by cancelling everything
 //! that is open.
 
 use std::time::Duration;

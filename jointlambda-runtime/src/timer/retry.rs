@@ -9,7 +9,7 @@
 //! | `check_at` | `looked_at` | the call |
 //! |---|---|---|
 //! | when to send it | the same, or none | waits |
-//! | when to send it again | when it was sent | is under way |
+//! | when to send it again | when it was sent | is in flight |
 
 use std::time::Duration;
 

@@ -52,8 +52,8 @@ pub struct Wait {
     pub lasts_ms: u64,
 }
 
-/// The limit on how many branches of a fan-out are under way at once. A branch that calls nothing is never
-/// under way.
+/// The limit on how many branches of a fan-out are in flight at once. A branch that calls nothing is never
+/// in flight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Limit {
     /// The limit. This many branches start at once, and each arrival starts one more.
