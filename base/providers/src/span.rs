@@ -1,21 +1,27 @@
-//! Spans of time as people write them: `500ms`, `90s`, `15m`, `2h`, `3d`, and also `3 days`.
+//! Durations as people write them: `500ms`, `90 min`, `1h30m`, `1.5h`, `2 weeks`, and `PT1H` of ISO 8601.
 
 /// The format, for messages.
-pub const SPAN: &str = "a whole number and `ms`, `s`, `m`, `h` or `d`, such as `90s`";
+pub const SPAN: &str = "a number and a unit from `ms` to `weeks`, such as `90s`, `1h30m` or `3 days`";
 
-/// Reads a span, in milliseconds. `None` if the text is no span, or is too large.
+/// Reads a duration, in milliseconds, rounded up. `None` if the text is no duration, or is too large. Months and years
+/// are refused, because their length varies.
 pub fn milliseconds(text: &str) -> Option<u64> {
-    let unit = text.find(|c: char| !c.is_ascii_digit())?;
-    let (number, unit) = text.split_at(unit);
-    let unit_ms = match unit.strip_prefix(' ').unwrap_or(unit) {
-        "ms" | "millisecond" | "milliseconds" => 1,
-        "s" | "second" | "seconds" => 1_000,
-        "m" | "minute" | "minutes" => 60_000,
-        "h" | "hour" | "hours" => 3_600_000,
-        "d" | "day" | "days" => 86_400_000,
-        _ => return None,
+    let text = text.trim();
+    let (date, time) = match text.strip_prefix('P') {
+        Some(iso) => {
+            iso.split_once('T').map_or((iso, String::new()), |(date, time)| (date, time.to_lowercase()))
+        }
+        None => (text, String::new()),
     };
-    number.parse::<u64>().ok()?.checked_mul(unit_ms)
+    // `M` is a month in ISO 8601, and in `humantime`.
+    let varies =
+        |unit: &str| unit == "M" || unit.to_lowercase().starts_with("mo") || unit.starts_with(['y', 'Y']);
+    let units = || date.split(|c: char| !c.is_alphabetic()).filter(|unit| !unit.is_empty());
+    if units().any(varies) || (time.is_empty() && units().next().is_none()) {
+        return None;
+    }
+    let duration = humantime::parse_duration(&(date.to_lowercase() + &time)).ok()?;
+    duration.as_nanos().div_ceil(1_000_000).try_into().ok()
 }
 
 /// The shortest text for a span in milliseconds.
@@ -34,13 +40,14 @@ mod tests {
     #[test]
     fn a_text_is_read_as_it_was_written() {
         assert_eq!([0, 500, 90_000, 259_200_000].map(text), ["0ms", "500ms", "90s", "3d"]);
-        for time_ms in [0, 1, 999, 1_000, 61_000, 60_000, 3_600_000, 3_601_000, 86_400_000, u64::MAX] {
+        for time_ms in [0, 1, 999, 1_000, 61_000, 60_000, 3_600_000, 3_601_000, 86_400_000, 9_999_999_999_999]
+        {
             assert_eq!(milliseconds(&text(time_ms)), Some(time_ms));
         }
     }
 
     #[test]
-    fn a_span_is_a_whole_number_and_a_unit() {
+    fn a_span_is_numbers_with_units() {
         assert_eq!(
             ["500ms", "90s", "15m", "2h"].map(milliseconds),
             [500, 90_000, 900_000, 7_200_000].map(Some)
@@ -51,8 +58,12 @@ mod tests {
             [1_000, 60_000, 3_600_000].map(Some)
         );
         assert_eq!(
-            ["", "5", "s", "-1s", "1.5s", "1  s", "1w", "99999999999999999d"].map(milliseconds),
-            [None; 8]
+            ["1h30m", "90 min", "1.5h", "PT1H30M", "1H 30min ", "89 min 60 sec"].map(milliseconds),
+            [Some(5_400_000); 6]
         );
+        assert_eq!(["2 weeks", "P2W", "P13DT24H"].map(milliseconds), [Some(1_209_600_000); 3]);
+        for wrong in ["", "0", "5", "s", "-1s", "P", "1M", "P1M", "1 month", "1y", "99999999999999999d"] {
+            assert_eq!(milliseconds(wrong), None, "{wrong}");
+        }
     }
 }
