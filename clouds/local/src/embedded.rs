@@ -160,7 +160,8 @@ impl<W> Embedded<W> {
 impl Embedded {
     /// Like [`Embedded::new`], for a workflow whose type is not known.
     pub fn of(workflow: AnyWorkflow, mut config: Config, options: Options) -> Result<Self, OpenError> {
-        let needed = objects_kept(options.deadline, options.retention);
+        let deadline = options.deadline_of(workflow.definition);
+        let needed = objects_kept(deadline, options.retention);
         for cloud in &mut config.clouds {
             cloud.object_lifetime = cloud.object_lifetime.max(needed);
         }
@@ -180,7 +181,7 @@ impl Embedded {
             clouds.serve(index, Arc::new(runtime));
         }
         let sweeper = Runtime::of(workflow, clouds.backends_from(home).into(), options.clone());
-        let sweep_every = options.deadline.clamp(Duration::from_secs(1), SWEEP_EVERY);
+        let sweep_every = deadline.clamp(Duration::from_secs(1), SWEEP_EVERY);
         let old = if is_kept { tables_beside(workflow.definition, &backends) } else { Vec::new() };
         let client = Client::of(workflow, backends, options).events_lost_before(opened_at).moved_from(old);
         Ok(Embedded { client: client.clone(), deployed: Deployed { clouds, client, sweeper, sweep_every } })

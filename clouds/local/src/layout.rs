@@ -18,6 +18,7 @@ use redb::{
 
 use self::head::{body_of, decode, encode};
 use super::{
+    objects::Expiry,
     row::{self, Arriving, Creation, Head},
     table::Outcome,
 };
@@ -226,7 +227,7 @@ impl<'txn> CloudTables<'txn> {
     pub(super) fn sweep_expired(
         &mut self,
         now: Timestamp,
-        put_before: Timestamp,
+        expiry: &Expiry,
     ) -> Result<Outcome<usize>, Refusal> {
         let mut expired = Vec::new();
         for entry in self.rows.iter()? {
@@ -242,7 +243,7 @@ impl<'txn> CloudTables<'txn> {
         let mut old = Vec::new();
         for entry in self.puts.iter()? {
             let (key, put_at) = entry?;
-            if put_at.value() < put_before {
+            if expiry.covers(key.value(), put_at.value()) {
                 old.push(key.value().to_owned());
             }
         }

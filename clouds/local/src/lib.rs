@@ -314,8 +314,8 @@ impl LocalClouds {
     }
 
     /// Removes expired rows, and objects older than their cloud's
-    /// [`object_lifetime`](CloudConfig::object_lifetime). Returns how many there were. Without this, an
-    /// expired row disappears at its next read, and an object stays.
+    /// [`object_lifetime`](CloudConfig::object_lifetime) whose run is gone. Returns how many there were. Without
+    /// this, an expired row disappears at its next read, and an object stays.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -325,7 +325,13 @@ impl LocalClouds {
             let now = self.clouds.clock.now();
             let put_before = now.saturating_sub(cloud.object_lifetime_ms);
             let expired_by = now.saturating_sub(cloud.expiry_lag_ms);
-            removed += cloud.store.sweep_expired(expired_by, put_before).await?;
+            let mut expiry = objects::Expiry { put_before, except: Default::default() };
+            if cloud.store.count()?.1 > 0 {
+                for other in &self.clouds.list {
+                    expiry.except.extend(other.store.runs_before(put_before, expired_by)?);
+                }
+            }
+            removed += cloud.store.sweep_expired(expired_by, expiry).await?;
         }
         Ok(removed)
     }

@@ -1,7 +1,7 @@
 //! The object store in memory: one ordered map, which keeps a run's objects together.
 
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     ops::Bound,
     sync::Mutex,
 };
@@ -13,6 +13,20 @@ use jointlambda_runtime::{
     backend::Timestamp,
     id::{Incarnation, ObjectKey, ObjectsOf},
 };
+
+/// Which objects have expired.
+#[derive(Clone)]
+pub(super) struct Expiry {
+    pub(super) put_before: Timestamp,
+    /// The incarnations of old runs that still exist. Their deadlines may be later than this process would set them.
+    pub(super) except: BTreeSet<String>,
+}
+
+impl Expiry {
+    pub(super) fn covers(&self, key: &str, put_at: Timestamp) -> bool {
+        put_at < self.put_before && !self.except.contains(key.split(['/', '.']).next().unwrap_or(key))
+    }
+}
 
 struct Object {
     bytes: Bytes,
@@ -33,11 +47,11 @@ impl MemoryObjects {
         lock(&self.0).get(key.as_str()).map(|object| object.bytes.clone())
     }
 
-    /// Removes every object that was stored before `until`. Returns how many there were.
-    pub(super) fn sweep_expired(&self, until: Timestamp) -> usize {
+    /// Removes the objects that have expired. Returns how many there were.
+    pub(super) fn sweep_expired(&self, expiry: &Expiry) -> usize {
         let mut objects = lock(&self.0);
         let before = objects.len();
-        objects.retain(|_, object| object.put_at >= until);
+        objects.retain(|key, object| !expiry.covers(key, object.put_at));
         before - objects.len()
     }
 

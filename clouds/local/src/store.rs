@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::{
     disk::Disk,
     layout,
-    objects::MemoryObjects,
+    objects::{Expiry, MemoryObjects},
     table::{MemoryTable, Outcome},
 };
 use jointlambda_providers::Provider;
@@ -118,18 +118,22 @@ impl Store {
         }
     }
 
-    /// Removes expired rows, and objects that were stored before `put_before`. Returns how many there were.
-    pub(super) async fn sweep_expired(
-        &self,
-        now: Timestamp,
-        put_before: Timestamp,
-    ) -> Result<usize, StoreError> {
+    /// The incarnations of the runs that started before a time.
+    pub(super) fn runs_before(&self, time: Timestamp, now: Timestamp) -> Result<Vec<String>, StoreError> {
+        let mut old = Vec::new();
+        for key in self.runs(None, usize::MAX, now)?.keys {
+            let started_at = self.get(&key, now)?.answer.and_then(|row| row.inc).filter(|at| *at < time);
+            old.extend(key.as_run().zip(started_at).map(|(run, at)| Incarnation::of(&run, at).to_string()));
+        }
+        Ok(old)
+    }
+
+    /// Removes expired rows, and objects. Returns how many there were.
+    pub(super) async fn sweep_expired(&self, now: Timestamp, expiry: Expiry) -> Result<usize, StoreError> {
         match self {
-            Store::Memory { table, objects } => {
-                Ok(table.sweep_expired(now) + objects.sweep_expired(put_before))
-            }
+            Store::Memory { table, objects } => Ok(table.sweep_expired(now) + objects.sweep_expired(&expiry)),
             Store::Disk { disk, cloud } => {
-                let swept = disk.write(*cloud, move |tables| tables.sweep_expired(now, put_before)).await?;
+                let swept = disk.write(*cloud, move |tables| tables.sweep_expired(now, &expiry)).await?;
                 Ok(swept.answer)
             }
         }

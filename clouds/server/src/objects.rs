@@ -11,7 +11,7 @@ use crate::{
     table::LAST,
 };
 use jointlambda_runtime::{
-    backend::{self, StoreError},
+    backend::{self, StoreError, Timestamp},
     id::{Incarnation, ObjectKey, ObjectsOf},
 };
 
@@ -19,7 +19,12 @@ use jointlambda_runtime::{
 /// for it.
 const LARGEST: usize = 256 * 1024 * 1024;
 
-const PUT: &str = "insert into jl.objects (key, bytes) values ($1::text, $2::bytea) on conflict do nothing";
+/// Objects expire a fixed time after `put_at` (`expiry.rs`). So one that is needed for longer gets a later `put_at`.
+const PUT: &str = "\
+insert into jl.objects (key, bytes, put_at)
+select $1::text, $2::bytea, greatest(clock_timestamp(), to_timestamp(($3::int8 - coalesce(max(objects_ms), 0)) / 1000.0))
+from jl.functions
+on conflict do nothing";
 /// Does not read an object that is longer than expected.
 const GET: &str = "\
 select case when octet_length(bytes) <= $2::int8 then bytes end as bytes
@@ -32,11 +37,21 @@ pub(crate) struct Objects(pub(crate) Arc<Pool>);
 #[async_trait]
 impl backend::Objects for Objects {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+        self.put_until(key, bytes, 0).await
+    }
+
+    async fn put_until(
+        &self,
+        key: &ObjectKey,
+        bytes: Bytes,
+        expires_at: Timestamp,
+    ) -> Result<(), StoreError> {
         let length = bytes.len();
         if length > LARGEST {
             return Err(StoreError::TooLarge { what: "object".into(), bytes: length, limit: LARGEST });
         }
-        let values = values![key.as_str().to_owned(), Blob(bytes)];
+        let values =
+            values![key.as_str().to_owned(), Blob(bytes), i64::try_from(expires_at).unwrap_or(i64::MAX)];
         Ok(self.0.ask_with(PUT, values, length).await.map(drop)?)
     }
 

@@ -159,7 +159,7 @@ impl Workers {
             let connections = if isolated::is_child() { 2 } else { settings.connections };
             let own = Connected::with(&clouds[here], names.clone(), connections)?;
             let backends = all_backends(&settings, definition, &clouds, here, &own)?;
-            let kept = objects_kept(options.deadline, options.retention);
+            let kept = objects_kept(options.deadline_of(definition), options.retention);
             let exporter = match &settings.source {
                 Source::Toml(text) => exporter::of_settings(definition, text)?,
                 Source::Database(_) => None,

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use crate::{
     error::StoreError,
     id::{Incarnation, ObjectKey, ObjectsOf},
+    time::Timestamp,
 };
 
 /// An object store, for values that are too large for a row or an envelope.
@@ -17,9 +18,21 @@ use crate::{
 ///   read to its end: no object fills a function's memory.
 /// - `delete_run` removes every object of a run, or all but its result; removing nothing is no error.
 #[async_trait]
+#[expect(clippy::disallowed_methods, reason = "its default is made of its other methods")]
 pub trait Objects: Send + Sync {
     /// Stores an object if absent.
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError>;
+
+    /// Like [`put`](Self::put), for an object that its run may need until `expires_at`. A store that removes objects by
+    /// a fixed rule, which the deployment sets, ignores the time.
+    async fn put_until(
+        &self,
+        key: &ObjectKey,
+        bytes: Bytes,
+        _expires_at: Timestamp,
+    ) -> Result<(), StoreError> {
+        self.put(key, bytes).await
+    }
 
     /// Reads an object that was stored with `length` bytes.
     ///

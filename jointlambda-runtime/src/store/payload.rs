@@ -185,7 +185,8 @@ impl<'r> Values<'r> {
                     actor.note_object(cloud);
                     let (objects, key) =
                         (&self.runtime.cloud(cloud)?.objects, object_key(&actor.of, &stored));
-                    backoff::store(|| objects.put(&key, bytes.clone())).await?;
+                    let expires_at = self.runtime.rows(cloud)?.expires_at(&actor.term);
+                    backoff::store(|| objects.put_until(&key, bytes.clone(), expires_at)).await?;
                 }
             }
             Ok(Value::Stored(stored))

@@ -9,6 +9,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use jointlambda::RunId;
+use jointlambda_runtime::id::{Digest, Incarnation, ObjectKey};
 use jointlambda_runtime::{
     backend::{Delivery, Handler, NewRow},
     error::{Fault, GivenUp},
@@ -91,14 +92,20 @@ async fn what_has_expired_goes_and_nothing_else() {
         table.create(&key(name), row).await.expect("it is made");
     }
     server.ask("insert into jl.objects values ('old', 'x', now() - interval '1 year'), ('new', 'x', now())");
+    // An object of a run with a far deadline outlasts the lifetime that these workers set.
+    let far = ObjectKey::new(&Incarnation::of(&RunId::derive("expiry", "far"), 1), &Digest::of(b"x"));
+    let objects = connected::<Sums>(&server.address()).backend.objects;
+    objects.put_until(&far, "x".into(), table.now() + 200 * 86_400_000).await.expect("it is stored");
+    server.ask("update jl.objects set put_at = put_at - interval '199 days' where key not in ('old', 'new')");
     while table.get(&key("gone")).await.expect("it answers").is_some()
-        || server.ask("select count(*) from jl.objects") != "1"
+        || server.ask("select count(*) from jl.objects") == "3"
     {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     for name in ["kept", "for ever"] {
         assert!(table.get(&key(name)).await.expect("it answers").is_some(), "{name}");
     }
-    assert_eq!(server.ask("select key from jl.objects"), "new");
+    assert_eq!(server.ask("select key from jl.objects where key in ('old', 'new')"), "new");
+    assert!(objects.get(&far, 1).await.expect("it answers").is_some());
     workers.stop().await;
 }
