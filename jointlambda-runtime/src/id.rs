@@ -215,6 +215,21 @@ impl RowKey {
         RowKey(format!("{self}/a"))
     }
 
+    /// The row that keeps the `Err` of an attempt of this row's call.
+    pub(crate) fn err_of(&self, attempt: u32) -> Self {
+        RowKey(format!("{self}/e{attempt}"))
+    }
+
+    /// The row that lists the waits in the branches of this row's race.
+    pub(crate) fn waits(&self) -> Self {
+        RowKey(format!("{self}/w"))
+    }
+
+    /// Whether this is a row where calls gather.
+    pub fn is_batch(&self) -> bool {
+        self.0.starts_with("b/")
+    }
+
     /// The row that says when this row's call is retried.
     pub(crate) fn later(&self) -> Self {
         RowKey(format!("{self}{LATER}"))

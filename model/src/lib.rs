@@ -96,6 +96,7 @@ mod fused;
 pub mod incarnations;
 mod join;
 pub mod limited;
+pub mod losers;
 mod model;
 mod mutation;
 mod platform;

@@ -8,6 +8,7 @@ use crate::{
     clocks::Clocks,
     incarnations::Incarnations,
     limited::Limited,
+    losers::Losers,
     model::Protocol,
     shapes::{
         ALL, BRANCH, CHAIN, CHOICE, Cloud, EMPTY, GATHER, LATE, LINE, LINES, LONG, MAP_IMPURE, MAP_PURE,
@@ -281,6 +282,11 @@ pub fn clocks() -> Vec<Clocks> {
     [Clocks::new(1, None)].into_iter().chain(wrong.map(|wrong| Clocks::new(2, wrong))).collect()
 }
 
+/// The losers of two nested races.
+pub fn losers() -> Losers {
+    Losers { faults: 1, mutation: None }
+}
+
 /// Two deployments that share a table, and one that no longer exists.
 pub fn versions() -> Vec<Versions> {
     vec![Versions::new(2), Versions { gone: true, ..Versions::new(2) }, Versions::new(3)]
@@ -360,6 +366,7 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
         batches().into_iter().map(Batches::check).chain(incarnations.into_iter().map(Incarnations::check));
     let others = others.chain(trees.into_iter().map(Tree::check));
     let others = others.chain(clocks().into_iter().map(Clocks::check));
+    let others = others.chain(std::iter::once_with(|| losers().check()));
     let others = others.chain(versions().into_iter().map(Versions::check));
     let others = others.chain(waits.into_iter().map(Waits::check));
     let others = others.chain(limited().into_iter().map(Limited::check));

@@ -259,6 +259,11 @@ impl<W> Client<W> {
         self.core.runtime.options.keys.len()
     }
 
+    /// How long a run that this client starts may take.
+    pub fn deadline(&self) -> Duration {
+        self.core.runtime.options.deadline
+    }
+
     /// The two tables whose clocks are furthest apart, if they differ by 10 s or more. Only tables that have
     /// answered this client count. Deadlines use the earliest time of all tables.
     pub fn clocks_apart(&self) -> Option<ClocksApart> {

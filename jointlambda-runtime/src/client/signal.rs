@@ -13,11 +13,15 @@ use super::{Core, MAX_REDRIVES, SignalError, record_of, redrive::redriven_as, st
 use crate::{
     backend::{Arrival, ArrivalMode, Row},
     codec,
-    commit::wait::Waiting,
+    commit::{
+        Decider,
+        wait::{WATCHED, Waiting},
+    },
     definition::StateIndex,
     error::{Fault, StoreError, chain},
     id::{Incarnation, RowKey, RunId},
     lang::machine::{Input, Machine, SHAPES, Step, Types},
+    recovery::repair::Repair,
     runtime::{Runtime, actor::Actor},
     store::{
         payload::{ROW_INLINE_MAX, Values},
@@ -32,6 +36,8 @@ use crate::{
         ticket::{Claims, Ticket},
     },
 };
+
+const NOT_RESUMED: &str = "signal stored; resuming failed, the sweeper will retry";
 
 /// The run that made a ticket, or the run that continues it.
 struct WaitingRun<'c> {
@@ -169,10 +175,15 @@ impl Core {
         let arrival = rows.arrival(&record.term, claims.slot, Arrival::NEVER_FULL);
         let arrival = Arrival { ok: true, value, ..arrival };
         let mut gate = gates.last().cloned().flatten().unwrap_or_default();
+        if let Some(waiting) = waiting_in(&gate).filter(|_| is_ours && !is_given)
+            && Decider::of(&self.runtime).wait_has_lost(&waiting).await?
+        {
+            return Err(SignalError::TooLate);
+        }
         let arrived = loop {
             // This comes before the arrival: if this client crashes right after the arrival, a sweep
             // continues the run within a minute.
-            self.announce(*rows, &record, key, &gate).await?;
+            self.announce(asked, &record, key, &gate).await?;
             // If the run has begun to wait in the meantime, no sweep is scheduled yet, so the row refuses
             // this answer.
             let mode = if gate.body.is_none() { ArrivalMode::IfOpen } else { ArrivalMode::Always };
@@ -198,6 +209,9 @@ impl Core {
         // If the run has begun to wait in the meantime, either the run has found the answer, or this client
         // sees that it waits.
         if gate.body.is_none() {
+            if let Some(watchers) = gate.slots.get(&WATCHED) {
+                self.continue_watcher(asked, &record, key, watchers).await?;
+            }
             return Ok(AnswerResult::Early);
         }
         let (is_due, is_in_vain) = match waiting_in(&gate).filter(|_| is_ours) {
@@ -218,14 +232,36 @@ impl Core {
     /// Schedules a sweep of the run's deployment for a wait, within a minute.
     async fn announce(
         &self,
-        rows: Rows<'_>,
+        asked: &WaitingRun<'_>,
         record: &RunRecord,
         key: &RowKey,
         gate: &Row,
     ) -> Result<(), Fault> {
+        let soon = asked.rows.now().saturating_add(self.runtime.pause(0));
+        if gate.slots.contains_key(&WATCHED) {
+            return check_run(asked, record, soon).await;
+        }
         let Some(due_at) = gate.check_at.filter(|_| gate.body.is_some()) else { return Ok(()) };
-        let soon = rows.now().saturating_add(self.runtime.pause(0));
-        look_at(rows, record, key, due_at.min(soon)).await
+        look_at(asked.rows, record, key, due_at.min(soon)).await
+    }
+
+    /// Continues a run whose `select!` has borrowed this answer. Its wait has another row, which only a walk finds.
+    async fn continue_watcher(
+        &self,
+        asked: &WaitingRun<'_>,
+        record: &RunRecord,
+        key: &RowKey,
+        watchers: &Bytes,
+    ) -> Result<(), Fault> {
+        check_run(asked, record, asked.rows.now()).await?;
+        if self.goes_on && record.deployment == self.runtime.deployment {
+            let actor = Actor::client_or_sweep(asked.run.clone(), record.term);
+            let watched = (key.clone(), codec::unpack_row(watchers, "the waits for an answer")?);
+            if let Err(fault) = Repair::of(&self.runtime).wake_watcher(&actor, record, watched).await {
+                tracing::warn!(run = %asked.run, fault = chain(&fault), "{NOT_RESUMED}");
+            }
+        }
+        Ok(())
     }
 
     /// Reads the slot of an answer in the gate row of a run.
@@ -263,7 +299,7 @@ impl Core {
             look_at(*rows, record, key, record.term.started_at).await
         };
         if let Err(fault) = gone_on {
-            tracing::warn!(%run, fault = chain(&fault), "signal stored; resuming failed, the sweeper will retry");
+            tracing::warn!(%run, fault = chain(&fault), "{NOT_RESUMED}");
         }
     }
 }
@@ -271,6 +307,15 @@ impl Core {
 /// Schedules a sweep of the run's own deployment for a wait at this time, if the wait is in the run index.
 async fn look_at(rows: Rows<'_>, record: &RunRecord, key: &RowKey, at: Timestamp) -> Result<(), Fault> {
     Timers::of_deployment(rows, record.deployment).set(key, Timer::Wait, at, rows.now()).await
+}
+
+/// Schedules a sweep of the run's own deployment for the whole run, at this time.
+async fn check_run(asked: &WaitingRun<'_>, record: &RunRecord, at: Timestamp) -> Result<(), Fault> {
+    let started_at = record.term.started_at;
+    let (key, looked_at) = (RowKey::run(&asked.run), asked.row.looked_at.unwrap_or(started_at));
+    Timers::of_deployment(asked.rows, record.deployment)
+        .set(&key, Timer::RunCheck { started_at }, at, looked_at)
+        .await
 }
 
 /// The wait that a gate row describes, if this version can read it.

@@ -51,6 +51,13 @@ pub(crate) enum Answer<D> {
     Again(Again),
 }
 
+/// The failed attempts of a call in earlier deliveries.
+#[derive(Default)]
+pub(crate) struct Attempts {
+    pub(crate) made: u32,
+    pub(crate) last_err: Option<Outcome>,
+}
+
 /// A further attempt of a call that does not fit into the time of this delivery.
 pub(crate) struct Again {
     /// How long to wait before the attempt.
@@ -90,7 +97,7 @@ impl<'r> Executor<'r> {
         node: &NodeDef,
         args: &Bytes,
         delivery: Delivery,
-        about: &About,
+        (about, earlier): (&About, Attempts),
         decided: impl Fn() -> F,
         failed: impl Fn() -> G,
     ) -> Result<Answer<D>, Fault>
@@ -117,7 +124,7 @@ impl<'r> Executor<'r> {
         let end = Instant::now() + Duration::from_millis(function.timeout_ms).min(delivery.remaining);
         // The attempts of this delivery, and those that earlier deliveries recorded, once this one has read
         // them.
-        let (mut made, mut last_err) = (0, None);
+        let Attempts { mut made, mut last_err } = earlier;
         loop {
             made += 1;
             self.pace(function).await;
@@ -258,6 +265,8 @@ async fn attempt<T: Send + 'static>(
         let started =
             catch_unwind(AssertUnwindSafe(start)).map_err(|panic| panicked(function.name, &*panic))?;
         let started = started.map_err(|fault| fault.of_call(function.name))?;
+        #[cfg(feature = "testing")]
+        let started = crate::lang::rig::with_io(started);
         let user = Abandonable::run(call.clone().scope(AssertUnwindSafe(started).catch_unwind()), &busy);
         let user = match select(user, pin!(call.failed_to_start())).await {
             Either::Left((user, _)) => user,

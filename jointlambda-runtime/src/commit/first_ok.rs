@@ -19,7 +19,7 @@ use crate::{
     runtime::actor::Actor,
     store::instance::{Full, Instance, JoinRows},
     timing,
-    wire::envelope::{Arrived, Ended, Frame},
+    wire::envelope::{Arrived, Ended, FanIn, Frame},
 };
 use futures_util::future::BoxFuture;
 
@@ -28,19 +28,20 @@ pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
     frames.iter().rposition(|frame| frame.fan_in.first().is_some())
 }
 
-/// Whether a fan-in with these arrivals waits for no other branch. Without `first`, it waits for all
-/// branches.
-pub(crate) fn is_due(first: Option<u32>, arrived: &[Option<Arrived>]) -> bool {
+/// Whether a fan-in with these arrivals waits for no other branch.
+pub(crate) fn is_due(fan_in: &FanIn, arrived: &[Option<Arrived>]) -> bool {
     let there = || arrived.iter().flatten();
-    let (filled, ok) = (there().count() as u32, there().filter(|arrived| is_ok(arrived)).count() as u32);
-    Rule::new(first, arrived.len() as u32).is_due(Counters { filled, ok })
+    let (filled, ok) =
+        (there().count() as u32, there().filter(|arrived| is_ok(fan_in, arrived)).count() as u32);
+    Rule::new(fan_in.first(), arrived.len() as u32).is_due(Counters { filled, ok })
 }
 
 /// The branches that count, in order: the first `Ok` ones, by the clocks where they ended. If there are too
 /// few, the first branch with an `Err`. If there is no `Err`, the first branch that failed.
-pub(crate) fn that_count(first: u32, arrived: &[Option<Arrived>]) -> Vec<Arrived> {
+pub(crate) fn that_count(fan_in: &FanIn, arrived: &[Option<Arrived>]) -> Vec<Arrived> {
+    let Some(first) = fan_in.first() else { return arrived.iter().flatten().cloned().collect() };
     let there = || arrived.iter().enumerate().filter_map(|(index, one)| Some((index, one.as_ref()?)));
-    let mut ok: Vec<_> = there().filter(|(_, one)| is_ok(one)).collect();
+    let mut ok: Vec<_> = there().filter(|(_, one)| is_ok(fan_in, one)).collect();
     if ok.len() >= first as usize {
         ok.sort_by_key(|(index, one)| (one.stamp.at_ms, *index));
         ok.truncate(first as usize);
@@ -58,8 +59,13 @@ pub(crate) fn that_count(first: u32, arrived: &[Option<Arrived>]) -> Vec<Arrived
     others.min_by_key(|(rank, _)| *rank).map(|(_, one)| one.clone()).into_iter().collect()
 }
 
-fn is_ok(arrived: &Arrived) -> bool {
-    matches!(arrived.ended, Ended::Returned(_))
+/// Whether a branch can win. In a `select!` a failure can, as a panic would in the direct call.
+fn is_ok(fan_in: &FanIn, arrived: &Arrived) -> bool {
+    match arrived.ended {
+        Ended::Returned(_) => true,
+        Ended::Failed(_) => *fan_in == FanIn::Select,
+        Ended::Err(_) | Ended::Cancelled => false,
+    }
 }
 
 impl<'r> Decider<'r> {
@@ -76,7 +82,7 @@ impl<'r> Decider<'r> {
         Box::pin(async move {
             let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
             let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
-            let (ok, value) = (is_ok(&arrived), codec::pack_row(&arrived));
+            let (ok, value) = (is_ok(&frame.fan_in, &arrived), codec::pack_row(&arrived));
             let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
             let arrival = Arrival { ok, first: Some(first), value, ..arrival };
             timing::point!("committing", event = actor.event.0);
@@ -106,14 +112,14 @@ impl<'r> Decider<'r> {
             }
             let objects = self.runtime.objects_of(&all);
             let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-            if !is_due(Some(first), &all) {
+            if !is_due(&frame.fan_in, &all) {
                 if frame.fan_in.wait().is_some() {
                     // The run had ended. A slot that is counted took the wait out of the run index.
                     return Ok(None);
                 }
                 return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
             }
-            let count = that_count(first, &all);
+            let count = that_count(&frame.fan_in, &all);
             Ok(Some(Full::of(join, frame.clone(), count, || self.runtime.stamp(actor))))
         })
     }
@@ -172,14 +178,14 @@ mod tests {
             (3, "ooo", true),
         ];
         for (first, letters, due) in cases {
-            assert_eq!(is_due(Some(first), &arrived(letters)), due, "{first} of {letters}");
+            assert_eq!(is_due(&FanIn::FirstOk(first), &arrived(letters)), due, "{first} of {letters}");
         }
     }
 
     #[test]
     fn a_fan_in_of_all_branches_is_due_when_none_is_missing() {
         for (letters, due) in [("", true), ("oo.", false), ("f.", false), ("ooo", true), ("oefx", true)] {
-            assert_eq!(is_due(None, &arrived(letters)), due, "{letters}");
+            assert_eq!(is_due(&FanIn::default(), &arrived(letters)), due, "{letters}");
         }
     }
 
@@ -194,7 +200,11 @@ mod tests {
             (1, "fex", vec![2]),
         ];
         for (first, letters, expected) in cases {
-            assert_eq!(indices(&that_count(first, &arrived(letters))), expected, "{first} of {letters}");
+            assert_eq!(
+                indices(&that_count(&FanIn::FirstOk(first), &arrived(letters))),
+                expected,
+                "{first} of {letters}"
+            );
         }
     }
 }

@@ -311,10 +311,7 @@ impl<'r> Decider<'r> {
 
     /// A fan-in that is due, with these arrivals.
     pub(crate) fn full_of(self, join: Instance, frame: &Frame, arrived: &[Option<Arrived>]) -> Full {
-        let count = match frame.fan_in.first() {
-            Some(first) => first_ok::that_count(first, arrived),
-            None => arrived.iter().flatten().cloned().collect(),
-        };
+        let count = first_ok::that_count(&frame.fan_in, arrived);
         // Nothing is stored for an answer that has not come.
         let objects = match frame.fan_in.wait() {
             Some(_) => arrived.iter().flatten().fold(join.objects, |all, one| all | one.objects),
@@ -329,6 +326,7 @@ impl<'r> Decider<'r> {
     pub(crate) fn fan_in(self, full: Full) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
         Box::pin(async move {
             let node = self.runtime.node(full.join.node)?;
+            self.close_waits_of_losers(&full).await;
             match without_value(&full) {
                 None => {}
                 // Another copy may have seen one more branch, which has a value.

@@ -7,6 +7,7 @@ pub(crate) mod execute;
 pub(crate) mod finish;
 pub(crate) mod first_ok;
 pub(crate) mod join;
+pub(crate) mod losers;
 pub(crate) mod wait;
 
 use bytes::Bytes;
@@ -48,7 +49,8 @@ pub(crate) enum Settled {
     Next(Next),
     /// The end of the branch or run. It may have to arrive again.
     Ended(Arrived),
-    /// The run's row no longer exists, or belongs to another incarnation. Nothing follows.
+    /// Nothing follows: the run's row no longer exists or belongs to another incarnation, or the branch has lost a
+    /// race.
     Gone,
 }
 

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     backend::{self, Arrival, Row},
     codec,
-    commit::{cursor::At, first_ok},
-    definition::{CloudIndex, Definition},
+    commit::{Decider, cursor::At, first_ok},
+    definition::{CloudIndex, Definition, NodeIndex},
     error::{Fault, StoreError},
     id::{DeploymentId, Incarnation, RowKey, RunId},
     runtime::{Runtime, actor::Actor},
@@ -24,7 +24,7 @@ use crate::{
         timers::{Timer, Timers},
     },
     time::Timestamp,
-    wire::envelope::{Arrived, CloudSet, Ended, Frame, Term, Value, Wait},
+    wire::envelope::{Arrived, CloudSet, Ended, Frame, Term, Value, Wait, Watch},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -59,9 +59,20 @@ impl Waiting {
         checked.map_err(|why| Fault::Poison(format!("refused a row: {why}")))
     }
 
+    /// The incarnation of its run.
+    pub(crate) fn incarnation(&self) -> Incarnation {
+        Incarnation::of(&self.run, self.term.started_at)
+    }
+
+    /// The row of the ticket, if the wait has another row and [watches](Wait::watch) that one.
+    pub(crate) fn watched(&self) -> Option<RowKey> {
+        let Wait { ticket, watch, .. } = self.wait();
+        watch.and(ticket).map(|ticket| RowKey::ticket(&self.incarnation(), ticket))
+    }
+
     /// The cloud whose table holds its row, and the row's key.
     pub(crate) fn row(&self, definition: &Definition) -> (CloudIndex, RowKey) {
-        let of = Incarnation::of(&self.run, self.term.started_at);
+        let of = self.incarnation();
         let rows = JoinRows::of(definition, &of, &self.frames, &self.frame);
         (rows.cloud, rows.at(0, 0))
     }
@@ -88,7 +99,7 @@ impl Waiting {
     /// Whether no further arrival matters. This is never so for a wait for only a time.
     pub(crate) fn is_due(&self, arrived: &[Option<Arrived>]) -> bool {
         let is_only_time = self.frame.fan_in.first().is_none() && arrived.is_empty();
-        !is_only_time && first_ok::is_due(self.frame.fan_in.first(), arrived)
+        !is_only_time && first_ok::is_due(&self.frame.fan_in, arrived)
     }
 
     /// Whether the time was over before there were enough answers. Then a later answer changes nothing.
@@ -109,10 +120,34 @@ impl Waiting {
         last.map(|at_ms| self.term.started_at.saturating_add(at_ms))
     }
 
-    /// Whether its run continues a redriven one. Then answers may have arrived in the rows of the earlier
-    /// runs.
+    /// Whether answers may arrive in other rows: in a ticket's row that it watches, or in the rows of the runs before a
+    /// redrive.
     pub(crate) fn may_have_early_answers(&self) -> bool {
-        self.wait().ticket.is_some() && self.term.origin.is_some()
+        self.wait().ticket.is_some() && (self.term.origin.is_some() || self.wait().watch.is_some())
+    }
+}
+
+/// The slot of a ticket's row that says that waits watch it. It holds their [`Watchers`].
+pub(crate) const WATCHED: u32 = 2 * SLOTS;
+
+/// The branches that hold a watched answer, each with its fan-in and loop counters. No other branch of these fan-outs
+/// can wait for the answer.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Watchers(Vec<(NodeIndex, Vec<u32>, u32)>);
+
+impl Watchers {
+    /// The innermost branch is the arm that borrows the answer.
+    fn around(frames: &[Frame]) -> Self {
+        let holding = &frames[..frames.len().saturating_sub(1)];
+        Watchers(holding.iter().map(|frame| (frame.join, frame.turns.clone(), frame.index)).collect())
+    }
+
+    /// Whether a wait in these frames may be one of them.
+    pub(crate) fn may_be_in(&self, frames: &[Frame]) -> bool {
+        let mut both = self.0.iter().zip(frames);
+        !both.any(|((join, turns, index), frame)| {
+            (join, turns) == (&frame.join, &frame.turns) && *index != frame.index
+        })
     }
 }
 
@@ -144,6 +179,18 @@ impl<'r> Gates<'r> {
                 timers.start(&key, Timer::Wait, at, &waiting.term, codec::pack_row(waiting)).await?;
             // Also if the row existed: the copy that created it may have crashed right after that.
             delayed::send(self.runtime, actor, &key, &waiting.wait()).await;
+            if waiting.frames.iter().any(|frame| frame.fan_in.is_race())
+                && Decider::of(self.runtime).enlist(waiting).await?
+            {
+                return self.close(waiting).await.map(|()| Row::default());
+            }
+            if let Some(ticket) = waiting.watched() {
+                // Before the answer is read: a client that answers later sees the mark, and looks for this wait.
+                let (rows, value) =
+                    (self.runtime.home_rows(), codec::pack_row(&Watchers::around(&waiting.frames)));
+                let mark = Arrival { value, ..rows.arrival(&waiting.term, WATCHED, Arrival::NEVER_FULL) };
+                rows.arrive(&ticket, &mark).await?;
+            }
             if waiting.may_have_early_answers() {
                 self.bring_answers(actor, waiting).await?;
                 return self.read(waiting).await;
@@ -157,7 +204,7 @@ impl<'r> Gates<'r> {
         })
     }
 
-    /// Copies the answers that came to the earlier runs which this run continues.
+    /// Copies the answers that came to the earlier runs which this run continues, or to the row that the wait watches.
     pub(crate) fn bring_answers(
         self,
         actor: &'r Actor,
@@ -175,6 +222,9 @@ impl<'r> Gates<'r> {
                 }
                 let row = self.runtime.rows(home)?.get(&RowKey::run(&next)).await?;
                 before = row.and_then(|row| row.inc).map(|inc| Incarnation::of(&next, inc));
+            }
+            if waiting.watched().is_some() {
+                self.bring_answers_of(&waiting.incarnation(), actor, waiting).await?;
             }
             Ok(())
         })
@@ -213,6 +263,17 @@ impl<'r> Gates<'r> {
         let ok = matches!(arrived.ended, Ended::Returned(_));
         let arrival = Arrival { ok, value: codec::pack_row(arrived), ..arrival };
         self.runtime.rows(home)?.arrive(&key, &arrival).await
+    }
+
+    /// Tells later clients that the last wait for a watched answer has timed out, unless the answer is there.
+    pub(crate) async fn stop_watching(self, waiting: &Waiting, timed_out: &Arrived) -> Result<(), Fault> {
+        let Some(ticket) = waiting.watched().filter(|_| waiting.wait().watch == Some(Watch::Owned)) else {
+            return Ok(());
+        };
+        let (rows, value) = (self.runtime.home_rows(), codec::pack_row(timed_out));
+        rows.arrive(&ticket, &Arrival { value, ..rows.arrival(&waiting.term, 0, Arrival::NEVER_FULL) })
+            .await
+            .map(drop)
     }
 
     /// Cancels the timer of a wait that has ended.

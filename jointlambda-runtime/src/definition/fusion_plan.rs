@@ -214,7 +214,7 @@ fn note_branches(outline: &[Outline], end: Option<NodeIndex>, ends: &mut [Option
                 branches.iter().for_each(|branch| note_branches(branch, Some(*node), ends));
             }
             Outline::Choice { arms, .. } => arms.iter().for_each(|(_, arm)| note_branches(arm, end, ends)),
-            Outline::Loop { body, .. } => note_branches(body, end, ends),
+            Outline::Loop { body, .. } | Outline::Group { body, .. } => note_branches(body, end, ends),
             Outline::Wait { .. }
             | Outline::Return
             | Outline::Break { .. }

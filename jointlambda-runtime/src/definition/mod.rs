@@ -7,6 +7,7 @@
 pub mod fusion_plan;
 pub(crate) mod index;
 pub mod placement;
+pub mod races;
 
 use std::{collections::BTreeSet, ops::Bound};
 
@@ -56,6 +57,13 @@ pub struct Definition {
     pub max_calls: u64,
     /// Whether a public URL accepts answers from everyone who has a ticket: `callbacks = public`.
     pub public_callbacks: bool,
+    /// How long a run may take, in milliseconds, unless the settings or options say otherwise: `deadline = "400d"`. It
+    /// is not part of the hash.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline_ms: Option<u64>,
+    /// The longest wait that the workflow function writes as a literal, in milliseconds.
+    #[serde(skip)]
+    pub longest_wait_ms: u64,
 }
 
 /// A named cloud of a workflow.
@@ -180,8 +188,9 @@ impl RetryDef {
 #[derive(Debug, Serialize)]
 pub struct NodeDef {
     /// Unique in the workflow. A function's first call site has the function's name, the second `name#2`.
-    /// Fan-ins are called `map`, `join`, `first`, `race`, `map#2` …, and waits `sleep`, `answer` and
-    /// `within`.
+    /// Fan-ins are
+    /// called `map`, `join`, `first`, `race`, `select`, `map#2` …, and waits `sleep`, `answer` and `within`. In a
+    /// subroutine, its name comes first: `pay/charge`.
     pub name: &'static str,
     /// Whether this is a call site or a fan-in.
     pub kind: NodeKind,
@@ -288,6 +297,13 @@ pub enum Outline {
         /// One turn.
         body: &'static [Outline],
     },
+    /// The body of a subroutine, which is inlined here.
+    Group {
+        /// The subroutine's name; `name#2` at its second use.
+        name: &'static str,
+        /// Its parts.
+        body: &'static [Outline],
+    },
     /// An early end: `return`.
     Return,
     /// `break`.
@@ -302,6 +318,32 @@ pub enum Outline {
     },
     /// A `?` on the part before it: an `Err` of that part ends the workflow function, or the branch.
     Try,
+}
+
+impl Outline {
+    /// The node of a call, a wait or a fan-out.
+    pub fn node(&self) -> Option<NodeIndex> {
+        match *self {
+            Outline::Call { node }
+            | Outline::Map { node, .. }
+            | Outline::Join { node, .. }
+            | Outline::Wait { node, .. } => Some(node),
+            _ => None,
+        }
+    }
+
+    /// The outlines directly inside this part: its body, branches or arms.
+    pub fn bodies(&self) -> impl Iterator<Item = &'static [Outline]> {
+        let bodies = match *self {
+            Outline::Map { body, .. } | Outline::Loop { body, .. } | Outline::Group { body, .. } => {
+                vec![body]
+            }
+            Outline::Join { branches, .. } => branches.to_vec(),
+            Outline::Choice { arms, .. } => arms.iter().map(|(_, body)| *body).collect(),
+            _ => Vec::new(),
+        };
+        bodies.into_iter()
+    }
 }
 
 /// Writes a number as text, because it is too large for JavaScript and many other JSON readers.
@@ -394,5 +436,7 @@ impl Definition {
         max_branches: 1_000,
         max_calls: 1_000_000,
         public_callbacks: false,
+        deadline_ms: None,
+        longest_wait_ms: 0,
     };
 }

@@ -4,6 +4,7 @@
 
 mod chunks;
 pub(crate) mod fused;
+mod select;
 pub(crate) mod start;
 mod waits;
 
@@ -336,13 +337,14 @@ impl<'a> Dispatch<'a> {
                     }
                     done = done.and(self.open_waits(&mut tasks).await);
                 }
+                let held = tasks.hold_back();
                 let (outgoing, arrivals) = (mem::take(&mut tasks.outgoing), mem::take(&mut tasks.arrivals));
                 let (sent, (led_to, arrived)) =
                     future::join(self.send_all(outgoing), self.arrive_all(arrivals)).await;
                 done = done.and(sent).and(arrived);
                 tasks.positions.extend(led_to.positions);
                 tasks.full.extend(led_to.full);
-                if tasks.full.is_empty() && tasks.positions.is_empty() {
+                if tasks.full.is_empty() && tasks.positions.is_empty() && held.is_empty() {
                     // Everything else has been started.
                     self.wait_in_place(&mut tasks).await;
                 }
@@ -351,6 +353,7 @@ impl<'a> Dispatch<'a> {
                     self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
                 };
                 let mut full = mem::take(&mut tasks.full);
+                tasks.release(held);
                 full.retain(|full| continued.insert(full.join.row()));
                 if full.is_empty() {
                     continue;

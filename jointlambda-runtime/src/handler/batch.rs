@@ -230,7 +230,7 @@ impl<'r> Batches<'r> {
     /// member, this continues from its outcome.
     async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
         let instance = &member.instance;
-        match self.decider.settled(instance).await? {
+        match self.decider.settled_or_lost(instance).await? {
             None => {
                 let args = self.decider.values.fetch(&instance.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))

@@ -16,7 +16,8 @@ use crate::{
     backoff,
     commit::{
         CreatedBy, Decider, Settled,
-        execute::{Answer, Loaded},
+        execute::{Answer, Attempts, Loaded},
+        losers::Guard,
     },
     dispatch::{
         self,
@@ -194,14 +195,23 @@ impl<'r> Receiver<'r> {
                 timing::point!("read", event = instance.actor.event.0);
                 settled
             };
-            let run = self.run_line(instance, call, delivery, Instant::now() + delivery.remaining);
+            let run = self.run_line(instance, call, order, delivery);
             let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
             let is_past = async || runtime.is_past(&instance.actor.term).await;
-            if function.dedupe_before || function.at_most_once || order == Order::ReadFirst {
-                return match read.await? {
-                    Some(settled) => Ok(Found::Settled(settled)),
-                    None if is_past().await => Ok(Found::Past),
-                    None => run.await,
+            let guard = if order == Order::ReadFirst || delivery.attempt > 1 {
+                Guard::All
+            } else {
+                Guard::LaterSteps
+            };
+            let is_guarded = self.decider.is_guarded(instance, guard);
+            if function.dedupe_before || function.at_most_once || order == Order::ReadFirst || is_guarded {
+                return match futures_util::join!(read, self.decider.if_lost(instance, guard)) {
+                    (Ok(Some(settled)), _) | (Ok(None), Ok(Some(settled))) => Ok(Found::Settled(settled)),
+                    (Err(fault), _) => Err(fault),
+                    // A first call of a branch does not depend on the table of the race.
+                    (_, Err(fault)) if self.decider.is_guarded(instance, Guard::LaterSteps) => Err(fault),
+                    _ if is_past().await => Ok(Found::Past),
+                    _ => run.await,
                 };
             }
             let knows_time = runtime.earliest().is_some();
@@ -225,23 +235,29 @@ impl<'r> Receiver<'r> {
     }
 
     /// Runs the function of a call, and then those of the calls that are one instance with it
-    /// (`handler/pure.rs`). `end` is when this delivery must have ended.
+    /// (`handler/pure.rs`).
     fn run_line(
         self,
         instance: &'r Instance,
         first: &'r Call,
+        order: Order,
         delivery: Delivery,
-        end: Instant,
     ) -> BoxFuture<'r, Result<Found, Fault>> {
+        let end = Instant::now() + delivery.remaining;
+        let is_repeated = order == Order::ReadFirst || delivery.attempt > 1;
         Box::pin(async move {
             let mut line = Line::begin(instance, first);
             loop {
-                let (answer, loaded) = self.execute(instance, &line, delivery, end).await?;
+                let earlier = match is_repeated {
+                    true => retry::earlier_attempts(self.runtime, &line.at).await?,
+                    false => Attempts::default(),
+                };
+                let (answer, loaded) = self.execute(instance, &line, earlier, delivery, end).await?;
                 let outcome = match answer {
                     Answer::Returned(outcome) => outcome,
                     Answer::Decided(settled) => return Ok(Found::Settled(settled)),
                     Answer::Again(again) => {
-                        match retry::schedule_retry(self.runtime, instance, first, again).await? {
+                        match retry::schedule_retry(self.runtime, instance, &line.at, first, again).await? {
                             Some(outcome) => outcome,
                             None => return Ok(Found::Later),
                         }
@@ -262,6 +278,7 @@ impl<'r> Receiver<'r> {
         self,
         instance: &Instance,
         line: &Line<'_>,
+        earlier: Attempts,
         delivery: Delivery,
         end: Instant,
     ) -> Result<(Answer<Settled>, Loaded), Fault> {
@@ -273,11 +290,12 @@ impl<'r> Receiver<'r> {
         let user = async {
             timing::point!("begun", event = actor.event.0);
             let about = call_info::about(runtime, instance, line.inner_call());
-            let decided = || decider.settled(instance);
+            let decided = || decider.settled_or_lost(instance);
             let failed =
                 || async { runtime.rows(function.on)?.increment(&at.row().attempts(), &actor.term).await };
             let delivery = Delivery { remaining: remaining(), ..delivery };
-            let answer = decider.executor.call(node, &args, delivery, &about, decided, failed).await;
+            let answer =
+                decider.executor.call(node, &args, delivery, (&about, earlier), decided, failed).await;
             timing::point!("returned", event = actor.event.0);
             answer
         };

@@ -76,7 +76,7 @@ impl Home for Rows {
 
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
         async {
-            Ok(Decider::of(&self.runtime).settled(&self.instance).await?.is_some()
+            Ok(Decider::of(&self.runtime).settled_or_lost(&self.instance).await?.is_some()
                 || Cleaner::of(&self.runtime).is_over(&self.instance.actor, CloudSet::NONE).await?)
         }
         .boxed()

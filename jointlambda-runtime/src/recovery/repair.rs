@@ -8,8 +8,9 @@ use tokio::time::Instant;
 
 use crate::{
     backoff::{CONCURRENCY, is_past},
-    commit::finish::Cleaner,
+    commit::{finish::Cleaner, wait::Watchers},
     error::Fault,
+    id::RowKey,
     recovery::walk::{LookTimes, Purpose, RepairVisitor, Waits},
     runtime::{Runtime, actor::Actor},
     send::sender::{OpenCall, Outgoing, SendMode, Sender},
@@ -141,6 +142,22 @@ impl<'r> Repair<'r> {
             Err(fault) => (sent, done.and(Err(fault))),
         };
         stream::iter(sends).buffer_unordered(CONCURRENCY).fold((0, Ok(())), count).await
+    }
+
+    /// Continues from the wait that watches the row of an answered ticket, if one is open.
+    pub(crate) fn wake_watcher(
+        self,
+        actor: &'r Actor,
+        record: &'r RunRecord,
+        (ticket, watchers): (RowKey, Watchers),
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let find = Purpose::Find { now: self.runtime.now() };
+            let walk = RepairVisitor::new(self.runtime, actor, find, None).answering(ticket, watchers);
+            let mut walking = walk.begin(record).await;
+            while !walk.next_open_calls(&mut walking).await.is_empty() {}
+            walking.done
+        })
     }
 
     /// Stops every open part of a run that is being cancelled, and then ends the run, unless it ends

@@ -281,7 +281,7 @@ impl Visitor for Report<'_> {
         let there = arrived.iter().flatten().count() as u32;
         // Nothing arrives at a wait for a time.
         let is_only_time = frame.fan_in.wait().is_some() && frame.fan_in.first().is_none() && frame.of == 0;
-        let waits = is_only_time || !first_ok::is_due(frame.fan_in.first(), &arrived);
+        let waits = is_only_time || !first_ok::is_due(&frame.fan_in, &arrived);
         let until = frame.fan_in.wait().and_then(|wait| wait.until);
         if settled.is_none() && there == frame.of {
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);

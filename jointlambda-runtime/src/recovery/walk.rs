@@ -18,9 +18,11 @@ use crate::{
         Decider, Next, Settled,
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
         join::ArrivalResult,
+        wait::Watchers,
     },
     definition::{FunctionDef, NodeDef},
     error::Fault,
+    id::RowKey,
     recovery::{
         traversal::{Limits, Traversal},
         walk::loops::Loops,
@@ -91,6 +93,8 @@ pub(crate) struct RepairVisitor<'a> {
     /// A call that is younger than this, in milliseconds, cannot be due to be sent again.
     least_ms: u64,
     waits: Mutex<Waits>,
+    /// The row of a ticket that was answered, if the walk looks for the wait that watches it.
+    answered: Option<(RowKey, Watchers)>,
 }
 
 impl Visitor for RepairVisitor<'_> {
@@ -149,7 +153,17 @@ impl<'a> RepairVisitor<'a> {
     ) -> Self {
         let loops = Loops::of(runtime.definition);
         let (decider, least_ms) = (Decider::of(runtime), runtime.least_repeat_ms());
-        RepairVisitor { runtime, decider, actor, purpose, until, loops, least_ms, waits: Mutex::default() }
+        RepairVisitor {
+            runtime,
+            decider,
+            actor,
+            purpose,
+            until,
+            loops,
+            least_ms,
+            waits: Mutex::default(),
+            answered: None,
+        }
     }
 
     /// Begins at the root of the run.
@@ -178,6 +192,8 @@ impl<'a> RepairVisitor<'a> {
     /// Whether a position is so young that nothing committed there or after it can be due to be sent again.
     fn is_too_young(&self, found: &Found) -> bool {
         let is_young = match self.purpose {
+            // An answer may have come for a wait that is still young.
+            Purpose::Resume { .. } if self.runtime.races.wait_for_signals => false,
             Purpose::Resume { look: Some(look) } => {
                 !found.mark.is_unsent && look.now.saturating_sub(found.since) < self.least_ms
             }

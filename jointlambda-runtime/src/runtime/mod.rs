@@ -18,11 +18,12 @@ use crate::{
     definition::{
         BatchDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex,
         fusion_plan::{Fusion, Processes},
+        races::Races,
     },
     error::Fault,
     id::DeploymentId,
     lang::{
-        machine::{Code, Workflow},
+        machine::{Code, Codec, Workflow},
         untyped::AnyWorkflow,
     },
     runtime::{batch_loads::BatchLoads, circuit_breaker::CircuitBreaker, resend_policy::Repeats},
@@ -76,6 +77,8 @@ pub struct Parts {
     pub(crate) ended_before: Timestamp,
     /// Which functions a process may run.
     pub(crate) processes: Arc<Processes<'static>>,
+    /// Which nodes are in races.
+    pub(crate) races: Arc<Races>,
 }
 
 /// How long a row stays at least after the deadline of its run, in addition to the longest execution and the
@@ -101,6 +104,7 @@ impl Runtime {
     /// Like [`new`](Self::new), for a workflow whose type is not known.
     pub fn of(workflow: AnyWorkflow, clouds: Arc<[Backend]>, options: Options) -> Self {
         let definition = options.placement_of(workflow);
+        let options = Options { deadline: options.deadline_of(definition), ..options };
         assert_eq!(definition.name, workflow.definition.name, "the definition is made of the workflow's own");
         assert_eq!(clouds.len(), definition.clouds.len(), "one backend per cloud of the workflow");
         assert!(clouds.len() <= CloudSet::MOST, "a workflow has at most {} clouds", CloudSet::MOST);
@@ -122,6 +126,7 @@ impl Runtime {
             wide,
             ended_before: 0,
             processes,
+            races: Arc::new(Races::of(definition)),
         }))
     }
 
@@ -170,6 +175,12 @@ impl Runtime {
         let index = self.definition.function_index(node);
         let function = index.map(|index| (index, &self.definition.functions[usize::from(index)]));
         function.ok_or_else(|| Fault::Poison(format!("`{}` is no call", node.name)))
+    }
+
+    /// How to store the `Err`s of the function that is called at a node. `None` if it has no `retry(…)`.
+    pub(crate) fn err_codec(&self, call: NodeIndex) -> Option<&'static Codec> {
+        let function = self.definition.function_index(self.definition.node(call)?)?;
+        self.code.retried.iter().find(|(index, _)| *index == function.0).map(|(_, codec)| codec)
     }
 
     /// A batch function, with its batch settings.

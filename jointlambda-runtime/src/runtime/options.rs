@@ -9,6 +9,8 @@ use crate::{
     wire::keys::Keys,
 };
 
+const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
+
 /// The settings of a deployment.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -26,7 +28,8 @@ pub struct Options {
     /// that is the time of all deliveries and the pauses between them. Each repetition waits twice as long as
     /// the one before it.
     pub check_after: Duration,
-    /// How long after its start an open run fails.
+    /// How long after its start an open run fails. Unless this is set, the `deadline` of the workflow counts, or 7
+    /// days.
     pub deadline: Duration,
     /// The secrets that sign envelopes and tickets.
     pub keys: Keys,
@@ -38,6 +41,8 @@ pub struct Options {
     pub(crate) pace: Option<Pace>,
     /// Whether ended runs stay in the run index until a sweep has exported them.
     pub(crate) is_exported: bool,
+    /// Whether `deadline` was set, perhaps to the default.
+    pub(crate) has_deadline: bool,
 }
 
 impl Default for Options {
@@ -45,12 +50,13 @@ impl Default for Options {
         Options {
             retention: Duration::from_secs(8 * 24 * 3600),
             check_after: Duration::from_secs(60),
-            deadline: Duration::from_secs(7 * 24 * 3600),
+            deadline: DEFAULT_DEADLINE,
             keys: Keys::default(),
             fusion: Fusion::default(),
             placed: None,
             pace: None,
             is_exported: false,
+            has_deadline: false,
         }
     }
 }
@@ -71,7 +77,14 @@ impl Options {
     /// Sets [`deadline`](Self::deadline).
     #[must_use]
     pub fn deadline(self, deadline: Duration) -> Self {
-        Options { deadline, ..self }
+        Options { deadline, has_deadline: true, ..self }
+    }
+
+    /// The deadline of a workflow's runs: that of these options if it is set, and otherwise the workflow's own.
+    #[doc(hidden)]
+    pub fn deadline_of(&self, definition: &Definition) -> Duration {
+        let is_set = self.has_deadline || self.deadline != DEFAULT_DEADLINE;
+        definition.deadline_ms.filter(|_| !is_set).map_or(self.deadline, Duration::from_millis)
     }
 
     /// Sets [`keys`](Self::keys).

@@ -130,7 +130,7 @@ impl<'i> JoinRows<'i> {
     /// The rows of the fan-out whose branches have this frame, inside the frames `around`.
     pub(crate) fn of(definition: &Definition, of: &'i Incarnation, around: &[Frame], frame: &Frame) -> Self {
         let (cloud, path) = (join_home(definition, frame.join), path(around, &frame.turns));
-        let ticket = frame.fan_in.wait().and_then(|wait| wait.ticket);
+        let ticket = frame.fan_in.wait().filter(|wait| wait.watch.is_none()).and_then(|wait| wait.ticket);
         JoinRows { cloud, of, join: frame.join, path, width: frame.width(), ticket }
     }
 

@@ -20,7 +20,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     backend::Row,
     codec,
-    commit::{Decider, execute::Again},
+    commit::{
+        Decider,
+        execute::{Again, Attempts},
+    },
     definition::{FunctionDef, NodeIndex},
     error::Fault,
     id::{RowKey, RunId},
@@ -29,7 +32,7 @@ use crate::{
     send::sender::{Outgoing, SendMode, Sender},
     store::{
         instance::Instance,
-        payload::row_bound,
+        payload::{ROW_INLINE_MAX, row_bound},
         timers::{Timer, Timers},
     },
     wire::envelope::{Call, CloudSet, Envelope, EventId, Frame, Place, Task, Term, Value},
@@ -38,6 +41,9 @@ use crate::{
 /// If a row is overdue by this many milliseconds, no sweep has come to it. Then the walk through its run
 /// sends the call.
 const LATE_MS: u64 = 10 * 60 * 1000;
+/// How many of the last attempts are searched for an `Err`.
+const ERRS_READ: usize = 16;
+
 /// The slot that cancels the timer. Sweeps claim those after it.
 const SPARE_SLOT: u32 = 0;
 
@@ -75,20 +81,27 @@ fn signing_name(function: &str) -> String {
     format!("{function}, later")
 }
 
-/// Schedules the next attempt of a call. If the run ends before that attempt, there is none: then this
-/// returns the last `Err`, which is the outcome.
+/// Schedules the next attempt of a call, which is `at` in the line of `instance`. If the run ends before that
+/// attempt, there is none: then this returns the last `Err`, which is the outcome.
 ///
 /// # Errors
 /// The call has failed for good, or this delivery has failed and the platform makes another one.
 pub(crate) fn schedule_retry<'a>(
     runtime: &'a Runtime,
     instance: &'a Instance,
+    at: &'a Instance,
     call: &'a Call,
     again: Again,
 ) -> BoxFuture<'a, Result<Option<Outcome>, Fault>> {
     Box::pin(async move {
         let Again { wait, last, made, by } = again;
-        match tokio::time::timeout_at(by, note(runtime, instance, call, wait)).await {
+        let err =
+            last.as_ref().ok().and_then(|outcome| (runtime.err_codec(at.node)?.encode)(&*outcome.value).ok());
+        let noted = async {
+            keep_err(runtime, at, made, err).await?;
+            note(runtime, instance, call, wait).await
+        };
+        match tokio::time::timeout_at(by, noted).await {
             Ok(Ok(true)) => Ok(None),
             Ok(Ok(false)) => last.map(Some).map_err(|fault| fault.after(made)),
             Ok(Err(fault)) => Err(fault),
@@ -98,6 +111,34 @@ pub(crate) fn schedule_retry<'a>(
                 Err(last.err().unwrap_or(Fault::OutOfTime { function, given_ms }))
             }
         }
+    })
+}
+
+/// Keeps the `Err` of an attempt. It is the outcome if no later attempt returns.
+async fn keep_err(runtime: &Runtime, call: &Instance, attempt: u32, err: Option<Bytes>) -> Result<(), Fault> {
+    let Some(err) = err.filter(|err| err.len() <= ROW_INLINE_MAX) else { return Ok(()) };
+    let rows = runtime.rows(runtime.callee(call.node)?.1.on)?;
+    rows.create(&call.row().err_of(attempt), &call.actor.term, codec::pack_row(&err)).await.map(drop)
+}
+
+/// Reads what earlier deliveries have recorded about the attempts of a call.
+pub(crate) fn earlier_attempts<'a>(
+    runtime: &'a Runtime,
+    call: &'a Instance,
+) -> BoxFuture<'a, Result<Attempts, Fault>> {
+    Box::pin(async move {
+        let Some(codec) = runtime.err_codec(call.node) else { return Ok(Attempts::default()) };
+        let (rows, key) = (runtime.rows(runtime.callee(call.node)?.1.on)?, call.row());
+        let made = rows.get(&key.attempts()).await?.map_or(0, |row| row.slots.len() as u32);
+        if made == 0 {
+            return Ok(Attempts::default());
+        }
+        let keys: Vec<_> = (1..=made).rev().take(ERRS_READ).map(|attempt| key.err_of(attempt)).collect();
+        let kept = rows.get_many(&keys).await?.into_iter().find_map(|row| row?.body);
+        let kept = kept.map(|body| (codec.decode)(&codec::unpack_row::<Bytes>(&body, "an attempt")?));
+        let last_err =
+            kept.transpose()?.map(|value| Outcome { value, is_err: true, is_final: false, times: made });
+        Ok(Attempts { made, last_err })
     })
 }
 

@@ -163,6 +163,11 @@ impl<'r> Waker<'r> {
                 self.gates.close(&waiting).await?;
                 return Ok(false);
             }
+            if self.decider.wait_has_lost(&waiting).await? {
+                // If a failure after this wait decided the race, the sweep continues from there.
+                self.schedule_sweep(&actor, &waiting).await?;
+                return self.gates.close(&waiting).await.map(|()| false);
+            }
             // After the deadline, a sweep fails the run.
             let is_overdue = self.runtime.is_past(&waiting.term).await;
             let arrived = if is_overdue { None } else { self.due_with(&actor, &waiting, &row).await? };
@@ -197,6 +202,7 @@ impl<'r> Waker<'r> {
             return Ok(waiting.is_due(&arrived).then_some(arrived));
         }
         if waiting.may_have_early_answers() {
+            self.gates.stop_watching(waiting, &self.timed_out(actor, waiting)?).await?;
             // The copy that created the row may have crashed before it took over the answers to earlier runs.
             self.gates.bring_answers(actor, waiting).await?;
             arrived = waiting.arrived(&self.gates.read(waiting).await?)?;

@@ -72,7 +72,7 @@ impl Serialize for Fork {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Fork { join, turns, vars, branches, fan_in } = self;
         let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
-        (join, turns, vars, branches, first, wait, limit, fan_in.width(), fan_in.chunk())
+        (join, turns, vars, branches, first, wait, limit, fan_in.stored_width(), fan_in.chunk())
             .serialize(serializer)
     }
 }

@@ -11,7 +11,7 @@ pub use crate::{
     definition::CloudSet,
     wire::{
         continuation::{Call, Continuation, Fork, Vars},
-        fan_in::{FanIn, Launch, Limit, Wait},
+        fan_in::{FanIn, Launch, Limit, Wait, Watch},
         outcome::{Arrived, Ended, Failure},
         stamp::{EventId, Inside, Stamp, Term},
         value::{Place, Stored, Value},
@@ -148,7 +148,7 @@ impl Serialize for Frame {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Frame { join, turns, index, of, vars, fan_in } = self;
         let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
-        (join, turns, index, of, vars, first, wait, limit, fan_in.width(), fan_in.chunk())
+        (join, turns, index, of, vars, first, wait, limit, fan_in.stored_width(), fan_in.chunk())
             .serialize(serializer)
     }
 }

@@ -18,6 +18,8 @@ pub enum FanIn {
     },
     /// This many branches that are `Ok`.
     FirstOk(u32),
+    /// The first branch that is `Ok`, or fails: `select!`. A branch that is disabled ends with an `Err`.
+    Select,
     /// A time, signals, or a call with a time limit.
     Wait {
         /// Until when, and for which ticket.
@@ -50,6 +52,21 @@ pub struct Wait {
     pub precise: bool,
     /// How long the fan-in waits for a call, in milliseconds. The call's failure names it. 0 for other waits.
     pub lasts_ms: u64,
+    /// Set if the answer was ever borrowed by a `select!`. Then several waits in turn may look for it, so each has a
+    /// row of its own, and copies the answer from the ticket's row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<Watch>,
+}
+
+/// How a wait holds an answer that it watches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Watch {
+    /// Another wait may follow.
+    #[serde(rename = "b")]
+    Borrowed,
+    /// This is the last wait for it.
+    #[serde(rename = "o")]
+    Owned,
 }
 
 /// The limit on how many branches of a fan-out are in flight at once. A branch that calls nothing is never
@@ -80,9 +97,20 @@ impl FanIn {
             (None, None, Some(limit), width, None) => FanIn::All { launch: Launch::Limited(limit), width },
             (None, None, None, width, Some(size)) => FanIn::All { launch: Launch::Chunks(size), width },
             (Some(first), None, None, None, None) => FanIn::FirstOk(first),
+            (Some(1), None, None, Some(0), None) => FanIn::Select,
             (first, Some(wait), None, None, None) => FanIn::Wait { wait, first },
             _ => return Err("its fan-in is of no known kind"),
         })
+    }
+
+    /// The stored field `width`. Where it is 0, it marks a `select!`.
+    pub(super) fn stored_width(&self) -> Option<u32> {
+        if *self == FanIn::Select { Some(0) } else { self.width() }
+    }
+
+    /// Whether branches race each other, so that some of them may lose.
+    pub fn is_race(&self) -> bool {
+        matches!(self, FanIn::FirstOk(_) | FanIn::Select)
     }
 
     /// How many `Ok` branches are enough, if the fan-in does not wait for all.
@@ -90,6 +118,7 @@ impl FanIn {
         match *self {
             FanIn::All { .. } => None,
             FanIn::FirstOk(first) => Some(first),
+            FanIn::Select => Some(1),
             FanIn::Wait { first, .. } => first,
         }
     }

@@ -82,7 +82,7 @@ impl Summary {
                     first: fork.fan_in.first(),
                     wait: fork.fan_in.wait(),
                     at_once: fork.fan_in.limit().map(|limit| limit.at_once),
-                    width: fork.fan_in.width(),
+                    width: fork.fan_in.stored_width(),
                 }
             }
         }

@@ -237,8 +237,8 @@ fn branches_that_are_late_change_nothing_and_leave_nothing() {
             assert_eq!(result, Ok(180_000));
             let run = clouds.client().run_id("key");
             clouds.clouds().idle().await;
-            // Nothing stopped the late branches, and nothing started them twice.
-            assert_eq!(slow::STARTED.load(SeqCst), 16, "after {pause_s} s");
+            // In each of two turns, four first calls began, and only the winner's second.
+            assert_eq!(slow::STARTED.load(SeqCst), 10, "after {pause_s} s");
             assert_eq!(clouds.client().result(&run).await.unwrap(), result);
             assert_eq!(clouds.client().status(&run).await.unwrap(), Status::Returned);
             assert_eq!(clouds.clouds().holdings().unwrap().objects, 0, "after {pause_s} s");

@@ -57,7 +57,7 @@ impl RepairVisitor<'_> {
         let arrived = self.decider.arrived(&self.actor.of, &around.frames, &frame).await?;
         found.looked_at += arrived.len().div_ceil(frame.width() as usize);
         // A fan-in that is due waits for no branch.
-        let is_due = first_ok::is_due(first, &arrived);
+        let is_due = first_ok::is_due(&frame.fan_in, &arrived);
         let waits = first.is_none() || self.stops_everything() || !is_due;
         let mut done = Ok(());
         // The walk continues from the branches as they were read, and does not fill the rows above them.
@@ -99,6 +99,7 @@ impl RepairVisitor<'_> {
                 None | Some(_) => {}
             }
         }
+        open.retain(|position| self.may_watch(&position.at.frames));
         // Begin with another branch each time, because the last ones may be more than one look can handle.
         if open.len() > 1 {
             let first = fastrand::usize(..open.len());

@@ -65,8 +65,8 @@ impl Loops {
                     self.branches[usize::from(*node)] = within;
                     within || definition.first_of(*node).is_some()
                 }
-                Outline::Choice { arms, .. } => {
-                    arms.iter().fold(false, |any, (_, body)| any | self.scan(definition, body, loops))
+                Outline::Choice { .. } | Outline::Group { .. } => {
+                    part.bodies().fold(false, |any, body| any | self.scan(definition, body, loops))
                 }
                 Outline::Loop { body, .. } => {
                     let index = self.bodies.len();

@@ -8,14 +8,14 @@ use crate::{
     commit::{
         Settled,
         cursor::{At, FanOut, Position},
-        wait::{Gates, Waiting},
+        wait::{Gates, Waiting, Watchers},
     },
     definition::NodeIndex,
     error::Fault,
     id::RowKey,
     time::Timestamp,
     timer::wait::Waker,
-    wire::envelope::{Arrived, Continuation, path},
+    wire::envelope::{Arrived, Continuation, Frame, path},
 };
 
 /// What a walk has found about the waits of a run. This decides when a sweep next looks at the run.
@@ -39,6 +39,16 @@ impl RepairVisitor<'_> {
         self.waits.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Makes this walk continue from the wait that watches the row of an answered ticket.
+    pub(crate) fn answering(self, ticket: RowKey, watchers: Watchers) -> Self {
+        RepairVisitor { answered: Some((ticket, watchers)), ..self }
+    }
+
+    /// Whether the wait that this walk looks for, if any, may be in these frames.
+    pub(super) fn may_watch(&self, frames: &[Frame]) -> bool {
+        self.answered.as_ref().is_none_or(|(_, watchers)| watchers.may_be_in(frames))
+    }
+
     pub(super) fn note(&self, note: impl FnOnce(&mut Waits)) {
         note(&mut self.waits.lock().unwrap_or_else(PoisonError::into_inner));
     }
@@ -55,7 +65,12 @@ impl RepairVisitor<'_> {
     /// Looks after a wait from which the run has not continued.
     pub(super) async fn wait(&self, around: At, fan_out: FanOut, found: &mut Found) -> Result<(), Fault> {
         let waiting = Waiting::of(self.runtime, self.actor, &around, &fan_out.frame);
+        let (gates, key) = (Gates::of(self.runtime), waiting.row(self.runtime.definition).1);
         let Purpose::Resume { look } = self.purpose else {
+            if self.answered.as_ref().is_some_and(|(ticket, _)| Some(ticket) == waiting.watched().as_ref()) {
+                let row = gates.open(self.actor, &waiting).await?;
+                return Waker::of(self.runtime).wake(&key, row).await.map(drop);
+            }
             if waiting.wait().ticket.is_some() {
                 let place = path(&waiting.frames, &waiting.frame.turns);
                 self.note(|waits| waits.open = Some((waiting.frame.join, place)));
@@ -64,8 +79,14 @@ impl RepairVisitor<'_> {
             self.visit_open_branches(&around, fan_out, none, found);
             return Ok(());
         };
-        let (gates, key) = (Gates::of(self.runtime), waiting.row(self.runtime.definition).1);
         let mut row = gates.read(&waiting).await?;
+        let watched = match waiting.watched() {
+            Some(ticket) => {
+                let filled = self.runtime.home_rows().get(&ticket).await?.map_or(0, |row| row.slots.len());
+                Some((ticket, filled))
+            }
+            None => None,
+        };
         if row.body.is_none() || waiting.may_have_early_answers() {
             // The copy that had to create the row, or to take over earlier answers, has crashed.
             gates.open(self.actor, &waiting).await?;
@@ -74,7 +95,7 @@ impl RepairVisitor<'_> {
         let (arrived, filled) = (waiting.arrived(&row)?, row.slots.len());
         let now = look.map_or_else(|| self.runtime.now(), |look| look.now);
         // The copy or client that makes the wait due also continues from it. It has a minute for that.
-        let patience = if look.is_some() { self.runtime.pause(0) } else { 0 };
+        let patience = if look.is_some() && watched.is_none() { self.runtime.pause(0) } else { 0 };
         let is_due = waiting.is_due(&arrived);
         let over_since = waiting.over_since(&arrived).map(|since| {
             // A clock that is ahead would leave no time for this.
@@ -85,7 +106,7 @@ impl RepairVisitor<'_> {
                 let ends_at = waiting.ends_at();
                 waits.until = Some(waits.until.map_or(ends_at, |until| until.min(ends_at)));
                 if waiting.wait().ticket.is_some() {
-                    waits.asked.push((key, filled));
+                    waits.asked.push(watched.unwrap_or((key, filled)));
                 }
             }),
             Some(since) => {

@@ -113,11 +113,11 @@ impl FanIn {
             return Err("its fan-in waits for other branches");
         }
         match self {
-            FanIn::Wait { wait: Wait { until, ticket, precise, .. }, .. } => {
+            FanIn::Wait { wait: Wait { until, ticket, precise, watch, .. }, .. } => {
                 let is_so = match kind {
                     Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
                     Some(WaitKind::Call) => of == 1 && until.is_some(),
-                    Some(WaitKind::Answers) => true,
+                    Some(WaitKind::Answers) => watch.is_none() || of == 1,
                     None => false,
                 };
                 let is_so = is_so && *precise == (kind == Some(WaitKind::PreciseTime));
@@ -128,7 +128,7 @@ impl FanIn {
                 }
             }
             _ if kind.is_some() => Err("its fan-in waits for nothing"),
-            FanIn::FirstOk(_) => Ok(()),
+            FanIn::FirstOk(_) | FanIn::Select => Ok(()),
             FanIn::All { launch, width } => launch.check(width.unwrap_or(SLOTS), of),
         }
     }

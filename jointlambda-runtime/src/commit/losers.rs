@@ -1,0 +1,166 @@
+//! Stops the losers of a race. Once the join row of a race is due, its other branches begin no call and no wait.
+//!
+//! A call reads the join rows of the races around it before its function begins. If it has lost, it stays without an
+//! outcome, so a redrive can still make it.
+//!
+//! The fan-in cannot derive which waits are open in the branches. So a wait enlists in a row of each race around it,
+//! and then reads their join rows. The fan-in reads that list after its join row is due. One of the two sees the other,
+//! and cancels the wait's timer.
+
+use futures_util::future::{BoxFuture, try_join_all};
+use jointlambda_providers::bounds::SLOTS;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    backend::{Arrival, ArrivalMode},
+    codec,
+    commit::{Decider, Settled, first_ok, wait::Waiting},
+    error::{Fault, chain},
+    id::{Digest, Incarnation, RowKey},
+    store::{
+        instance::{Full, Instance},
+        timers::Timers,
+    },
+    wire::envelope::{Ended, FanIn, Frame, path},
+};
+
+/// How many waits a race lists. The timer of a further one stays until its time, and is cancelled then.
+const MOST_ENLISTED: u32 = SLOTS;
+
+/// A wait in the list of a race.
+#[derive(Serialize, Deserialize)]
+struct Enlisted {
+    branch: u32,
+    gate: RowKey,
+    /// The slot that cancels its timer.
+    spare_slot: u32,
+}
+
+/// Which races a call looks at before it begins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Guard {
+    /// Those in which it does not begin its branch. The branches of a redundant request start without a read.
+    LaterSteps,
+    /// All, because the call may be late.
+    All,
+}
+
+impl<'r> Decider<'r> {
+    /// Whether a call must read join rows before it begins.
+    pub(crate) fn is_guarded(self, call: &Instance, guard: Guard) -> bool {
+        self.guards(call, guard).next().is_some()
+    }
+
+    /// The depths of the races that a call looks at.
+    fn guards(self, call: &Instance, guard: Guard) -> impl Iterator<Item = usize> {
+        races(&call.frames).filter(move |&depth| {
+            let frame = &call.frames[depth];
+            guard == Guard::All
+                || frame.fan_in == FanIn::Select
+                || self.runtime.races.is_later_step(call.node, frame.join)
+                || call.frames[depth..].iter().any(|inside| inside.fan_in.limit().is_some())
+        })
+    }
+
+    /// What counts in the place of an open call's outcome: [`Settled::Gone`] if its branch has lost.
+    pub(crate) async fn if_lost(self, call: &Instance, guard: Guard) -> Result<Option<Settled>, Fault> {
+        let depths = self.guards(call, guard).collect();
+        Ok(self.has_lost(&call.actor.of, &call.frames, depths).await?.then_some(Settled::Gone))
+    }
+
+    /// Reads the outcome of a call that has begun before, or finds that its branch has lost.
+    pub(crate) async fn settled_or_lost(self, call: &Instance) -> Result<Option<Settled>, Fault> {
+        match self.settled(call).await? {
+            None => self.if_lost(call, Guard::All).await,
+            settled => Ok(settled),
+        }
+    }
+
+    /// Whether the branch of a wait has lost.
+    pub(crate) async fn wait_has_lost(self, waiting: &Waiting) -> Result<bool, Fault> {
+        self.has_lost(&waiting.incarnation(), &waiting.frames, races(&waiting.frames).collect()).await
+    }
+
+    /// Whether one of the races at these depths is due, and has no value of the branch in `frames`.
+    fn has_lost<'a>(
+        self,
+        of: &'a Incarnation,
+        frames: &'a [Frame],
+        depths: Vec<usize>,
+    ) -> BoxFuture<'a, Result<bool, Fault>>
+    where
+        'r: 'a,
+    {
+        let reads = depths.into_iter().map(move |depth| async move {
+            let frame = &frames[depth];
+            let arrived = self.arrived(of, &frames[..depth], frame).await?;
+            let own = arrived.get(frame.index as usize).and_then(Option::as_ref);
+            let has_value = own.is_some_and(|own| matches!(own.ended, Ended::Returned(_) | Ended::Err(_)));
+            Ok::<_, Fault>(!has_value && first_ok::is_due(&frame.fan_in, &arrived))
+        });
+        let reads: Vec<_> = reads.collect();
+        Box::pin(async move { Ok(try_join_all(reads).await?.contains(&true)) })
+    }
+
+    /// Adds a wait to the lists of the races around it. Returns whether its branch has lost already.
+    pub(crate) fn enlist(self, waiting: &'r Waiting) -> BoxFuture<'r, Result<bool, Fault>> {
+        Box::pin(async move {
+            let (rows, (_, gate)) = (self.runtime.home_rows(), waiting.row(self.runtime.definition));
+            let slot = Digest::of(gate.as_str().as_bytes()).short();
+            for depth in races(&waiting.frames) {
+                let frame = &waiting.frames[depth];
+                let entry =
+                    Enlisted { branch: frame.index, gate: gate.clone(), spare_slot: waiting.frame.of };
+                let arrival = rows.arrival(&waiting.term, slot, MOST_ENLISTED);
+                let arrival =
+                    Arrival { value: codec::pack_row(&entry), mode: ArrivalMode::IfOpen, ..arrival };
+                rows.arrive(&list_of(&waiting.incarnation(), &waiting.frames[..depth], frame), &arrival)
+                    .await?;
+            }
+            self.wait_has_lost(waiting).await
+        })
+    }
+
+    /// Cancels the timers in the other branches of a fan-in that is due. A timer that is left does no harm, so the run
+    /// continues if this fails.
+    pub(crate) async fn close_waits_of_losers(self, full: &Full) {
+        if self.runtime.races.has_waits(full.frame.join)
+            && let Err(fault) = Box::pin(self.close_enlisted(full)).await
+        {
+            tracing::warn!(fault = chain(&fault), "failed to cancel the timers of the losers of a race");
+        }
+    }
+
+    async fn close_enlisted(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
+        let (rows, actor) = (self.runtime.home_rows(), &join.actor);
+        let list = rows.get(&list_of(&actor.of, &join.frames, frame)).await?.unwrap_or_default();
+        let arrived = self.arrived(&actor.of, &join.frames, frame).await?;
+        let all = list.slots.values().map(|slot| codec::unpack_row(slot, "a wait in a race"));
+        let mut losers: Vec<Enlisted> = all.collect::<Result<_, _>>()?;
+        // The wait that made the race due keeps its timer until the run has continued.
+        losers.retain(|wait| {
+            matches!(arrived.get(wait.branch as usize), Some(None))
+                && wait.gate.as_str().starts_with(&RowKey::prefix(&actor.of))
+        });
+        if losers.is_empty() {
+            return Ok(());
+        }
+        let gates = rows.get_many(&losers.iter().map(|wait| wait.gate.clone()).collect::<Vec<_>>()).await?;
+        for (wait, gate) in losers.iter().zip(gates) {
+            if gate.is_some_and(|gate| gate.check_at.is_some()) {
+                Timers::of(self.runtime).cancel(&wait.gate, &actor.term, wait.spare_slot).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The depths of the frames that are branches of races.
+fn races(frames: &[Frame]) -> impl Iterator<Item = usize> {
+    (0..frames.len()).filter(|&depth| frames[depth].fan_in.is_race())
+}
+
+/// The row that lists the waits of a race.
+fn list_of(of: &Incarnation, around: &[Frame], race: &Frame) -> RowKey {
+    RowKey::instance(of, race.join, &path(around, &race.turns)).waits()
+}
