@@ -1,5 +1,9 @@
 //! The errors of user code ([`Error`]) and of the runtime ([`Fault`]).
 
+mod chain;
+
+pub use self::chain::ErrorChain;
+
 use std::{any::Any, borrow::Cow, fmt, time::Duration};
 
 use jointlambda_providers::span;
@@ -31,6 +35,20 @@ impl Error {
     /// An error with a message.
     pub fn new(message: impl fmt::Display) -> Self {
         Error { message: message.to_string(), causes: Vec::new() }
+    }
+
+    /// Converts what `?` cannot convert: an `anyhow::Error`, a `Box<dyn Error + Send + Sync>`, or a text.
+    ///
+    /// ```
+    /// # use jointlambda_runtime::{Error, Result};
+    /// fn parse(text: &str) -> Result<u32> {
+    ///     let parsed: anyhow::Result<u32> = anyhow::Context::context(text.parse(), "no amount");
+    ///     parsed.map_err(Error::wrap)
+    /// }
+    /// assert_eq!(parse("x").unwrap_err().causes(), ["invalid digit found in string"]);
+    /// ```
+    pub fn wrap(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Error::from(&*error.into())
     }
 
     /// Puts a message in front. The old message becomes the first cause.
@@ -72,6 +90,24 @@ impl<E: std::error::Error> From<E> for Error {
             source = cause.source();
         }
         Error { message: error.to_string(), causes }
+    }
+}
+
+impl From<Error> for anyhow::Error {
+    fn from(error: Error) -> Self {
+        anyhow::Error::new(ErrorChain::from(error))
+    }
+}
+
+impl From<Error> for Box<dyn std::error::Error + Send + Sync> {
+    fn from(error: Error) -> Self {
+        Box::new(ErrorChain::from(error))
+    }
+}
+
+impl From<Error> for Box<dyn std::error::Error> {
+    fn from(error: Error) -> Self {
+        Box::new(ErrorChain::from(error))
     }
 }
 

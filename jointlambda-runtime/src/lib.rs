@@ -51,7 +51,7 @@ pub use client::{
     RunList, RunReport, RunSummary, SignalError, StartError, Status, Which,
 };
 pub use definition::{fusion_plan::Fusion, placement};
-pub use error::{Cause, Error, Failed, Fault, GivenUp, Result};
+pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
 pub use jointlambda_providers::Cloud;
 #[doc(hidden)]
 pub use lang::private;

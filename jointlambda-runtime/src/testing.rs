@@ -11,16 +11,19 @@ use tokio::time::Instant;
 use crate::{
     codec::{self, travel::Travel},
     commit::wait::Waiting,
-    definition::{CloudIndex, Definition, FunctionIndex},
+    definition::{CloudIndex, Definition, FunctionIndex, NodeIndex},
     error::Fault,
+    id::{Digest, Incarnation, RowKey},
     lang::{
         answers,
         current::{About, CurrentCall},
         machine::Start,
         untyped::AnyWorkflow,
     },
+    runtime::Runtime,
+    timer::wait::Waker,
     wire::{
-        envelope::{Arrived, CloudSet, Ended, EventId, Stamp, Value},
+        envelope::{Arrived, Call, CloudSet, Ended, Envelope, EventId, Frame, Stamp, Value},
         record::{END, RunRecord},
         row::{Committed, Output},
         summary, ticket,
@@ -28,6 +31,7 @@ use crate::{
 };
 pub use crate::{
     lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
+    lang::rig::{Mock, Rig, Running, use_rig, with_io},
     send::batch::peek as member_of_batch,
     wire::envelope::path,
 };
@@ -65,6 +69,45 @@ pub fn read_value<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> bool {
     // This compares the encoded values, because a `NaN` does not equal itself.
     assert_eq!(codec::encode(&again, "a value").ok(), Some(written), "the value was kept");
     true
+}
+
+/// The part of a sweep that continues from the waits that are due. Returns from how many.
+pub async fn wake_waits(runtime: &Runtime) -> usize {
+    Waker::of(runtime).wake_due(usize::MAX, None).await.unwrap_or(0)
+}
+
+/// A call inside races.
+#[derive(Debug)]
+pub struct Racing {
+    /// Its id, as [`CurrentCall::id`] returns it.
+    pub id: String,
+    /// Its node.
+    pub node: NodeIndex,
+    /// The fan-in and the join row of each race around it.
+    pub races: Vec<(NodeIndex, RowKey)>,
+}
+
+/// Describes a call of an envelope, if it is inside a race.
+pub fn racing(envelope: &Envelope, frames: &[Frame], call: &Call) -> Option<Racing> {
+    let of = Incarnation::of(&envelope.run, envelope.term.started_at);
+    let races = frames.iter().enumerate().filter(|(_, frame)| frame.fan_in.is_race());
+    let races = races.map(|(depth, race)| {
+        (race.join, RowKey::join(&of, race.join, &path(&frames[..depth], &race.turns), 0, 0))
+    });
+    let races: Vec<_> = races.collect();
+    (!races.is_empty()).then(|| {
+        let row =
+            RowKey::instance(&envelope.term.origin.unwrap_or(of), call.node, &path(frames, &call.turns));
+        Racing { id: Digest::of(row.as_str().as_bytes()).to_string(), node: call.node, races }
+    })
+}
+
+/// Decodes a user's value.
+///
+/// # Errors
+/// The bytes are no such value.
+pub fn decode_value<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Fault> {
+    codec::decode(bytes, "a value")
 }
 
 /// Encodes a user's value.
@@ -152,7 +195,8 @@ pub fn is_repeatable(workflow: AnyWorkflow, function: FunctionIndex, args: &Byte
         let once = async || {
             // All copies of a call have the same id.
             let call = CurrentCall::new(About::of_batch(vec!["0".repeat(32)]), 1, Instant::now() + limit);
-            let run = AssertUnwindSafe(call.scope(async { encode(&*start(args).ok()?.await.value).ok() }));
+            let run =
+                AssertUnwindSafe(call.scope(async { encode(&*with_io(start(args).ok()?).await.value).ok() }));
             tokio::time::timeout(limit, run.catch_unwind()).await.ok()?.ok()?
         };
         match (once().await, once().await) {

@@ -45,14 +45,26 @@ const MAX_IN_ALL: u32 = 500_000;
 pub struct Shapes {
     digest: Sha256,
     left: u32,
-    /// The types that were added, with their numbers, and the name of a part of each that can be changed
-    /// while it is shared.
-    added: BTreeMap<TypeId, (usize, Option<&'static str>)>,
-    /// The last type that was added, if it has such a part, with the name of the part.
-    pub(crate) shares: Option<(&'static str, &'static str)>,
+    /// The types that were added, with their numbers, and their parts.
+    added: BTreeMap<TypeId, (usize, Parts)>,
+    /// The name of the last type that was added, and its parts.
+    pub(crate) last: (&'static str, Parts),
     /// The recorded text, for tests.
     #[cfg(test)]
     text: String,
+}
+
+/// The parts of a type that do not survive serialisation as they are.
+#[derive(Clone, Copy)]
+pub(crate) struct Parts {
+    /// The name of a part that can be changed while it is shared.
+    pub(crate) shared: Option<&'static str>,
+    /// Whether a part is a `RangeInclusive`, which forgets that it is exhausted.
+    pub(crate) has_closed_range: bool,
+}
+
+impl Parts {
+    const NONE: Parts = Parts { shared: None, has_closed_range: false };
 }
 
 impl Shapes {
@@ -61,7 +73,7 @@ impl Shapes {
             digest: Sha256::new(),
             left: MAX_IN_ALL,
             added: BTreeMap::new(),
-            shares: None,
+            last: ("", Parts::NONE),
             #[cfg(test)]
             text: String::new(),
         }
@@ -70,11 +82,11 @@ impl Shapes {
     /// Adds the shape of `T`.
     pub fn of<T: DeserializeOwned + 'static>(&mut self) {
         let number = self.added.len();
-        if let Some((number, shared)) = self.added.get(&TypeId::of::<T>()) {
-            self.shares = shared.map(|shared| (type_name::<T>(), shared));
+        if let Some((number, parts)) = self.added.get(&TypeId::of::<T>()) {
+            self.last = (type_name::<T>(), *parts);
             return self.digest.update((*number as u64).to_be_bytes());
         }
-        SHARED.take();
+        SEEN.set(Parts::NONE);
         let mut trace = Trace { left: MAX_OF_TYPE.min(self.left), ..Trace::default() };
         let allowed = trace.left;
         for _ in 0..MAX_PASSES {
@@ -88,9 +100,8 @@ impl Shapes {
                 break;
             }
         }
-        let shared = SHARED.take();
-        self.added.insert(TypeId::of::<T>(), (number, shared));
-        self.shares = shared.map(|shared| (type_name::<T>(), shared));
+        self.last = (type_name::<T>(), SEEN.get());
+        self.added.insert(TypeId::of::<T>(), (number, self.last.1));
         self.left -= allowed - trace.left;
         self.digest.update(u64::MAX.to_be_bytes());
     }
@@ -112,8 +123,8 @@ fn part(of: Key, name: &str) -> Key {
 }
 
 thread_local! {
-    /// The last type seen that can be changed while it is shared.
-    static SHARED: Cell<Option<&'static str>> = const { Cell::new(None) };
+    /// The parts of the current type that were seen so far.
+    static SEEN: Cell<Parts> = const { Cell::new(Parts::NONE) };
 }
 
 /// Distinguishes types within a process.
@@ -122,7 +133,10 @@ fn type_key<T: ?Sized>() -> Key {
     let is_lock =
         || name.starts_with("std::sync::") && (name.contains("::Mutex<") || name.contains("::RwLock<"));
     if name.starts_with("core::sync::atomic::Atomic") || is_lock() {
-        SHARED.set(Some(name));
+        SEEN.set(Parts { shared: Some(name), ..SEEN.get() });
+    }
+    if name.starts_with("core::ops::range::RangeInclusive<") {
+        SEEN.set(Parts { has_closed_range: true, ..SEEN.get() });
     }
     part(ROOT, name)
 }

@@ -6,8 +6,8 @@ use serde::{Serialize, de::DeserializeOwned};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot travel between functions",
     label = "this value travels",
-    note = "what a function takes or returns, and every variable that lives across a call, must be owned and serialisable",
-    note = "for a type of yours: add `#[derive(Serialize, Deserialize)]`; for a borrow: make it owned (`.to_owned()`, `.clone()`), or use it before the call only; for an error of any type: `jointlambda::Error`"
+    note = "what a function takes or returns must be serialisable",
+    note = "for a type of yours: add `#[derive(Serialize, Deserialize)]`; for an `Instant`: use `now()`, which returns a `SystemTime`; for an error of another crate: `anyhow::Error`, `Box<dyn Error + Send + Sync>`, or `jointlambda::ErrorChain` inside your own error type"
 )]
 pub trait Travel: Serialize + DeserializeOwned + Send + 'static {}
 

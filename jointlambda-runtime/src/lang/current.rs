@@ -174,8 +174,8 @@ impl CurrentCall {
         ids.get_or_init(|| home.iter().map(|home| home.id()).collect())
     }
 
-    /// The number of this attempt, from 1, as far as it is known. No platform says which delivery it makes.
-    /// After a backoff that was too long for one execution, it is 1 again.
+    /// The number of this attempt, from 1, as far as it is known. An attempt whose process crashed does not
+    /// count.
     pub fn attempt(&self) -> u32 {
         self.attempt
     }
@@ -194,9 +194,9 @@ impl CurrentCall {
         home.run_key().await.map_err(|fault| Error::new(chain(&fault)))
     }
 
-    /// Waits until the outcome of this call no longer matters, because its run was cancelled or another copy
-    /// was faster. It reads the row of the call after 1 s, and then with growing pauses of up to 30 s. A long
-    /// function can wait for this beside its work, and stop early.
+    /// Waits until the outcome of this call no longer matters, because its run was cancelled, its branch has lost a
+    /// race, or another copy was faster. It reads the row of the call after 1 s, and then with growing pauses of up
+    /// to 30 s. A long function can wait for this beside its work, and stop early.
     pub async fn unwanted(&self) {
         let Some(home) = &self.about.home else { return pending().await };
         for looks in 1.. {

@@ -10,6 +10,17 @@ use crate::error::Fault;
 /// Encodes an outcome of the function's return type.
 pub type Encode = fn(&(dyn Any + Send)) -> Result<Bytes, Fault>;
 
+/// The reverse of [`Encode`].
+pub type Decode = fn(&[u8]) -> Result<Box<dyn Any + Send>, Fault>;
+
+/// Encodes and decodes outcomes of a function's return type.
+pub struct Codec {
+    /// Encodes one.
+    pub encode: Encode,
+    /// Decodes one.
+    pub decode: Decode,
+}
+
 /// Decodes a function's arguments and starts it.
 #[derive(Clone, Copy)]
 pub enum Start {

@@ -54,12 +54,19 @@ fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     let mut shapes = Shapes::new();
     signatures.iter().for_each(|add| add(&mut shapes));
     let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
-    if let Ok(Step::Types(Types { shapes: all, answers })) = (code.glue)(&mut machine) {
+    if let Ok(Step::Types(Types { shapes: all, answers, advanced })) = (code.glue)(&mut machine) {
         answers.iter().for_each(|answer| answer.add_shape(&mut shapes));
         for (index, add) in all.into_iter().enumerate() {
             add(&mut shapes);
             // Variables come first. The results of branches come after them, and have one owner each.
-            if let (Some(name), Some((of, shared))) = (code.vars.get(index), shapes.shares) {
+            let (Some(name), (of, parts)) = (code.vars.get(index), shapes.last) else { continue };
+            assert!(
+                !(parts.has_closed_range && advanced.contains(&(index as u16))),
+                "`{name}` of the workflow `{}` is iterated across calls, and `{of}` holds a `RangeInclusive`, which forgets that it \
+     has ended when it is serialised. Use a `Range`: `1..n + 1`.",
+                tables.name
+            );
+            if let Some(shared) = parts.shared {
                 panic!(
                     "`{name}` of the workflow `{}` lives across calls, and `{of}` holds an `{shared}`: each function and \
                      each branch would change a copy of its own. Return what is to be added up, and combine it after \

@@ -102,6 +102,13 @@ pub fn on_pure_call(tell: impl Fn(FunctionIndex, &Bytes) + 'static) -> Subscript
 #[must_use = "it ends when this is dropped"]
 pub struct Subscription(fn(), PhantomData<Rc<()>>);
 
+impl Subscription {
+    /// A subscription that `end` ends.
+    pub(crate) fn until(end: fn()) -> Self {
+        Subscription(end, PhantomData)
+    }
+}
+
 impl Drop for Subscription {
     fn drop(&mut self) {
         (self.0)();
@@ -115,6 +122,7 @@ pub(crate) fn called(function: FunctionIndex, args: &Bytes) {
 }
 
 pub(crate) fn made(ticket: &Ticket, claims: Claims) {
+    super::rig::ticket(ticket);
     if let Some(tell) = TELL.with_borrow(Clone::clone) {
         tell(CreatedTicket { ticket: ticket.clone(), claims });
     }

@@ -7,8 +7,10 @@
 //! Variables live in the machine between states: as values if one state directly follows another, and encoded
 //! if they travel to another function. A variable of an enclosing fan-out is read from its frame.
 
+pub(crate) mod borrows;
+pub(crate) mod errors;
 mod opening;
-mod var;
+pub(crate) mod var;
 
 use std::any::Any;
 
@@ -17,11 +19,12 @@ use futures_util::future::LocalBoxFuture;
 
 pub use crate::{
     codec::travel::Travel,
-    lang::function::{Encode, Outcome, Start, Started},
+    lang::function::{Codec, Decode, Encode, Outcome, Start, Started},
 };
 use opening::Opening;
 pub use var::Var;
 pub(crate) use var::held;
+use var::{Held, Reading};
 
 use crate::{
     codec::shape::Shapes,
@@ -58,6 +61,8 @@ pub struct Code {
     pub reads: &'static [&'static [u16]],
     /// The names of the variables.
     pub vars: &'static [&'static str],
+    /// For each function with `retry(…)`, by its index: how its `Err`s are stored between attempts.
+    pub retried: &'static [(u16, Codec)],
 }
 
 /// The result of a state of the glue.
@@ -76,6 +81,8 @@ pub struct Types {
     pub shapes: Vec<fn(&mut Shapes)>,
     /// The types of the answers that the workflow waits for.
     pub answers: Vec<AnswerType>,
+    /// The variables with a part that is advanced as an iterator.
+    pub advanced: &'static [u16],
 }
 
 impl Step {
@@ -91,6 +98,18 @@ impl Step {
 /// The state of the glue that runs nothing and returns its types.
 pub const SHAPES: u16 = u16::MAX;
 
+/// States the type of a value. It comes from the machine, whose type is an error if the workflow function has errors.
+/// Then rustc reports no mismatch here, and the user reads each error once.
+#[derive(Clone, Copy)]
+pub struct Typed;
+
+impl Typed {
+    /// The value, coerced to `T`.
+    pub fn of<T>(self, value: T) -> T {
+        value
+    }
+}
+
 /// The input of a state.
 pub(crate) enum Input {
     /// The outcome of a call, or the run's input.
@@ -99,11 +118,6 @@ pub(crate) enum Input {
     Failed(Failed),
     /// The encoded outcomes of the branches of a fan-in, in branch order.
     Branches(Vec<Bytes>),
-}
-
-enum Held {
-    Here { value: Box<dyn Any + Send>, encode: fn(&dyn Any, &str) -> Result<Value, Fault> },
-    Encoded(Value),
 }
 
 /// The state of one run of the glue.
@@ -165,6 +179,11 @@ impl Machine {
         }
     }
 
+    /// What the glue states the types of values with.
+    pub fn typed(&self) -> Typed {
+        Typed
+    }
+
     /// The state to run.
     pub fn state(&self) -> u16 {
         self.state.0
@@ -197,8 +216,8 @@ impl Machine {
     }
 
     /// The outcomes of the branches of a fan-in.
-    pub fn branches<T>(&mut self, returned: &Var<T>) -> Result<Vec<T>, Fault> {
-        self.take_branches()?.iter().map(|bytes| (returned.decode)(bytes, "a branch's outcome")).collect()
+    pub fn branches<T>(&mut self, returned: &Var<'_, T>) -> Result<Vec<T>, Fault> {
+        self.take_branches()?.iter().map(|bytes| returned.decode(bytes)).collect()
     }
 
     /// The encoded outcomes of branches with different types.
@@ -210,34 +229,27 @@ impl Machine {
     }
 
     /// One of the outcomes that [`take_branches`](Machine::take_branches) returned.
-    pub fn branch<T>(&self, branches: &[Bytes], index: usize, returned: &Var<T>) -> Result<T, Fault> {
+    pub fn branch<T>(&self, branches: &[Bytes], index: usize, returned: &Var<'_, T>) -> Result<T, Fault> {
         let bytes = branches.get(index).ok_or_else(|| Fault::Poison("a branch is missing".to_owned()))?;
-        (returned.decode)(bytes, "a branch's outcome")
+        returned.decode(bytes)
     }
 
     /// The outcome of a [`race!`](crate::race). All its branches return the same type.
-    pub fn winner<T>(&mut self, returned: &Var<T>) -> Result<T, Fault> {
+    pub fn winner<T>(&mut self, returned: &Var<'_, T>) -> Result<T, Fault> {
         match &self.take_branches()?[..] {
-            [bytes] => (returned.decode)(bytes, "a branch's outcome"),
+            [bytes] => returned.decode(bytes),
             _ => Err(Fault::Poison("a race has another number of winners than one".to_owned())),
         }
     }
 
     /// Takes a variable out of the machine, or reads it from an enclosing fan-out.
-    pub fn take<T>(&mut self, var: &Var<T>) -> Result<T, Fault> {
+    pub fn take<T>(&mut self, var: &Var<'_, T>) -> Result<T, Fault> {
         let held = match self.vars.iter().position(|(index, _)| *index == var.index) {
             Some(at) => self.vars.swap_remove(at).1,
             None => Held::Encoded(self.shared(var.index)?),
         };
-        let value = match held {
-            Held::Here { value, .. } => return Ok((var.release)(value)),
-            Held::Encoded(value) => value,
-        };
-        let name = self.name(var.index);
-        let not_fetched = || Fault::Poison(format!("`{name}` was not fetched before the glue ran"));
-        let mut taken = (var.decode)(value.bytes().ok_or_else(not_fetched)?, name)?;
-        (var.resume)(&mut taken, &value, self.turns.last().copied().unwrap_or(0));
-        Ok(taken)
+        let turn = self.turns.last().copied().unwrap_or(0);
+        (var.take)(held, Reading { name: self.name(var.index), turn, copies: var.copies })
     }
 
     /// Finds a variable in the enclosing fan-outs, innermost first.
@@ -257,13 +269,13 @@ impl Machine {
     }
 
     /// Passes a variable to the next state without encoding it.
-    pub fn pass<T>(&mut self, var: &Var<T>, value: T) {
+    pub fn pass<T>(&mut self, var: &Var<'_, T>, value: T) {
         self.forget(var.index);
-        self.vars.push((var.index, Held::Here { value: (var.hold)(value), encode: var.encode_held }));
+        self.vars.push((var.index, (var.hold)(value, self.name(var.index))));
     }
 
     /// Encodes a variable so that it can travel.
-    pub fn keep<T>(&mut self, var: &Var<T>, value: &T) -> Result<(), Fault> {
+    pub fn keep<T>(&mut self, var: &Var<'_, T>, value: &T) -> Result<(), Fault> {
         self.forget(var.index);
         let value = (var.encode)(value, self.name(var.index))?;
         self.vars.push((var.index, Held::Encoded(value)));
@@ -355,18 +367,14 @@ impl Machine {
             if !live.contains(&index.0) {
                 continue;
             }
-            let value = match held {
-                Held::Here { value, encode } => encode(&*value, self.name(index))?,
-                Held::Encoded(value) => value,
-            };
-            vars.push((index, value));
+            vars.push((index, held.into_value(self.name(index))?));
         }
         vars.sort_unstable_by_key(|(index, _)| *index);
         Ok(vars)
     }
 
     /// Ends the innermost branch, or the run, with a value.
-    pub fn give_back<T>(&mut self, returned: &Var<T>, value: T) -> Result<Step, Fault> {
+    pub fn give_back<T>(&mut self, returned: &Var<'_, T>, value: T) -> Result<Step, Fault> {
         self.vars.clear();
         let value = (returned.encode)(&value, "a returned value")?;
         Ok(Step::Next(Continuation::Return(value)))
@@ -374,7 +382,7 @@ impl Machine {
 
     /// Ends the run, or a branch whose fan-in waits for the first `Ok` branches. Records whether the value is
     /// an `Err`.
-    pub fn end<T>(&mut self, returned: &Var<T>, value: T, is_err: fn(&T) -> bool) -> Result<Step, Fault> {
+    pub fn end<T>(&mut self, returned: &Var<'_, T>, value: T, is_err: fn(&T) -> bool) -> Result<Step, Fault> {
         let is_err = is_err(&value);
         let step = self.give_back(returned, value)?;
         Ok(if is_err { step.into_err() } else { step })

@@ -13,6 +13,8 @@ pub(crate) mod mailbox;
 pub mod plain;
 #[doc(hidden)]
 pub mod private;
+#[cfg(feature = "testing")]
+pub(crate) mod rig;
 pub mod state;
 pub mod untyped;
 pub mod wait;

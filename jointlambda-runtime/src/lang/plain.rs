@@ -16,7 +16,10 @@ use futures_util::{
     stream::{FuturesUnordered, StreamExt},
 };
 
-use crate::{error::Failed, lang::wait::Span};
+use crate::{
+    error::Failed,
+    lang::wait::{Span, within},
+};
 
 mod together;
 
@@ -141,8 +144,8 @@ impl<T, F: Future<Output = Result<T, Failed>>> Caught<F> {
     /// outage of its cloud, or many retries. A later outcome is dropped.
     pub fn within(self, time: impl Span) -> Construct<impl Future<Output = Result<T, Failed>>> {
         let time = time.span();
-        let in_time = tokio::time::timeout(time, self.future);
-        Construct { future: async move { in_time.await.unwrap_or_else(|_| Err(Failed::of_time(time))) } }
+        let in_time = within(time, self.future);
+        Construct { future: async move { in_time.await.unwrap_or_else(|| Err(Failed::of_time(time))) } }
     }
 }
 
@@ -190,9 +193,9 @@ where
 /// once.
 ///
 /// In a distributed run each branch is a separate chain of functions, and there can be up to 128 branches.
-/// Nothing stops the branches that are too late: they run to their end, and their results are dropped. (The
-/// plain run drops the branches themselves.) If a branch fails because its platform gave up on it, the run
-/// does not fail: the branch counts as one that is not `Ok`.
+/// Once the outcome is decided, the
+/// other branches begin no call and no wait. A function that has begun may finish, and its result is dropped. If a
+/// branch fails because its platform gave up on it, the run does not fail: the branch counts as one that is not `Ok`.
 ///
 /// # Errors
 /// If so many branches are not `Ok` that `k` cannot be reached, the `Err` of the first item, in list order,
@@ -266,18 +269,18 @@ pub(crate) fn check_first(k: usize, branches: usize) {
     );
 }
 
-/// Runs up to twelve different branches at the same time, each a call or an `async` block, and waits for
+/// Runs up to twelve different branches at the same time, each a call, a wait or an `async` block, and waits for
 /// all. Returns their values as a tuple.
 #[macro_export]
 macro_rules! join {
-    ($($branch:expr),+ $(,)?) => { $crate::private::join!($($branch),+) };
+    ($($branch:expr),+ $(,)?) => { $crate::private::join!($(::core::future::IntoFuture::into_future($branch)),+) };
 }
 
 /// [`join!`] for branches that may fail. All branches run to their end. Then it returns `Ok` with the tuple
 /// of their values, or the `Err` of the first branch, in order, that failed.
 #[macro_export]
 macro_rules! try_join {
-    ($($branch:expr),+ $(,)?) => { $crate::private::AllOk::all_ok($crate::private::join!($($branch),+)) };
+    ($($branch:expr),+ $(,)?) => { $crate::private::AllOk::all_ok($crate::join!($($branch),+)) };
 }
 
 /// Redundancy: runs one to twelve different branches at the same time, and returns the first `Ok`. Each
@@ -301,6 +304,31 @@ macro_rules! race {
         let prize = $crate::private::Prize::unclaimed();
         $crate::private::Race::race(($($crate::private::contender(prize, $branch),)+)).await
     }};
+}
+
+/// Waits for the first of up to twelve calls, sleeps and answers, and runs its handler. This is `tokio::select!` with
+/// `biased;`: of arms that are ready at once, the first wins. A workflow may also use `tokio::select!` itself.
+///
+/// The other arms begin no further call. An answer that an arm borrows can be awaited again if it loses.
+///
+/// ```
+/// # use jointlambda_runtime::{select, wait::{callback, sleep}};
+/// # tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(async {
+/// let (_ticket, mut stop) = callback::<()>();
+/// let mut months = 0;
+/// while months < 12 {
+///     select! {
+///         _ = &mut stop => break,
+///         _ = sleep("30 days") => months += 1,
+///     }
+/// }
+/// # assert_eq!(months, 12);
+/// # });
+/// ```
+#[macro_export]
+macro_rules! select {
+    (biased; $($arms:tt)*) => { $crate::private::select! { biased; $($arms)* } };
+    ($($arms:tt)*) => { $crate::private::select! { biased; $($arms)* } };
 }
 
 /// A tuple of `Result`s with one error type.

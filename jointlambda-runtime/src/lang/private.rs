@@ -1,13 +1,15 @@
 //! Everything that generated code may name. Not for users: it changes without notice.
 
 mod batch;
-mod each;
+pub(crate) mod each;
+mod entered;
 mod given;
 mod kind;
 mod place;
 mod program;
 mod race;
 mod residual;
+mod time;
 pub mod word;
 
 use std::{any::Any, future::Future, marker::PhantomData};
@@ -15,8 +17,16 @@ use std::{any::Any, future::Future, marker::PhantomData};
 use bytes::Bytes;
 pub use futures_util::{future::LocalBoxFuture, join};
 pub use inventory;
+pub use tokio::select;
 
-use crate::{codec, lang::machine::held};
+use crate::{
+    codec,
+    error::ErrorChain,
+    lang::machine::{
+        errors::{BoxError, written},
+        held,
+    },
+};
 pub use crate::{
     codec::shape::Shapes,
     definition::{
@@ -27,17 +37,28 @@ pub use crate::{
     lang::{
         answers::AnswerType,
         hash::Hashed,
-        machine::{Code, Machine, Outcome, SHAPES, Start, Step, Travel, Types, Var, Workflow},
+        machine::{
+            Code, Codec, Machine, Outcome, SHAPES, Start, Step, Travel, Types, Var, Workflow,
+            borrows::Copies,
+            errors::{AnyError, Stored},
+            var::{Carried, Witness},
+        },
         plain::AllOk,
-        state::{Init, make, type_made},
-        wait::waited,
+        state::{Init, InitError, make, type_made},
+        wait::{Lend, lend, read, waited},
     },
 };
 pub(crate) use batch::wrong_count;
 pub use batch::{OneOfBatch, one_of_batch, start_batch};
-pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_range, list, next};
+pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_range, next};
+#[cfg(feature = "testing")]
+pub use entered::enter;
+pub use entered::in_tests;
 pub use given::{AnyArgs, AnyBoth, AnyFuture, AnyGiven, Args, Both, Encoded, Given, NoFuture, Nothing};
-pub use kind::{AnyKind, Kind, Number, is_not_shared, is_ordered, is_owned, is_whole, number};
+pub use kind::{
+    AnyKind, ErrorsKeepTheirTypes, Fine, Kind, NotShared, Number, Ordered, Owned, Whole, Wrong,
+    is_not_shared, is_ordered, is_owned, is_whole, may_downcast, number,
+};
 pub use place::{
     AnyPlace, NotSharedByBranches, Place, Scalar, Scalars, Stays, as_it_was, is_no_cell, is_no_lock,
     right_first, stays,
@@ -45,10 +66,64 @@ pub use place::{
 pub use program::{Main, is_program};
 pub use race::{Contender, Prize, Race, contender};
 pub use residual::FromResidual;
+pub use time::{AnyTime, PointInTime, Time};
 
 /// Requires that a type can travel, and returns its shape.
 pub fn travels<T: Travel>() -> fn(&mut Shapes) {
     Shapes::of::<T>
+}
+
+/// Like [`travels`], for what a function returns. That may hold errors of any type.
+pub fn returns<T: Stored<M>, M>() -> fn(&mut Shapes) {
+    Shapes::of::<T::Wire>
+}
+
+/// Requires that the type of an argument holds no error of any type, if an outcome has the same type.
+pub fn sends<T: Stored<M>, M>()
+where
+    M: Argument,
+{
+}
+
+/// The marker of a type that an argument can have.
+#[diagnostic::on_unimplemented(
+    message = "an argument cannot hold an error inside another type",
+    note = "pass the `anyhow::Error` by itself, or convert it with `ErrorChain::new`"
+)]
+pub trait Argument {}
+
+impl Argument for crate::lang::machine::errors::Serde {}
+
+/// What a run ends with if the workflow function returns this type. `ANY_ERROR` is that of its [`Probe`].
+pub trait Returned<const ANY_ERROR: bool> {
+    /// The type itself, with an [`ErrorChain`] in the place of an error of any type.
+    type Output;
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: Travel> Returned<false> for T {
+    type Output = T;
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: Travel, E> Returned<true> for Result<T, E> {
+    type Output = Result<T, ErrorChain>;
+}
+
+/// Takes the workflow function. If that has errors, rustc cannot evaluate this, and the types of [`Sound`] are errors.
+pub const fn compiles<F: Copy>(_: F) -> bool {
+    true
+}
+
+/// Names a type that is an error if the workflow function has errors. rustc reports nothing about values of such a
+/// type, so it does not repeat those errors for the glue.
+pub trait Sound<const COMPILES: bool> {
+    /// The type itself.
+    type Itself;
+}
+
+impl<T> Sound<true> for T {
+    type Itself = T;
 }
 
 /// Names a type that can travel, by way of a trait. For other types, rustc then reports no further errors.
@@ -64,13 +139,26 @@ impl<T: Travel> Travels for T {
 
 /// A variable of the workflow function. This is a function, so that rustc prints our message for a type that
 /// cannot travel.
-pub fn var<T: Travel>(index: u16) -> Var<T> {
-    Var::new(index)
+pub fn var<'a, T: Carried<'a, M>, M>(copies: &'a Copies<'a>, index: u16) -> Witness<'a, T, M> {
+    Witness(Var::new(copies, index), PhantomData)
+}
+
+/// The list of a `for` loop with calls.
+pub fn list<'a, T: Carried<'a, M>, M>(copies: &'a Copies<'a>, index: u16) -> Witness<'a, Each<T>, M> {
+    Witness(T::list(copies, crate::definition::VarIndex(index)), PhantomData)
+}
+
+/// The arm of a `select!` without an `else` that has won.
+///
+/// # Panics
+/// If all arms are disabled, as `tokio::select!` does.
+pub fn selected<T>(arm: Result<T, ()>) -> T {
+    arm.unwrap_or_else(|()| panic!("all branches are disabled and there is no else branch"))
 }
 
 /// The return value of a workflow. [`Workflow`] already requires that it can travel.
-pub fn output<W: Workflow>() -> Var<W::Output> {
-    Var::new(u16::MAX)
+pub fn output<'a, W: Workflow>(copies: &'a Copies<'a>) -> Var<'a, W::Output> {
+    Var::new::<crate::lang::machine::errors::Serde>(copies, u16::MAX)
 }
 
 /// Starts a function.
@@ -110,8 +198,16 @@ where
 }
 
 /// Encodes what a function returned.
-pub fn encoded<T: Travel>(outcome: &(dyn Any + Send)) -> Result<Bytes, Fault> {
-    codec::encode(held::<T>(outcome), "an outcome")
+pub fn encoded<T: Stored<M>, M>(outcome: &(dyn Any + Send)) -> Result<Bytes, Fault> {
+    codec::encode(&written(held::<T>(outcome)), "an outcome")
+}
+
+/// How to store what a function returned.
+pub const fn outcomes<T: Stored<M>, M>() -> Codec {
+    Codec {
+        encode: encoded::<T, M>,
+        decode: |bytes| Ok(Box::new(T::read(codec::decode(bytes, "an outcome")?))),
+    }
 }
 
 /// Distinguishes a `Result` from other types: rustc finds the inherent method before that of [`NeverErr`].
@@ -142,6 +238,16 @@ impl<T, E> Probe<Result<T, E>> {
     }
 }
 
+impl<T> Probe<Result<T, anyhow::Error>> {
+    /// Whether this is a `Result` with an error of any type.
+    pub const ANY_ERROR: bool = true;
+}
+
+impl<T> Probe<Result<T, BoxError>> {
+    /// Whether this is a `Result` with an error of any type.
+    pub const ANY_ERROR: bool = true;
+}
+
 impl<T: Travel> Probe<T> {
     /// How to read answers of this type.
     pub fn answer_type(&self) -> AnswerType {
@@ -151,6 +257,9 @@ impl<T: Travel> Probe<T> {
 
 /// The methods for all other types.
 pub trait NeverErr<T> {
+    /// Always false.
+    const ANY_ERROR: bool = false;
+
     /// Always false.
     fn is_err(&self) -> fn(&T) -> bool {
         |_| false

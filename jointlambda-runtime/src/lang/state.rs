@@ -13,7 +13,10 @@ use tokio::sync::OnceCell;
 
 use crate::{
     error::{Error, Result, message_of},
-    lang::current::CurrentCall,
+    lang::{
+        current::CurrentCall,
+        machine::errors::{AnyError, Errors, Serde},
+    },
 };
 
 type Value = Box<dyn Any + Send + Sync>;
@@ -43,6 +46,10 @@ inventory::collect!(Init);
 /// # Panics
 /// If no function with `#[init]` returns a `T`, or if several do.
 pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
+    #[cfg(feature = "testing")]
+    if let Some(mocked) = crate::lang::rig::state::<T>() {
+        return Ok(mocked);
+    }
     let (cell, call) = (cell_of::<T>(), CurrentCall::of_this_task());
     // Another call may be creating the value at the moment.
     let _making = call.as_ref().filter(|_| !cell.initialized()).map(|call| call.making(type_name::<T>()));
@@ -87,15 +94,39 @@ pub fn type_made<T: 'static, E, F: Future<Output = Result<T, E>>>(_: fn() -> F) 
     TypeId::of::<T>()
 }
 
+/// The error of a function with `#[init]`. `M` is a marker that rustc infers.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no error that a function with `#[init]` can return",
+    note = "return a `jointlambda::Result` or an `anyhow::Result`; `Error::new(text)` makes an error of a text"
+)]
+pub trait InitError<M> {
+    /// Its messages.
+    fn into_error(self) -> Error;
+}
+
+#[diagnostic::do_not_recommend]
+impl<E: Into<Error>> InitError<Serde> for E {
+    fn into_error(self) -> Error {
+        self.into()
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<E: AnyError> InitError<Errors<()>> for E {
+    fn into_error(self) -> Error {
+        self.to_chain().into()
+    }
+}
+
 /// Runs a function with `#[init]`.
-pub fn make<T, E, F>(init: fn() -> F) -> BoxFuture<'static, Result<Value>>
+pub fn make<T, E, F, M>(init: fn() -> F) -> BoxFuture<'static, Result<Value>>
 where
     T: Send + Sync + 'static,
-    E: Into<Error> + 'static,
+    E: InitError<M> + 'static,
     F: Future<Output = Result<T, E>> + Send + 'static,
 {
     Box::pin(async move {
-        let made = init().await.map_err(Into::into)?;
+        let made = init().await.map_err(E::into_error)?;
         Ok(Box::new(made) as Value)
     })
 }

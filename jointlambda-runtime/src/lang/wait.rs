@@ -1,6 +1,8 @@
 //! What a workflow can wait for besides its functions: a time, and answers from outside. In the plain run
 //! these are futures. In a distributed run, the code between calls uses them to say what the run waits for.
 
+mod borrowed;
+
 use std::{
     fmt,
     future::IntoFuture,
@@ -9,24 +11,27 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, future::BoxFuture};
 use jointlambda_providers::{bounds::SLOTS, span};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    backoff,
     codec::{self, travel::Travel},
     error::Fault,
     id::{DeploymentId, RunId, TicketId},
     lang::{answers::shape_of, current::CurrentCall, glue_context::GlueContext, mailbox},
     time::Timestamp,
     wire::{
+        envelope::Watch,
         keys::Keys,
         ticket::{Claims, Ticket},
     },
 };
 
 pub use crate::lang::answers::TimedOut;
+use borrowed::Handle;
+#[doc(hidden)]
+pub use borrowed::{Lend, Lent, lend, read};
 
 /// A span of time: a [`Duration`], or a text such as `"90s"`, `"2h"` or `"3 days"`.
 #[diagnostic::on_unimplemented(
@@ -97,6 +102,10 @@ pub fn now() -> SystemTime {
     if let Some(now) = GlueContext::with(|context| context.now) {
         return UNIX_EPOCH + Duration::from_millis(now);
     }
+    #[cfg(feature = "testing")]
+    if let Some(now) = crate::lang::rig::now() {
+        return now;
+    }
     let skipped = tokio::time::Instant::now().into_std();
     SystemTime::now() + skipped.saturating_duration_since(std::time::Instant::now())
 }
@@ -131,8 +140,9 @@ pub fn sleep(time: impl Span) -> Sleep {
     Sleep { until: Until::After(time.span()), precise: false }
 }
 
-/// Waits until a time, as [`sleep`] does. Does not wait if the time has passed. [`now`] returns the current
-/// time.
+/// Waits until a time, as [`sleep`] does. Does not wait if the time has passed. [`now`] returns the current time.
+///
+/// In a workflow function or a subroutine, `time` may be anything that converts into a `SystemTime`.
 pub fn sleep_until(time: SystemTime) -> Sleep {
     Sleep { until: Until::At(time), precise: false }
 }
@@ -146,17 +156,20 @@ impl IntoFuture for Sleep {
                 Until::After(time) => time,
                 Until::At(time) => time.duration_since(now()).unwrap_or_default(),
             };
-            backoff::pause(time).await;
+            within(time, std::future::pending::<()>()).await;
         })
     }
 }
 
 /// A future answer from outside: see [`callback`].
+///
+/// An arm of [`select!`](crate::select) can borrow it, as `&mut answer`. If that arm loses, the answer can be awaited
+/// again. It is read once: after that, such an arm is never ready, and `.await` panics.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
 #[must_use = "`.await` the answer"]
 pub struct Answer<T> {
-    id: TicketId,
+    id: Handle,
     #[serde(skip)]
     of: PhantomData<fn() -> T>,
 }
@@ -175,7 +188,7 @@ pub struct Answers<T> {
 
 impl<T> fmt::Debug for Answer<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Answer({})", self.id)
+        write!(f, "Answer({})", self.id.ticket)
     }
 }
 
@@ -196,7 +209,7 @@ impl<T> fmt::Debug for Answers<T> {
 /// In a `#[function]`, because only the workflow function waits for answers.
 pub fn callback<T: Travel>() -> (Ticket, Answer<T>) {
     let (id, mut tickets) = make::<T>(1);
-    (tickets.remove(0), Answer { id, of: PhantomData })
+    (tickets.remove(0), Answer { id: Handle::new(id), of: PhantomData })
 }
 
 /// Makes `count` tickets, up to 128, and the answers to wait for: one for each ticket, or only the
@@ -273,7 +286,7 @@ impl<T: Travel> IntoFuture for Answer<T> {
     type Output = T;
     type IntoFuture = BoxFuture<'static, T>;
     fn into_future(self) -> BoxFuture<'static, T> {
-        Box::pin(async move { plain::<T>(self.id, 1).await.remove(0) })
+        Box::pin(async move { plain::<T>(self.id.unread(), 1).await.remove(0) })
     }
 }
 
@@ -289,8 +302,17 @@ impl<A: IntoFuture<IntoFuture: Send, Output: Send> + Send + 'static> IntoFuture 
     type Output = Result<A::Output, TimedOut>;
     type IntoFuture = BoxFuture<'static, Result<A::Output, TimedOut>>;
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { tokio::time::timeout(self.time, self.answer).await.map_err(|_| TimedOut) })
+        Box::pin(async move { within(self.time, self.answer).await.ok_or(TimedOut) })
     }
+}
+
+/// Waits for a future for at most `time`, from now on. A test skips that time, even if its functions use real I/O.
+pub(crate) fn within<F: IntoFuture>(time: Duration, future: F) -> impl Future<Output = Option<F::Output>> {
+    #[cfg(feature = "testing")]
+    let clock = crate::lang::rig::clock();
+    #[cfg(feature = "testing")]
+    let _entered = clock.as_ref().map(tokio::runtime::Handle::enter);
+    tokio::time::timeout(time, future).map(Result::ok)
 }
 
 /// Waits for answers that come to this process.
@@ -333,6 +355,7 @@ pub(crate) struct Asked {
     pub(crate) id: TicketId,
     pub(crate) wanted: u32,
     pub(crate) of: u32,
+    pub(crate) watch: Option<Watch>,
 }
 
 impl Awaited for Sleep {
@@ -348,7 +371,8 @@ impl Awaited for Sleep {
 impl<T: Travel> Awaited for Answer<T> {
     type Output = T;
     fn begin(self) -> Begin {
-        Begin { until: None, asked: Some(Asked { id: self.id, wanted: 1, of: 1 }), precise: false }
+        let asked = Asked { id: self.id.unread(), wanted: 1, of: 1, watch: self.id.last_watch() };
+        Begin { until: None, asked: Some(asked), precise: false }
     }
     fn end(answers: Vec<Bytes>) -> Result<T, Fault> {
         Answers::<T>::end(answers)?.pop().ok_or_else(no_answer)
@@ -358,7 +382,7 @@ impl<T: Travel> Awaited for Answer<T> {
 impl<T: Travel> Awaited for Answers<T> {
     type Output = Vec<T>;
     fn begin(self) -> Begin {
-        let asked = Asked { id: self.id, wanted: self.wanted, of: self.of };
+        let asked = Asked { id: self.id, wanted: self.wanted, of: self.of, watch: None };
         Begin { until: None, asked: Some(asked), precise: false }
     }
     fn end(answers: Vec<Bytes>) -> Result<Vec<T>, Fault> {

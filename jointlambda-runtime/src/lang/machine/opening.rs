@@ -2,6 +2,7 @@
 
 use super::{Machine, Step};
 use crate::{
+    codec,
     definition::NodeIndex,
     error::Fault,
     lang::{
@@ -10,7 +11,7 @@ use crate::{
         wait::{Awaited, Begin, Span, Until, Waited},
     },
     time::Timestamp,
-    wire::envelope::{Continuation, FanIn, Fork, Launch, Limit, Vars, Wait},
+    wire::envelope::{Continuation, FanIn, Fork, Launch, Limit, Value, Vars, Wait},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -27,6 +28,8 @@ pub(super) struct Opening {
     at_once: Option<u32>,
     /// How many branches one invocation brings.
     chunk: Option<u32>,
+    /// Set for a `select!`: the arms that only sleep.
+    sleeps: Option<&'static [usize]>,
 }
 
 impl Machine {
@@ -44,6 +47,7 @@ impl Machine {
             wait: None,
             at_once: None,
             chunk: None,
+            sleeps: None,
         });
         Ok(())
     }
@@ -94,7 +98,8 @@ impl Machine {
         self.open(node, live)?;
         let opening = self.last_opened();
         let ticket = asked.as_ref().map(|asked| asked.id);
-        opening.wait = Some(Wait { until, ticket, precise, ..Wait::default() });
+        let watch = asked.as_ref().and_then(|asked| asked.watch);
+        opening.wait = Some(Wait { until, ticket, precise, watch, ..Wait::default() });
         if let Some(asked) = asked {
             opening.first = Some(asked.wanted as usize);
             opening.branches = vec![Continuation::Answer; asked.of as usize];
@@ -111,7 +116,8 @@ impl Machine {
         }
         let (name, after_s) = (self.definition.name, (until.at(earliest) - deadline).div_ceil(1000));
         Err(Fault::Bound(format!(
-            "a wait of `{name}` would end {after_s} s after the deadline of its run: start runs with a later one, by `deadline` in `jointlambda.toml` or `Options::deadline`"
+            "a wait of `{name}` would end {after_s} s after the deadline of its run: set a later one, \
+             by `#[workflow(deadline = …)]`, `deadline` in the settings, or `Options::deadline`"
         )))
     }
 
@@ -121,6 +127,13 @@ impl Machine {
         self.open(join, live)?;
         self.last_opened().first = Some(first);
         Ok(first > 0)
+    }
+
+    /// [`open`](Machine::open)s a `select!`. `sleeps` are the arms that only sleep.
+    pub fn open_select(&mut self, join: u16, live: &[u16], sleeps: &'static [usize]) -> Result<(), Fault> {
+        self.open(join, live)?;
+        self.last_opened().sleeps = Some(sleeps);
+        Ok(())
     }
 
     /// Ends the first part of a branch's glue. That part began after [`open`](Machine::open), or after the
@@ -148,7 +161,7 @@ impl Machine {
 
     /// Ends the glue with the last fan-out that was opened.
     pub fn close(&mut self) -> Result<Step, Fault> {
-        let Opening { join, turns, vars, branches, first, wait, at_once, chunk } =
+        let Opening { join, turns, vars, mut branches, first, wait, at_once, chunk, sleeps } =
             self.opening.pop().expect("a fan-out is closed after it is opened");
         self.turns.clone_from(&turns);
         let first = first.map(|first| {
@@ -162,11 +175,28 @@ impl Machine {
             (None, Some(size)) => Launch::Chunks(size),
             (None, None) => Launch::AtOnce,
         };
+        keep_first_sleep(&mut branches, sleeps.unwrap_or_default())?;
         let fan_in = match (wait, first) {
+            _ if sleeps.is_some() => FanIn::Select,
             (Some(wait), first) => FanIn::Wait { wait, first },
             (None, Some(first)) => FanIn::FirstOk(first),
             (None, None) => FanIn::All { launch, width: None },
         };
         Ok(Step::Next(Fork { join, turns, vars, branches, fan_in }.into()))
     }
+}
+
+/// Disables all sleeping arms of a `select!` but the one that ends first. One sweep may end several sleeps, in any
+/// order.
+fn keep_first_sleep(arms: &mut [Continuation], sleeps: &[usize]) -> Result<(), Fault> {
+    let end = |&arm: &usize| match &arms[arm] {
+        Continuation::Fork(fork) => Some((fork.fan_in.wait()?.until?, arm)),
+        _ => None,
+    };
+    let mut ends: Vec<_> = sleeps.iter().filter_map(end).collect();
+    ends.sort_unstable();
+    for (_, arm) in ends.into_iter().skip(1) {
+        arms[arm] = Continuation::Err(Value::Inline(codec::encode(&Err::<(), ()>(()), "a disabled arm")?));
+    }
+    Ok(())
 }

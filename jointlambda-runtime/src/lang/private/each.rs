@@ -1,6 +1,7 @@
 //! The list or range of a `for` loop around calls, in a form that travels from turn to turn.
 
 use std::{
+    any::Any,
     collections::VecDeque,
     ops::{Range, RangeInclusive},
     panic::{AssertUnwindSafe, catch_unwind},
@@ -10,8 +11,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codec,
+    codec::shape::Shapes,
+    definition::VarIndex,
     error::{Failed, Fault},
-    lang::machine::{Travel, Var, held},
+    lang::machine::{
+        Travel,
+        borrows::Copies,
+        var::{Carried, Held, Reading, Var, decode, held, released},
+    },
     wire::envelope::{Stored, Value},
 };
 
@@ -30,6 +37,9 @@ pub struct Each<T> {
     /// Where the list is stored, if it was read from there.
     #[serde(skip)]
     stored: Option<Stored>,
+    /// The elements after `items`, if they are kept in their stored form: an `Each` of that form.
+    #[serde(skip)]
+    rest: Option<Box<dyn Any + Send>>,
 }
 
 /// The elements of `items`, no more than a loop may turn: one more shows that it is too long.
@@ -38,7 +48,7 @@ pub struct Each<T> {
 /// panics, this matters only if the loop gets that far.
 pub fn each<I: IntoIterator>(items: I, max_turns: u32) -> Each<I::Item> {
     let mut iterator = items.into_iter();
-    let mut each = Each { items: VecDeque::new(), panic: None, at: 0, stored: None };
+    let mut each = Each { items: VecDeque::new(), panic: None, at: 0, stored: None, rest: None };
     while each.items.len() <= max_turns as usize {
         match catch_unwind(AssertUnwindSafe(|| iterator.next())) {
             Ok(Some(item)) => each.items.push_back(item),
@@ -65,17 +75,65 @@ impl<T> Iterator for Each<T> {
     }
 }
 
-/// The variable of such a list.
-pub fn list<T: Travel>(index: u16) -> Var<Each<T>> {
+/// The variable of a list whose elements serde serialises.
+pub(crate) fn as_it_is<'a, T: Travel>(copies: &'a Copies<'a>, index: VarIndex) -> Var<'a, Each<T>> {
+    let hold = |each, _: &str| hold::<T>(Box::new(each));
+    Var { index, copies, encode: Each::to_travel, hold, take: Each::from_held, shape: Shapes::of::<Each<T>> }
+}
+
+/// The variable of any other list. Its elements are converted to their stored form once, and back one at a time: only
+/// the head of the loop takes the variable, and asks for one element.
+pub(crate) fn converted<'a, T: Carried<'a, M>, M>(
+    copies: &'a Copies<'a>,
+    index: VarIndex,
+) -> Var<'a, Each<T>> {
     Var {
-        encode: Each::to_travel,
-        encode_held: |each, name| held::<Each<T>>(each).to_travel(name),
-        resume: Each::resume,
-        ..Var::new(index)
+        index,
+        copies,
+        encode: |each, name| match &each.rest {
+            Some(rest) => held::<Each<T::Wire>>(&**rest).to_travel(name),
+            None => each.to_wire(name)?.to_travel(name),
+        },
+        hold: |mut each, name| match each.rest.take() {
+            Some(rest) => hold::<T::Wire>(rest),
+            None => each.to_wire(name).map_or_else(Held::Broken, |wire| hold::<T::Wire>(Box::new(wire))),
+        },
+        take: |held, reading| {
+            let mut rest = Each::<T::Wire>::from_held(held, reading)?;
+            let items = rest.next().map(|wire| T::read(wire, reading.copies)).into_iter().collect();
+            Ok(Each { items, panic: None, at: 0, stored: None, rest: Some(Box::new(rest)) })
+        },
+        shape: Shapes::of::<Each<T::Wire>>,
     }
 }
 
+fn hold<T: Travel>(each: Box<dyn Any + Send>) -> Held {
+    Held::Here(each, |each, name| held::<Each<T>>(each).to_travel(name))
+}
+
 impl<T> Each<T> {
+    fn to_wire<'a, M>(&self, name: &str) -> Result<Each<T::Wire>, Fault>
+    where
+        T: Carried<'a, M>,
+    {
+        let items = self.items.iter().map(|item| codec::decode(&item.encode(name)?, name));
+        let items = items.collect::<Result<_, _>>()?;
+        Ok(Each { items, panic: self.panic.clone(), at: self.at, stored: None, rest: None })
+    }
+
+    fn from_held(held: Held, Reading { name, turn, .. }: Reading<'_>) -> Result<Self, Fault>
+    where
+        Self: Travel,
+    {
+        let value = match held {
+            Held::Here(each, _) => return Ok(released(each)),
+            held => held.into_value(name)?,
+        };
+        let mut each: Self = decode(&value, name)?;
+        each.resume(&value, turn);
+        Ok(each)
+    }
+
     fn to_travel(&self, name: &str) -> Result<Value, Fault>
     where
         Self: Travel,

@@ -12,10 +12,13 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::AllOk;
 use crate::{
     codec,
-    error::{ARGS, Error, Fault},
+    error::{ARGS, Error, ErrorChain, Fault},
     lang::{
-        machine::Var,
-        wait::{Awaited, Begin, Sleep, Span, Waited, sleep},
+        machine::{
+            Var,
+            errors::{AnyError, BoxError},
+        },
+        wait::{Awaited, Begin, Lent, Sleep, Span, Waited, sleep},
     },
 };
 
@@ -59,6 +62,26 @@ impl<T: AllOk> Given<T> {
     }
 }
 
+impl<T> Given<Result<T, anyhow::Error>> {
+    /// What a run ends with.
+    ///
+    /// # Errors
+    /// The messages of the error.
+    pub fn returned(self) -> Result<T, ErrorChain> {
+        self.0.map_err(|error| error.to_chain())
+    }
+}
+
+impl<T> Given<Result<T, BoxError>> {
+    /// What a run ends with.
+    ///
+    /// # Errors
+    /// The messages of the error.
+    pub fn returned(self) -> Result<T, ErrorChain> {
+        self.0.map_err(|error| error.to_chain())
+    }
+}
+
 impl Given<Sleep> {
     /// The wait itself.
     pub fn slept(self) -> Sleep {
@@ -69,6 +92,13 @@ impl Given<Sleep> {
 impl<T: IntoFuture> Given<T> {
     /// The future to wait for.
     pub fn future(self) -> T {
+        self.0
+    }
+}
+
+impl<T> Given<Lent<T>> {
+    /// The wait itself.
+    pub fn future(self) -> Lent<T> {
         self.0
     }
 }
@@ -84,6 +114,11 @@ impl<T: Span> Given<T> {
 pub trait AnyGiven<T>: Sized {
     /// The value itself.
     fn value(self) -> T;
+    /// What a run ends with: the value itself.
+    fn returned(self) -> T {
+        self.value()
+    }
+
     /// Continues with the value.
     fn branch(self) -> ControlFlow<Nothing, T> {
         ControlFlow::Continue(self.value())
@@ -204,9 +239,9 @@ fn no_wait() -> Fault {
 
 /// The results of two branches of a `race!`. They have one type, but each branch may leave a part of it open:
 /// `Err(late)` does not say which type an `Ok` would have.
-pub struct Both<'a, A, B>(pub &'a Var<A>, pub &'a Var<B>);
+pub struct Both<'a, 'b, A, B>(pub &'a Var<'b, A>, pub &'a Var<'b, B>);
 
-impl<T> Both<'_, T, T> {
+impl<T> Both<'_, '_, T, T> {
     /// Requires that both have one type.
     pub fn agree(&self) {}
 }
@@ -217,4 +252,4 @@ pub trait AnyBoth {
     fn agree(&self) {}
 }
 
-impl<A, B> AnyBoth for Both<'_, A, B> {}
+impl<A, B> AnyBoth for Both<'_, '_, A, B> {}

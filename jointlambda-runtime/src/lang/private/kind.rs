@@ -14,7 +14,12 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::each::Each;
-use crate::lang::machine::Var;
+use crate::lang::machine::{
+    Var,
+    borrows::{Borrows, Texts},
+    errors::{Errors, Serde},
+    var::{Borrowing, Witness},
+};
 
 /// The result of a check of a variable's type `T`.
 pub struct Kind<K, T>(pub(super) PhantomData<fn() -> (K, T)>);
@@ -68,9 +73,9 @@ pub fn is_ordered<K: Ordered<T>, T>(_: Kind<K, T>) {}
 
 /// Whether a type `T` owns what it holds.
 #[diagnostic::on_unimplemented(
-    message = "`{T}` borrows, so it cannot live across a call",
-    label = "a borrow cannot travel",
-    note = "make it owned: `.to_owned()`, `.to_string()`, or `String` for a list of texts; a text that is in a `let` by itself can stay as it is"
+    message = "`{T}` holds a borrow in a form that cannot live across a call",
+    label = "a borrow travels by itself, or in an `Option`, a `Vec` or a pair",
+    note = "make it owned: `.to_owned()`, `.to_string()`"
 )]
 pub trait Owned<T> {}
 
@@ -86,6 +91,9 @@ pub trait Locked {}
 
 impl<T> Locked for Mutex<T> {}
 impl<T> Locked for RwLock<T> {}
+impl<T: Locked> Locked for &T {}
+#[diagnostic::do_not_recommend]
+impl NotShared<&Unknown> for Wrong {}
 
 /// Borrows that serde can deserialise, as long as the input lives.
 pub trait Borrowed {}
@@ -152,7 +160,7 @@ impl<T> Number<T> {
     }
 }
 
-impl<T> Var<T> {
+impl<T> Var<'_, T> {
     /// States that a value has the variable's type.
     pub fn is(&self, _: &T) {}
 
@@ -164,50 +172,128 @@ impl<T> Var<T> {
 
 // rustc finds these methods before those of `AnyKind`.
 
-impl<T: Locked> Var<T> {
+impl<T: Locked> Var<'_, T> {
     /// The type can be changed while it is shared.
     pub fn sharing(&self) -> Kind<Wrong, T> {
         Kind(PhantomData)
     }
 }
 
-impl<T: Borrowed> Var<T> {
+impl<T: Borrowed> Witness<'_, T, Serde> {
     /// The type borrows.
     pub fn ownership(&self) -> Kind<Wrong, T> {
         Kind(PhantomData)
     }
 }
 
-impl<T: Borrowed> Var<Each<T>> {
+impl<T: Borrowed> Witness<'_, Each<T>, Serde> {
     /// The elements borrow.
     pub fn ownership(&self) -> Kind<Wrong, T> {
         Kind(PhantomData)
     }
 }
 
-impl<T> Var<RangeInclusive<T>> {
+impl<T> Var<'_, RangeInclusive<T>> {
     /// The type forgets that it has ended.
     pub fn memory(&self) -> Kind<Wrong, RangeInclusive<T>> {
         Kind(PhantomData)
     }
 }
 
-impl<K, V, S> Var<HashMap<K, V, S>> {
+impl<K, V, S> Var<'_, HashMap<K, V, S>> {
     /// Each process has an order of its own.
     pub fn order(&self) -> Kind<Wrong, HashMap<K, V, S>> {
         Kind(PhantomData)
     }
 }
 
-impl<T, S> Var<HashSet<T, S>> {
+impl<T, S> Var<'_, HashSet<T, S>> {
     /// Each process has an order of its own.
     pub fn order(&self) -> Kind<Wrong, HashSet<T, S>> {
         Kind(PhantomData)
     }
 }
 
+impl<K, V, S> Var<'_, &HashMap<K, V, S>> {
+    /// Each process has an order of its own.
+    pub fn order(&self) -> Kind<Wrong, HashMap<K, V, S>> {
+        Kind(PhantomData)
+    }
+}
+
+impl<T, S> Var<'_, &HashSet<T, S>> {
+    /// Each process has an order of its own.
+    pub fn order(&self) -> Kind<Wrong, HashSet<T, S>> {
+        Kind(PhantomData)
+    }
+}
+
+impl<'a, T: Borrows<'a, A>, A> Witness<'a, T, Borrowing<A>> {
+    /// Decides the marker where two would fit: to trait selection, `&str` seems to be an owned type, too.
+    pub fn mark(&self) {}
+}
+
+impl<'a, T: Borrows<'a, A>, A> Witness<'a, Each<T>, Borrowing<A>> {
+    /// Like [`mark`](Self::mark), for the list of a loop.
+    pub fn mark_list(&self) {}
+}
+
+impl<'a, T: Borrows<'a, Texts>> Witness<'a, T, Borrowing<Texts>> {
+    /// Like [`mark`](Self::mark), for a borrow of what only seems to be owned.
+    pub fn mark_texts(&self) {}
+}
+
+impl<'a, T: Borrows<'a, Texts>> Witness<'a, Each<T>, Borrowing<Texts>> {
+    /// The same, for the list of a loop.
+    pub fn mark_list_of_texts(&self) {}
+}
+
+// A type that cannot travel has no marker, so it gets here too, and has no second error.
+impl<T, A> Witness<'_, T, Errors<A>> {
+    /// Only the messages of an error are stored, so what else it holds does not matter.
+    pub fn sharing(&self) -> Kind<Fine, ()> {
+        Kind(PhantomData)
+    }
+
+    /// The type holds an error that loses its type when it is stored.
+    pub fn errors(&self) -> Kind<Wrong, ()> {
+        Kind(PhantomData)
+    }
+}
+
+/// Whether a workflow's errors keep their types.
+#[diagnostic::on_unimplemented(
+    message = "a downcast cannot find an error's type after a call: an `anyhow::Error` or a boxed error keeps only its messages",
+    label = "this depends on the type of an error",
+    note = "return your own `enum` with `#[derive(Serialize, Deserialize)]` from the function, and `match` on that"
+)]
+pub trait ErrorsKeepTheirTypes {}
+
+#[diagnostic::do_not_recommend]
+impl ErrorsKeepTheirTypes for Fine {}
+
+/// Checks the result of [`AnyKind::errors`].
+pub fn may_downcast<K: ErrorsKeepTheirTypes>(_: Kind<K, ()>) {}
+
 /// What all other types get.
 pub trait AnyKind<T> {
+    /// The marker is known.
+    fn mark(&self) {}
+
+    /// The marker is known.
+    fn mark_list(&self) {}
+
+    /// The marker is known.
+    fn mark_texts(&self) {}
+
+    /// The marker is known.
+    fn mark_list_of_texts(&self) {}
+
+    /// Whether the type holds an error that loses its type.
+    fn errors(&self) -> Kind<Fine, ()> {
+        Kind(PhantomData)
+    }
+
     /// Whether the type can be changed while it is shared.
     fn sharing(&self) -> Kind<Fine, T> {
         Kind(PhantomData)
@@ -226,4 +312,4 @@ pub trait AnyKind<T> {
     }
 }
 
-impl<T> AnyKind<T> for Var<T> {}
+impl<T> AnyKind<T> for Var<'_, T> {}

@@ -35,11 +35,11 @@ type PollBranch<F, T, E> = fn(Pin<&mut F>, &mut Context<'_>) -> Poll<Result<T, E
 
 /// Checks the result type of a branch of a [`race!`](crate::race). The check is only here, so that rustc
 /// reports an error once, at the branch.
-pub fn contender<F, T, E>(_: Prize<T, E>, branch: F) -> Contender<F, T, E>
+pub fn contender<F, T, E>(_: Prize<T, E>, branch: F) -> Contender<F::IntoFuture, T, E>
 where
-    F: Future<Output = Result<T, E>>,
+    F: IntoFuture<Output = Result<T, E>>,
 {
-    Contender { branch, poll: F::poll }
+    Contender { branch: branch.into_future(), poll: Future::poll }
 }
 
 /// A tuple of [`Contender`]s.

@@ -1,0 +1,115 @@
+//! What a test puts around the functions of a workflow, in the direct call and in distributed runs alike: mocks, a
+//! record of the calls, and a runtime with real I/O. It applies to the thread of the test.
+
+use std::{
+    any::{Any, TypeId},
+    cell::RefCell,
+    future::poll_fn,
+    ops::ControlFlow,
+    pin::pin,
+    rc::Rc,
+    sync::Arc,
+    time::SystemTime,
+};
+
+use bytes::Bytes;
+use tokio::runtime::Handle;
+
+use crate::{error::Fault, lang::hooks::Subscription, wire::ticket::Ticket};
+
+/// What a function holds while it runs.
+pub type Running = Option<Box<dyn Send + Sync>>;
+
+/// Replaces a function. It takes the tuple of the arguments.
+pub type Mock = Arc<dyn Fn(Box<dyn Any>) -> Box<dyn Any> + Send + Sync>;
+
+/// What is around functions in a test.
+pub trait Rig {
+    /// A function begins, with these encoded arguments. Breaks with its mock, if it has one.
+    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Running>;
+
+    /// The workflow has made a ticket.
+    fn ticket(&self, ticket: &Ticket);
+
+    /// The value that replaces that of an `#[init]`.
+    fn state(&self, ty: TypeId) -> Option<&'static (dyn Any + Send + Sync)>;
+
+    /// The runtime with real I/O and the one with virtual time, if functions use the first.
+    fn runtimes(&self) -> Option<(Handle, Handle)>;
+
+    /// The time of the direct call, if the test sets it.
+    fn now(&self) -> Option<SystemTime>;
+}
+
+thread_local! {
+    static RIG: RefCell<Option<Rc<dyn Rig>>> = const { RefCell::new(None) };
+}
+
+/// Uses a rig on this thread, until the returned value is dropped.
+pub fn use_rig(rig: Rc<dyn Rig>) -> Subscription {
+    RIG.set(Some(rig));
+    Subscription::until(|| RIG.set(None))
+}
+
+fn rig() -> Option<Rc<dyn Rig>> {
+    RIG.with_borrow(Clone::clone)
+}
+
+/// The first statement of a function. Breaks if a mock runs in its place.
+pub fn enter(
+    function: &'static str,
+    args: &dyn Fn() -> Result<Bytes, Fault>,
+) -> ControlFlow<Mocked, Running> {
+    let Some((rig, Ok(args))) = rig().map(|rig| (rig, args())) else { return ControlFlow::Continue(None) };
+    rig.enter(function, &args).map_break(|mock| Mocked { mock, args })
+}
+
+/// A call of a function that has a mock.
+pub struct Mocked {
+    mock: Mock,
+    /// The encoded arguments.
+    pub args: Bytes,
+}
+
+impl Mocked {
+    /// Calls the mock.
+    ///
+    /// # Panics
+    /// If it is the mock of another function with the same name.
+    pub fn call<A: 'static, R: 'static>(&self, args: A) -> R {
+        *(self.mock)(Box::new(args)).downcast().expect("the mock is that of another function")
+    }
+
+    /// Keeps a value for ever, because only `'static` borrows can reach a mock.
+    pub fn leak<T>(&self, value: T) -> &'static T {
+        Box::leak(Box::new(value))
+    }
+}
+
+pub(crate) fn ticket(ticket: &Ticket) {
+    rig().inspect(|rig| rig.ticket(ticket));
+}
+
+pub(crate) fn state<T: 'static>() -> Option<&'static T> {
+    rig()?.state(TypeId::of::<T>())?.downcast_ref()
+}
+
+pub(crate) fn now() -> Option<SystemTime> {
+    rig()?.now()
+}
+
+/// The runtime with virtual time, if code may run in the context of another one.
+pub(crate) fn clock() -> Option<Handle> {
+    Some(rig()?.runtimes()?.1)
+}
+
+/// Polls user code on this thread, but lets its sockets, timers and tasks belong to the runtime with real I/O.
+pub async fn with_io<F: Future>(future: F) -> F::Output {
+    let io = rig().and_then(|rig| Some(rig.runtimes()?.0));
+    let mut future = pin!(future);
+    poll_fn(|context| {
+        let _entered = io.as_ref().map(Handle::enter);
+        future.as_mut().poll(context)
+    })
+    .await
+}
