@@ -139,7 +139,9 @@ pub use jointlambda_macros::workflow;
 /// - `#[workflow(…)] async fn`, exactly one, calls them. Its keys are `home` (the cloud of the run rows,
 ///   default the first), `max_turns` (of one loop, default 10,000), `max_branches` (of one fan-out, default
 ///   100,000), `max_calls` (at one place, below, default 1,000,000), `version = "2"` (a text of up to 64
-///   bytes that makes another definition, below), and `callbacks = public` (a URL for answers, below).
+///   bytes that makes another definition, below), `callbacks = public` (a URL for answers, below), and
+///   `deadline = "400d"` (how long a run may take; default 7 days).
+/// - An `async fn` without an attribute may make calls and wait, too: it is a [subroutine](#subroutines).
 /// - Any other item (types, helpers, `use`) stays as it is.
 ///
 /// In the workflow function:
@@ -153,6 +155,7 @@ pub use jointlambda_macros::workflow;
 /// | `first_ok(k, list, async \|x\| …).await?` | redundancy: a branch for each element, then the `Vec` of the first `k` that are `Ok`, in order; an `Err` as soon as `k` cannot be reached |
 /// | `race!(f(a), async { … })?` | the same for different branches: the first that is `Ok` |
 /// | `if`, `match`, `let … else` | a choice |
+/// | `select! { y = f(a) => …, () = sleep("1h") => … }` | whichever comes first, and then its handler |
 /// | `loop`, `while`, `for` | a loop |
 /// | `match f(x).await { Err(e) => undo(e).await, … }` | error handling |
 /// | `match catch(f(x)).await { Err(failed) => undo(…).await, … }` | the same for a panic, a timeout or a crash |
@@ -166,8 +169,8 @@ pub use jointlambda_macros::workflow;
 /// In the repository, `examples/basics` has a program of up to 40 lines for each construct, to begin with.
 ///
 /// Which branches of `first_ok` or `race!` are the first is decided once, and everything that
-/// follows sees the same ones; another run, or the plain run, may pick others. Nobody stops the
-/// rest: their functions run to the end, and what they return is dropped. A branch whose platform
+/// follows sees the same ones; another run, or the plain run, may pick others. The other branches then begin
+/// no call and no wait. A function that has begun may finish, and its result is dropped. A branch whose platform
 /// gives up on it fails no run; it counts as one that is not `Ok`. When `k` cannot be reached, the
 /// outcome is the `Err` of the first branch, in order, of those that had ended; only if all of these
 /// failed does the failure go further, to the next such branch around, or to the run. A `first_ok`
@@ -184,7 +187,7 @@ pub use jointlambda_macros::workflow;
 ///   into the rest of the `timeout`, assuming that it takes as long as the last one, it runs in the same
 ///   execution, and the wait is billed. Otherwise the execution ends, nothing is billed, and a sweep starts
 ///   the next attempt, up to a minute late.
-/// - After the last attempt, the last `Err` of that execution is the outcome. If there was no `Err`, the call
+/// - After the last attempt, the last `Err` is the outcome. If there was no `Err`, the call
 ///   fails. The same happens if the next attempt would come after the run's deadline. If the process crashes,
 ///   the attempt does not count: the platform repeats it.
 /// - There are no more retries once the outcome is decided elsewhere, or the run is cancelled.
@@ -213,14 +216,14 @@ pub use jointlambda_macros::workflow;
 ///
 /// All of these can be nested, with ordinary code between the calls. That code runs in the function whose
 /// result it uses, before the commit. It need not be deterministic, and must not block. Nothing is ever
-/// replayed. A variable that is used after a call travels to where it is used, so it must be owned, and
-/// implement `Serialize` and `Deserialize`.
+/// replayed. A variable that is used after a call travels to where it is used, so it must implement
+/// `Serialize` and `Deserialize`, or be a [borrow](#borrows) of such a value, or an [error](#errors).
 ///
 /// The distributed run gives the same result as plain Rust, or the compiler refuses the code. It refuses:
 ///
 /// - names that hide a function of the workflow, or `fan_out` and the like, where these are called;
 /// - calls in macros that may not evaluate them. Calls are allowed in `format!`, `vec!`, `assert!` and others
-///   of `std`, and in `join!`, `try_join!` and `race!`. In other macros, a `break` or `continue` of a loop
+///   of `std`, and in `join!`, `try_join!`, `race!` and `select!`. In other macros, a `break` or `continue` of a loop
 ///   with calls needs a label, because the macro may contain a loop;
 /// - variables that can be changed while they are shared (`Mutex`, `RefCell`, atomics) and live across a
 ///   call: each function and branch would change its own. A `Mutex` or an atomic that is inside a tuple or a type of
@@ -238,7 +241,8 @@ pub use jointlambda_macros::workflow;
 ///
 /// A value travels as serde writes it, and the compiler does not see what serde leaves out. After a call, a
 /// `HashMap` or `HashSet` inside something has another order (a `BTreeMap` keeps its own), two `Arc`s of one value are two
-/// values, a `RangeInclusive` inside another value starts again even if it had ended, a skipped field has its
+/// values, a `RangeInclusive` inside another value starts again even if it had ended (a workflow that iterates one
+/// across calls is refused when the program starts), a skipped field has its
 /// default, and `Drop` has run for the copy that stayed behind. So a type's `Deserialize` must restore what
 /// its `Serialize` wrote. A debug build reports most types that do not, where such a value is made. (Serde
 /// itself loses an `i128` or `u128` in a type that is `untagged`, has a `tag`, or is `flatten`ed.)
@@ -338,6 +342,7 @@ pub use jointlambda_macros::workflow;
 ///     async fn double(x: u64) -> u64 { 2 * x }
 /// }
 /// ```
+#[doc = include_str!("ordinary.md")]
 #[doc = include_str!("waiting.md")]
 #[doc = include_str!("pure.md")]
 #[doc = include_str!("chunks.md")]
@@ -412,10 +417,12 @@ pub use jointlambda_local::{
     embedded::{Embedded, EmbeddedError},
 };
 pub use jointlambda_runtime::{
-    Client, Cloud, Error, Failed, Fusion, Options, Result, RunError, StartError, Status, Travel, Workflow,
+    Client, Cloud, Error, ErrorChain, Failed, Fusion, Options, Result, RunError, StartError, Status, Travel,
+    Workflow,
     current::{CurrentCall, call},
     envelope::Failure,
     id::RunId,
+    select,
     state::state,
 };
 /// ```
@@ -506,6 +513,18 @@ pub mod runs {
     };
 }
 
+/// The rules that the compiler checks for a workflow. Its errors name these items. They are not for use in programs,
+/// and may change in any release.
+pub mod rules {
+    pub use jointlambda_runtime::private::{
+        AllOk, AnyTime, Argument, Carried, ErrorsKeepTheirTypes, Fine, FromResidual, InitError, Lend,
+        Machine, Main, NotShared, NotSharedByBranches, Ordered, Owned, PointInTime, Returned, Scalars, Stays,
+        Stored, Travels, Whole, Wrong, contender, encoded, is_no_cell, is_no_lock, is_not_shared, is_ordered,
+        is_owned, is_program, is_whole, lend, list, make, may_downcast, outcomes, read, returns, right_first,
+        sends, start, start_batch, start_unless, stays, travels, type_made, var, word,
+    };
+}
+
 #[doc(hidden)]
 pub mod private;
 
@@ -517,7 +536,7 @@ pub use self::deprecated::*;
 /// Everything that a workflow's file needs, including the functions and macros of the language: `use
 /// jointlambda::prelude::*;`.
 pub mod prelude {
-    pub use jointlambda_macros::init;
+    pub use jointlambda_macros::{function, init};
     pub use jointlambda_runtime::{
         Answer, Answers, Cloud, Error, Failed, Result, Ticket, TimedOut, join,
         plain::{catch, fan_out, first_ok, try_fan_out},

@@ -65,6 +65,7 @@ pub(crate) struct WorkflowArgs {
     pub(crate) max_calls: Option<WithSpan<u64>>,
     pub(crate) version: Option<WithSpan<String>>,
     pub(crate) public_callbacks: Option<WithSpan<()>>,
+    pub(crate) deadline_ms: Option<WithSpan<u64>>,
 }
 
 /// A cloud that a key may name.
@@ -143,6 +144,7 @@ const WORKFLOW: &[Key] = &[
     key("max_calls", "max_calls = 1000000"),
     key("version", "version = \"2\""),
     key("callbacks", "callbacks = public"),
+    key("deadline", "deadline = \"400d\""),
 ];
 
 pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> FunctionArgs {
@@ -179,6 +181,7 @@ pub(crate) fn workflow(args: TokenStream, diagnostics: &mut Diagnostics) -> Work
                 workflow.max_branches = entry.value("a whole number", value::whole, diagnostics);
             }
             "max_calls" => workflow.max_calls = entry.value("a whole number", value::whole, diagnostics),
+            "deadline" => workflow.deadline_ms = entry.value(value::DURATION, value::duration, diagnostics),
             "version" => workflow.version = entry.value("a text", value::text, diagnostics),
             _ => workflow.public_callbacks = entry.value("`public`", value::public, diagnostics),
         }

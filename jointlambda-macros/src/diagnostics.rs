@@ -87,6 +87,17 @@ impl Diagnostics {
         self.hides_body
     }
 
+    /// Adds the errors of another pass.
+    pub(crate) fn add(&mut self, mut other: Diagnostics) {
+        self.errors.append(&mut other.errors);
+        self.hides_body |= other.hides_body;
+    }
+
+    /// Whether the user's tokens are wrong in a way that rustc reports.
+    pub(crate) fn is_left_to_rustc(&self) -> bool {
+        self.left_to_rustc
+    }
+
     /// How many errors there are.
     pub(crate) fn len(&self) -> usize {
         self.errors.len()

@@ -21,7 +21,7 @@ use std::fmt::Write;
 
 use crate::{
     lower::{Lowered, NodeKind},
-    model::{Batch, Cloud, Model, Workflow},
+    model::{Batch, Cloud, Model, Subroutine, Workflow},
 };
 
 /// The tables of the glue that the runtime uses.
@@ -78,6 +78,9 @@ fn sources(text: &mut String, model: &Model) {
     _ = writeln!(text, "bounds {max_turns} {max_branches} {max_calls}");
     _ = writeln!(text, "version {version:?}");
     _ = writeln!(text, "workflow {} {}", normal::signature(sig), normal::block(body));
+    for Subroutine { sig, body, .. } in &model.subroutines {
+        _ = writeln!(text, "subroutine {} {}", normal::signature(sig), normal::block(body));
+    }
     for function in &model.functions {
         let placement = &function.placement;
         _ = writeln!(text, "function {} on {}", normal::signature(&function.sig), placement.on);

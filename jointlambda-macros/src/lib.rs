@@ -14,17 +14,20 @@ use quote::quote;
 
 mod attr;
 mod diagnostics;
+mod entered;
 mod expand;
 mod fallback;
 mod hash;
 mod init;
 mod lower;
 mod model;
+mod params;
 mod parse;
 mod plain;
 mod resolve;
 mod scan;
 mod source;
+mod subroutines;
 mod suggest;
 mod validate;
 mod value;
@@ -53,6 +56,19 @@ pub fn workflow(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
 #[proc_macro_attribute]
 pub fn init(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     init::expand(&args.into(), item.into()).into()
+}
+
+/// Marks a function that runs separately. It has a meaning only inside a `#[workflow_mod]`, which removes it.
+#[proc_macro_attribute]
+pub fn function(_: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    let mut diagnostics = Diagnostics::new();
+    diagnostics.error(
+        Span::call_site(),
+        "`#[function]` is outside of the module with `#[workflow_mod]`, or in a module inside it\n\
+         help: move the function directly into that module; its body may call code from anywhere",
+    );
+    let (item, errors) = (TokenStream::from(item), diagnostics.into_errors());
+    quote!(#item #(#errors)*).into()
 }
 
 /// How the items are given.
@@ -114,9 +130,15 @@ fn expand_items(input: TokenStream, mut diagnostics: Diagnostics) -> TokenStream
         return quote!(#input #(#errors)*);
     }
     let mut source = parse::parse(input, &mut diagnostics);
-    plain::call_batches_with_one(&mut source);
-    validate::validate(&source, &mut diagnostics);
+    plain::rewrite(&mut source);
+    if !validate::validate(&source, &mut diagnostics) {
+        return fallback::fallback(&source, diagnostics);
+    }
     if !diagnostics.is_empty() {
+        // A wrong key does not hide the mistakes in the body.
+        if let Ok(Err(more)) = catch_unwind(AssertUnwindSafe(|| expand_valid(&source))) {
+            diagnostics.add(more);
+        }
         return fallback::fallback(&source, diagnostics);
     }
     // From here on the items are known. So after a panic they are emitted without our attributes.

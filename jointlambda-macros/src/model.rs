@@ -25,14 +25,25 @@ pub(crate) struct Model {
     pub(crate) helpers: Vec<String>,
     /// The methods that are declared in the block, and never change what they are called on.
     pub(crate) reading_methods: BTreeSet<String>,
+    /// The methods that are declared in the block, and advance an iterator in a field.
+    pub(crate) advancing_methods: BTreeSet<String>,
     /// The names of macros that are imported, and are not jointlambda's as one would think.
     pub(crate) foreign_macros: Vec<String>,
+    /// The `async fn`s that are inlined into the workflow function.
+    pub(crate) subroutines: Vec<Subroutine>,
+    /// The names of the `fn`s beside them that downcast an error, or call one that does.
+    pub(crate) downcasting: BTreeSet<String>,
 }
 
 impl Model {
     /// The position of the function of that name.
     pub(crate) fn function(&self, name: &Ident) -> Option<usize> {
         self.by_name.get(&name.to_string()).copied()
+    }
+
+    /// The position of the subroutine of that name.
+    pub(crate) fn subroutine(&self, name: &Ident) -> Option<usize> {
+        self.subroutines.iter().position(|subroutine| subroutine.sig.ident == *name)
     }
 }
 
@@ -58,8 +69,18 @@ pub(crate) struct Function {
     pub(crate) placement: Placement,
 }
 
+/// An `async fn` without an attribute that makes calls or waits.
+#[derive(Clone, Debug)]
+pub(crate) struct Subroutine {
+    pub(crate) sig: Signature,
+    pub(crate) params: Vec<Param>,
+    /// `()` when the signature gives none.
+    pub(crate) output: Type,
+    pub(crate) body: Block,
+}
+
 /// One parameter; never `self`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Param {
     pub(crate) pat: Pat,
     pub(crate) ty: Type,
@@ -136,6 +157,8 @@ pub(crate) struct Workflow {
     pub(crate) version: Option<String>,
     /// `callbacks = public`.
     pub(crate) public_callbacks: bool,
+    /// `deadline = "…"`.
+    pub(crate) deadline_ms: Option<u64>,
 }
 
 impl Workflow {

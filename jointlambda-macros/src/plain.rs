@@ -1,38 +1,55 @@
-//! Rewrites calls of batch functions in the emitted workflow function. `f` takes a `Vec`, so `f(t)` becomes a
-//! call with a `Vec` of one element. Everything else stays as written, token for token.
+//! Rewrites two kinds of calls in the emitted workflow function and its subroutines. A batch function takes a `Vec`, so
+//! `f(t)` becomes a call with a `Vec` of one element. The argument of `sleep_until` is converted. Everything else stays
+//! as written, token for token.
 //!
-//! This module works on tokens. So it finds calls inside `join!` and other macros, too, and keeps the spans.
-//! It reports nothing.
+//! This module works on tokens. So it finds calls inside `join!` and other macros, too, and keeps the spans. It reports
+//! nothing.
 
 use std::collections::HashSet;
 
-use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
+use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use quote::quote_spanned;
 
-use crate::source::{Item, Role, Source};
+use crate::{
+    source::{Declares, Item, OtherItem, Role, Source},
+    subroutines::is_call,
+    value::between_commas,
+};
 
-/// Rewrites the tokens that are emitted for the workflow function.
-pub(crate) fn call_batches_with_one(source: &mut Source) {
+/// Rewrites the tokens that are emitted for the workflow function and its subroutines.
+pub(crate) fn rewrite(source: &mut Source) {
     let batches = source.functions().filter(|(_, args)| args.batch.is_some());
     let batches: HashSet<String> = batches.map(|(item, _)| item.sig.ident.to_string()).collect();
-    if batches.is_empty() {
-        return;
-    }
     for item in &mut source.items {
-        if let Item::Function(item) = item
-            && let Role::Workflow(_) = item.role
-        {
-            let mut tokens: Vec<TokenTree> = std::mem::take(&mut item.tokens).into_iter().collect();
-            if let Some(TokenTree::Group(body)) = tokens.last_mut() {
-                *body = regrouped(body, &batches);
+        let tokens = match item {
+            Item::Function(item) if matches!(item.role, Role::Workflow(_)) => &mut item.tokens,
+            Item::Other(OtherItem { declares: Some(Declares::Fn { ident, .. }), tokens })
+                if source.subroutines.iter().any(|subroutine| subroutine.sig.ident == *ident) =>
+            {
+                tokens
             }
-            item.tokens = tokens.into_iter().collect();
+            _ => continue,
+        };
+        let mut trees: Vec<TokenTree> = std::mem::take(tokens).into_iter().collect();
+        if let Some(TokenTree::Group(body)) = trees.last_mut() {
+            *body = regrouped(body, rewritten(body.stream(), &batches));
         }
+        *tokens = trees.into_iter().collect();
     }
 }
 
-fn regrouped(group: &Group, batches: &HashSet<String>) -> Group {
-    let mut new = Group::new(group.delimiter(), rewritten(group.stream(), batches));
+/// The argument of `sleep_until`, converted into the type that it takes.
+pub(crate) fn converted(time: &TokenStream) -> TokenStream {
+    let span = syn::spanned::Spanned::span(time);
+    quote_spanned!(span=> {
+        #[allow(unused_imports)]
+        use ::jointlambda::private::AnyTime as _;
+        ::jointlambda::private::Time(#time).converted()
+    })
+}
+
+fn regrouped(group: &Group, content: TokenStream) -> Group {
+    let mut new = Group::new(group.delimiter(), content);
     new.set_span(group.span());
     new
 }
@@ -42,42 +59,40 @@ fn rewritten(tokens: TokenStream, batches: &HashSet<String>) -> TokenStream {
     let mut out = TokenStream::new();
     for (at, token) in tokens.iter().enumerate() {
         match token {
-            TokenTree::Ident(name) if is_call(&tokens, at, name, batches) => {
+            TokenTree::Ident(name) if batches.contains(&name.to_string()) && is_call(&tokens, at) => {
                 let text = name.to_string();
-                out.extend(quote_spanned! {name.span()=>
-                    ::jointlambda::private::one_of_batch(#text, #name).call
-                });
+                out.extend(
+                    quote_spanned!(name.span()=> ::jointlambda::private::one_of_batch(#text, #name).call),
+                );
             }
-            TokenTree::Group(group) => out.extend([TokenTree::Group(regrouped(group, batches))]),
+            TokenTree::Group(group) => {
+                let mut content = rewritten(group.stream(), batches);
+                if group.delimiter() == Delimiter::Parenthesis
+                    && is_sleep_until(&tokens[..at])
+                    && between_commas(content.clone()).len() == 1
+                {
+                    content = converted(&content);
+                }
+                out.extend([TokenTree::Group(regrouped(group, content))]);
+            }
             other => out.extend([other.clone()]),
         }
     }
     out
 }
 
-/// Whether the name at `at` is a batch function that is called there by its bare name, as in `lower`.
-fn is_call(tokens: &[TokenTree], at: usize, name: &Ident, batches: &HashSet<String>) -> bool {
-    let called = matches!(
-        tokens.get(at + 1),
-        Some(TokenTree::Group(group)) if group.delimiter() == Delimiter::Parenthesis
-    );
-    let bare = match at.checked_sub(1).map(|before| &tokens[before]) {
-        Some(TokenTree::Punct(punct)) if punct.as_char() == '.' => is_range(tokens, at - 1),
-        Some(TokenTree::Punct(punct)) => punct.as_char() != ':' || !is_path(tokens, at - 1),
-        Some(TokenTree::Ident(word)) => word != "fn",
-        _ => true,
-    };
-    called && bare && batches.contains(&name.to_string())
-}
-
-/// Whether the `.` at `at` ends `..`.
-fn is_range(tokens: &[TokenTree], at: usize) -> bool {
-    at > 0 && matches!(&tokens[at - 1], TokenTree::Punct(punct) if punct.as_char() == '.')
-}
-
-/// Whether the `:` at `at` ends `::`.
-fn is_path(tokens: &[TokenTree], at: usize) -> bool {
-    at > 0 && matches!(&tokens[at - 1], TokenTree::Punct(punct) if punct.as_char() == ':')
+/// Whether the tokens end with the name `sleep_until`, alone or after `prelude::`.
+fn is_sleep_until(tokens: &[TokenTree]) -> bool {
+    let is =
+        |token: &TokenTree, text: &str| !matches!(token, TokenTree::Group(_)) && token.to_string() == text;
+    match tokens {
+        [.., before, one, other, name] if is(one, ":") && is(other, ":") => {
+            is(name, "sleep_until") && is(before, "prelude")
+        }
+        [.., before, name] => is(name, "sleep_until") && !is(before, ".") && !is(before, "fn"),
+        [name] => is(name, "sleep_until"),
+        [] => false,
+    }
 }
 
 #[cfg(test)]

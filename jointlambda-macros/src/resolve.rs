@@ -7,14 +7,12 @@ use std::collections::HashSet;
 use jointlambda_providers::Needs;
 use proc_macro2::Ident;
 use quote::ToTokens;
-use syn::{
-    Block, FnArg, GenericArgument, PathArguments, ReturnType, Signature, Type, ext::IdentExt, parse_quote,
-};
+use syn::{Block, FnArg, ReturnType, Signature, Type, ext::IdentExt, parse_quote};
 
 use crate::{
     attr::{Choices, FunctionArgs, RetryArgs, WorkflowArgs},
-    lower::{imported_foreign_macros, reading_methods},
-    model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Workflow},
+    lower::{advancing_methods, downcasting, imported_foreign_macros, reading_methods},
+    model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Subroutine, Workflow},
     source::{CloudItem, Declares, FnItem, Source, camel_case},
     value::WithSpan,
 };
@@ -80,6 +78,12 @@ pub(crate) fn resolve(source: &Source, left_out: &HashSet<Ident>) -> Option<Mode
             imported_foreign_macros(&import.tree, &mut foreign_macros);
         }
     }
+    let subroutines = source.subroutines.iter().map(|item| Subroutine {
+        sig: item.sig.clone(),
+        params: params(&item.sig),
+        output: output(&item.sig),
+        body: (*item.block).clone(),
+    });
     Some(Model {
         clouds,
         clouds_named,
@@ -90,6 +94,11 @@ pub(crate) fn resolve(source: &Source, left_out: &HashSet<Ident>) -> Option<Mode
         helpers: helpers.collect(),
         foreign_macros,
         reading_methods,
+        subroutines: subroutines.collect(),
+        downcasting: downcasting(source),
+        advancing_methods: advancing_methods(
+            source.others().filter(|other| other.declares.is_none()).map(|other| other.tokens.clone()),
+        ),
     })
 }
 
@@ -115,6 +124,7 @@ fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Work
         max_calls: value(args.max_calls).unwrap_or(DEFAULT_MAX_CALLS),
         version: value(args.version.clone()),
         public_callbacks: args.public_callbacks.is_some(),
+        deadline_ms: value(args.deadline_ms),
     })
 }
 
@@ -185,17 +195,7 @@ pub(crate) fn longest_ms(retry: &RetryArgs) -> u64 {
 
 /// `T` of `Vec<T>`.
 pub(crate) fn element_of_vec(ty: &Type) -> Option<&Type> {
-    let last = match ty {
-        Type::Path(path) if path.qself.is_none() => path.path.segments.last()?,
-        Type::Group(group) => return element_of_vec(&group.elem),
-        Type::Paren(paren) => return element_of_vec(&paren.elem),
-        _ => return None,
-    };
-    let PathArguments::AngleBracketed(generics) = &last.arguments else { return None };
-    match generics.args.first()? {
-        GenericArgument::Type(element) if last.ident == "Vec" && generics.args.len() == 1 => Some(element),
-        _ => None,
-    }
+    crate::params::argument_of("Vec", ty)
 }
 
 fn params(sig: &Signature) -> Vec<Param> {

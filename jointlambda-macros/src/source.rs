@@ -13,6 +13,8 @@ use crate::attr::{FunctionArgs, WorkflowArgs};
 /// The content of a `workflow!`, in source order.
 pub(crate) struct Source {
     pub(crate) items: Vec<Item>,
+    /// The `async fn`s among the other items that are inlined into the workflow function, as written.
+    pub(crate) subroutines: Vec<syn::ItemFn>,
 }
 
 pub(crate) enum Item {
@@ -154,7 +156,7 @@ impl Item {
     pub(crate) fn emitted(&self) -> TokenStream {
         match self {
             Item::Function(item) => {
-                let tokens = &item.tokens;
+                let tokens = crate::entered::with_first_statement(item);
                 quote::quote!(#[allow(clippy::unused_async)] #tokens)
             }
             other => other.tokens().clone(),

@@ -7,7 +7,7 @@ mod size;
 
 use std::collections::HashSet;
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Group, TokenStream, TokenTree};
 use quote::quote;
 
 use crate::{Form, diagnostics::Diagnostics, expand_block, guarded, parse, resolve, validate};
@@ -35,6 +35,22 @@ fn errors(output: &str) -> usize {
 }
 
 #[track_caller]
+/// Leaves out the statement that the macro adds to each function for tests.
+fn as_written(output: TokenStream) -> TokenStream {
+    let mut tokens: Vec<TokenTree> = output.into_iter().collect();
+    if let Some(at) =
+        tokens.iter().position(|token| matches!(token, TokenTree::Ident(name) if name == "in_tests"))
+    {
+        // `::jointlambda::private::in_tests! { … }`
+        tokens.drain(at - 8..at + 3);
+    }
+    let inside = |token| match token {
+        TokenTree::Group(group) => Group::new(group.delimiter(), as_written(group.stream())).into(),
+        other => other,
+    };
+    tokens.into_iter().map(inside).collect()
+}
+
 fn assert_holds(output: &str, item: TokenStream) {
     assert!(output.contains(&item.to_string()), "`{item}` is not in:\n{output}");
 }
@@ -49,7 +65,7 @@ fn a_panic_becomes_one_error_beside_the_items() {
 
 #[test]
 fn good_input_is_emitted_as_written_without_our_attributes() {
-    let output = expand(good());
+    let output = as_written(expand_block(good(), Form::Items)).to_string();
     assert_eq!(errors(&output), 0, "{output}");
     assert_holds(
         &output,

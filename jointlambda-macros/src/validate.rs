@@ -24,8 +24,9 @@ mod signature;
 /// The longest `version`, in bytes.
 const LONGEST_VERSION: usize = 64;
 
-/// Checks the whole source.
-pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
+/// Checks the whole source. Returns whether the workflow's body can be checked, too: at most keys are wrong.
+pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
+    let before = diagnostics.len();
     one_workflow(source, diagnostics);
     distinct_clouds(source, diagnostics);
     distinct_functions(source, diagnostics);
@@ -33,17 +34,23 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
     free_words(source, diagnostics);
     unconditional(source, diagnostics);
     regions(source, diagnostics);
+    let of_keys = diagnostics.len();
     if a_cloud(source, diagnostics) {
         home(source, diagnostics);
         placement::validate(source, diagnostics);
         batch::validate(source, diagnostics);
     }
-    calls::validate(source, diagnostics);
     bounds(source, diagnostics);
     version(source, diagnostics);
+    let of_keys = diagnostics.len() - of_keys;
+    calls::validate(source, diagnostics);
     for item in source.fns() {
         signature::validate(item, diagnostics);
     }
+    for subroutine in &source.subroutines {
+        signature::subroutine(&subroutine.sig, diagnostics);
+    }
+    diagnostics.len() == before + of_keys && !diagnostics.is_left_to_rustc() && !diagnostics.hides_body()
 }
 
 fn one_workflow(source: &Source, diagnostics: &mut Diagnostics) {
@@ -225,14 +232,13 @@ fn bounds(source: &Source, diagnostics: &mut Diagnostics) {
             ("max_turns", small(args.max_turns)),
             ("max_branches", small(args.max_branches)),
             ("max_calls", args.max_calls.map(|given| (given.value, given.span))),
+            ("deadline", args.deadline_ms.map(|given| (given.value, given.span))),
         ];
         for (key, bound) in bounds {
             if let Some((0, span)) = bound {
                 diagnostics.error(
                     span,
-                    format!(
-                        "`{key}` is 0, so that nothing could run\nhelp: write at least 1, or remove the key"
-                    ),
+                    format!("`{key}` is 0, so that nothing could run\nhelp: write more than that, or remove the key"),
                 );
             }
         }

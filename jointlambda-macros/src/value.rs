@@ -16,7 +16,7 @@ pub(crate) struct WithSpan<T> {
 }
 
 /// The form that [`duration`] reads, in prose.
-pub(crate) const DURATION: &str = "a duration: text of a whole number and `ms`, `s`, `m`, `h` or `d`";
+pub(crate) const DURATION: &str = "a duration: text of a number and a unit from `ms` to `weeks`";
 
 /// `2048`, `2_048`; no suffix.
 pub(crate) fn whole<N: FromStr<Err: Display>>(token: &TokenTree) -> Option<N> {
@@ -120,13 +120,13 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_is_a_whole_number_and_a_unit() {
+    fn a_duration_is_a_text_with_a_unit() {
         assert_eq!(duration(&token("\"500ms\"")), Some(500));
         assert_eq!(duration(&token("\"90s\"")), Some(90_000));
         assert_eq!(duration(&token("\"15m\"")), Some(900_000));
         assert_eq!(duration(&token("\"0s\"")), Some(0));
         assert_eq!(duration(&token("\"2 minutes\"")), Some(120_000));
-        for wrong in ["\"\"", "\"90\"", "\"s\"", "\"1.5s\"", "\"-1s\"", "\"1w\"", "\"5S\"", "90", "x"] {
+        for wrong in ["\"\"", "\"90\"", "\"s\"", "\"-1s\"", "\"1 year\"", "90", "x"] {
             assert_eq!(duration(&token(wrong)), None, "{wrong}");
         }
         assert_eq!(duration(&token("\"18446744073709551615m\"")), None, "overflow");

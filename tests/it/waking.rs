@@ -417,7 +417,7 @@ fn a_wait_that_would_end_after_its_run_is_refused_in_a_line() {
     // The client begins the first wait, and a function begins the second.
     for (name, why) in [("hops", failure::<hops::Hops>(1)), ("asked", failure::<asked::Asked>(()))] {
         let says = format!("a wait of `{name}` would end ");
-        let advice = "after the deadline of its run: start runs with a later one, by `deadline` in";
+        let advice = "after the deadline of its run: set a later one, by `#[workflow(deadline";
         assert!(why.contains(&says) && why.contains(advice) && why.lines().count() == 1, "{why}");
     }
 }

@@ -8,22 +8,12 @@ const FOLDERS: [&str; 5] = ["parse", "signature", "placement", "graph", "types"]
 /// The mistakes with several errors: how many, and why.
 const SEVERAL: &[(&str, usize, &str)] = &[
     ("graph/fan_out_with_named_closure", 2, "the closure and its use are both wrong"),
-    ("graph/several_at_once", 7, "seven mistakes"),
+    ("graph/several_at_once", 6, "six mistakes"),
     ("parse/half_typed_body", 3, "rustc's own, of a body without an end"),
-    ("placement/several_at_once", 5, "five mistakes"),
-    ("signature/generic_lifetime", 2, "the lifetime and its use"),
+    ("placement/several_at_once", 4, "four mistakes"),
     ("signature/receiver", 2, "rustc's own, of `self` outside of an `impl`"),
     ("signature/trait_object", 3, "rustc's own, of a type without a size"),
-    ("types/answer_used_twice", 2, TWICE),
-    ("types/argument_of_wrong_type", 2, TWICE),
-    ("types/arms_of_different_types", 4, TWICE),
-    ("types/batch_called_with_vec", 2, TWICE),
-    ("types/boxed_closure_across_call", 2, "it neither travels nor is it known to be unshared"),
-    ("types/first_ok_number_not_a_number", 2, TWICE),
-    ("types/moved_value", 2, TWICE),
-    ("types/output_of_wrong_type", 2, TWICE),
     ("types/parameter_not_send", 2, "rustc's own, of the function's future"),
-    ("types/question_mark_in_infallible", 2, TWICE),
     (
         "types/text_that_grows_in_place",
         2,
@@ -33,9 +23,6 @@ const SEVERAL: &[(&str, usize, &str)] = &[
     ("types/workflow_returns_any_error", 2, "rustc asks at the type, and for the workflow"),
     ("types/workflow_takes_what_is_not_serialize", 2, "rustc asks at the type, and for the workflow"),
 ];
-
-/// rustc checks the user's expression in the plain function, and again in the generated code.
-const TWICE: &str = "said of the plain function, and of the distributed one";
 
 #[test]
 fn mistakes_are_refused_with_a_message_of_their_own() {

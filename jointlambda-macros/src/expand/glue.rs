@@ -23,9 +23,11 @@ use crate::{
     hash::Tables,
     lower::{
         Arm, Bound, JumpId, List, Lowered, NodeId, Op, Outcomes, Over, RegionId, SeqId, StateId, Target,
-        Turns, Var, VarId, VarSet, arm_of, mentioned_in, of_fork, of_region, read_again, restored_names,
+        Turns, Var, VarId, VarSet, advanced, arm_of, downcast, mentioned_in, of_fork, of_region, read_again,
+        restored_names,
     },
     model::Model,
+    params,
 };
 
 mod numbers;
@@ -63,6 +65,11 @@ fn machine() -> Ident {
     ident("__m")
 }
 
+/// The name of the value that states types. Lowering uses it, too.
+fn typed() -> Ident {
+    ident("__typed")
+}
+
 /// The name of the variable that says whether the run ends with an `Err`.
 fn is_err() -> Ident {
     ident("__is_err")
@@ -84,16 +91,10 @@ impl<'a> Glue<'a> {
 
     /// The glue function.
     pub(super) fn expand(&self) -> TokenStream {
-        let m = machine();
+        let (m, copies, typed) = (machine(), ident("__copies"), typed());
         let vars = self.hoisted.iter().map(|&var| {
-            let (def, witness, index) = (&self.lowered.vars[var], self.witness(var), self.index(var));
-            if def.is_list {
-                return quote_spanned!(def.ident.span()=> let #witness = __private::list(#index););
-            }
-            // If the type cannot travel, rustc reports that and nothing more.
-            let ty = def.ty.as_ref().filter(|ty| !matches!(ty, syn::Type::Infer(_)));
-            let ty = ty.map(super::travelling).map(|ty| quote!(::<#ty>));
-            quote_spanned!(def.ident.span()=> let #witness = __private::var #ty (#index);)
+            let (witness, made) = (self.witness(var), self.new_witness(var));
+            quote!(let #witness = #made;)
         });
         let branches = self.lowered.regions.ids().map(returns);
         let witnesses = self.hoisted.iter().map(|&var| self.witness(var)).chain(branches);
@@ -103,7 +104,12 @@ impl<'a> Glue<'a> {
             let def = &self.lowered.vars[var];
             let span = def.ident.span().resolved_at(Span::mixed_site());
             let witness = ident_at(&self.witness(var), span);
-            let owned = quote_spanned!(span=> __private::is_owned(#witness.ownership()););
+            let mark = if def.is_list {
+                quote!(#witness.mark_list_of_texts(); #witness.mark_list();)
+            } else {
+                quote!(#witness.mark_texts(); #witness.mark();)
+            };
+            let owned = quote_spanned!(span=> #mark __private::is_owned(#witness.ownership()););
             let alone = quote_spanned!(span=> __private::is_not_shared(#witness.sharing()););
             let whole = quote_spanned!(span=> __private::is_whole(#witness.memory()););
             let ordered = read_again.contains(&var);
@@ -111,19 +117,20 @@ impl<'a> Glue<'a> {
             // Only a `mut` range can be exhausted.
             match (&def.user, def.mutable) {
                 (None, _) => owned,
-                (_, false) if def.is_element => alone,
+                (_, false) if def.is_element => quote!(#mark #alone),
                 (_, false) => quote!(#owned #alone #ordered),
                 (_, true) => quote!(#owned #alone #whole #ordered),
             }
         });
         let returns = self.lowered.regions.with_ids().map(|(region, def)| {
             let (witness, workflow) = (returns(region), &self.model.workflow.type_ident);
-            let ty = def.output.as_ref().map(|ty| quote!(::<#ty>));
+            let ty = def.output.as_ref().map(|ty| quote!(::<#ty, _>));
             match def.parent {
-                None => quote!(let #witness = __private::output::<#workflow>();),
+                None => quote!(let #witness = __private::output::<#workflow>(&#copies);),
                 Some(_) => {
                     let none = quote!(u16::MAX);
-                    quote_spanned!(def.span=> let #witness = __private::var #ty (#none);)
+                    let copies = ident_at(&copies, def.span);
+                    quote_spanned!(def.span=> let #witness = __private::var #ty (&#copies, #none);)
                 }
             }
         });
@@ -131,7 +138,12 @@ impl<'a> Glue<'a> {
         let (waits, answers) = (self.waits(), self.answers());
         let states = self.lowered.order.iter().map(|&state| self.state(state));
         let numbers = self.witnesses_of_numbers();
-        let (output, is_err, shapes) = (&self.model.workflow.output, is_err(), ident("__shapes"));
+        let (workflow, is_err, shapes) = (&self.model.workflow.type_ident, is_err(), ident("__shapes"));
+        let marks = self.lowered.regions.ids().skip(1).map(self::returns).collect::<Vec<_>>();
+        let advanced = advanced(self.lowered, &self.model.advancing_methods);
+        let advanced =
+            advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
+        let downcasts = self.downcasts(&copies);
         quote! {
             #[cfg(not(rust_analyzer))]
             #[allow(
@@ -141,6 +153,8 @@ impl<'a> Glue<'a> {
             fn __glue(#m: &mut __private::Machine) -> ::core::result::Result<__private::Step, __private::Fault> {
                 #(#items)*
                 #names
+                let #m: &mut <__private::Machine as __private::Sound<__COMPILES>>::Itself = #m;
+                let (#copies, #typed) = (__private::Copies::default(), #m.typed());
                 #(#vars)*
                 #numbers
                 #(#returns)*
@@ -149,19 +163,42 @@ impl<'a> Glue<'a> {
                 use __private::{
                     AnyArgs as _, AnyBoth as _, AnyFuture as _, AnyGiven as _, AnyKind as _, AnyPlace as _, NeverErr as _,
                 };
-                let #is_err = __private::Probe::<#output>::new().is_err();
+                let #is_err = __private::Probe::<<#workflow as __private::Workflow>::Output>::new().is_err();
                 match #m.state() {
                     #(#states)*
                     __private::SHAPES => {
                         let #shapes = ::std::vec![#(#witnesses.shape()),*];
+                        #(#marks.mark_texts(); #marks.mark();)*
                         #(#kinds)*
-                        let #shapes = __private::Types { shapes: #shapes, answers: #answers };
+                        #downcasts
+                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, advanced: &[#(#advanced),*] };
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
                     _ => #m.unknown_state(),
                 }
             }
         }
+    }
+
+    /// An expression that creates a witness of a variable.
+    fn new_witness(&self, var: VarId) -> TokenStream {
+        let (def, index) = (&self.lowered.vars[var], self.index(var));
+        let copies = ident_at(&ident("__copies"), def.ident.span());
+        if def.is_list {
+            return quote_spanned!(def.ident.span()=> __private::list(&#copies, #index));
+        }
+        let ty = def.ty.as_ref().map(|ty| quote!(::<#ty, _>));
+        quote_spanned!(def.ident.span()=> __private::var #ty (&#copies, #index))
+    }
+
+    /// Refuses a downcast, if a function or a variable has an error that loses its type.
+    fn downcasts(&self, copies: &Ident) -> Option<TokenStream> {
+        let span = downcast(self.model)?.resolved_at(Span::mixed_site());
+        let outputs = self.model.functions.iter().map(|function| &function.output);
+        let outputs = outputs.map(|ty| quote!(__private::var::<#ty, _>(&#copies, 0)));
+        let all = outputs.chain(self.hoisted.iter().map(|&var| self.witness(var).into_token_stream()));
+        let kind = Ident::new("__kind", span);
+        Some(all.map(|witness| quote_spanned!(span=> let #kind = #witness.errors(); __private::may_downcast(#kind);)).collect())
     }
 
     /// The tables that go with the glue.
@@ -246,6 +283,10 @@ impl<'a> Context<'a> {
             Op::Branches { var, from } => self.branches(*var, from),
             Op::Glue(Stmt::Local(local)) if local.init.is_none() && !self.is_used(&local.pat) => {
                 TokenStream::new()
+            }
+            Op::Glue(Stmt::Local(local)) if self.is_ours(local) => {
+                let (pat, value) = self.parts_of(local);
+                quote!(let #pat = #value;)
             }
             Op::Glue(stmt) => {
                 let (glue, number) = (rewrite::stmt(&self, stmt), self.glue.after_let(stmt));
@@ -340,23 +381,24 @@ impl<'a> Context<'a> {
     fn call(self, node: NodeId, function: usize, args: &[syn::Expr], resume: StateId) -> TokenStream {
         let (m, node) = (machine(), index(node));
         let params = &self.glue.model.functions[function].params;
-        let names: Vec<_> = (0..args.len()).map(|i| ident(&format!("__a{i}"))).collect();
-        let lets = args.iter().zip(params).zip(&names).map(|((arg, param), name)| {
-            let (ty, value) = (&param.ty, rewrite::expr(&self, arg));
-            quote_spanned!(arg.span()=> let #name: #ty = #value;)
+        // One statement, so that what the arguments borrow lives until they are encoded.
+        let args = args.iter().zip(params).map(|(arg, param)| {
+            let (ty, typed, value) = (&param.ty, typed(), rewrite::expr(&self, arg));
+            params::sending(ty, quote!(&#typed.of::<#ty>(#value)))
         });
         let live = of_region(self.glue.lowered, &self.glue.lowered.states[resume].live_in, self.region);
-        let (encode, live) = (self.encode(&live), self.indices(&live));
-        let leave = self.leave(quote!(#m.call(#node, #live, __private::Args((#(#names,)*)).encoded())));
-        quote!({ #(#lets)* #encode #leave })
+        let (encode, live, encoded) = (self.encode(&live), self.indices(&live), ident("__args"));
+        let leave = self.leave(quote!(#m.call(#node, #live, #encoded)));
+        quote!({ let #encoded = __private::Args((#(#args,)*)).encoded(); #encode #leave })
     }
 
     fn goto(self, target: Target) -> TokenStream {
         let m = machine();
         let live = of_region(self.glue.lowered, &self.glue.lowered.states[target.state].live_in, self.region);
-        let passed = self.not_encoded(&live).map(|&var| {
-            let (name, witness) = (&self.glue.lowered.vars[var].ident, self.glue.witness(var));
-            quote_spanned!(name.span()=> #m.pass(&#witness, #name);)
+        // The last variable first: it may borrow an earlier one.
+        let passed = self.not_encoded(&live).rev().map(|&var| {
+            let (name, witness) = (&self.glue.lowered.vars[var].ident, self.witness(var));
+            quote_spanned!(name.span()=> #m.pass(&*#witness, #name);)
         });
         let turns = match target.turns {
             Turns::Keep => TokenStream::new(),
@@ -420,8 +462,15 @@ impl<'a> Context<'a> {
             Over::Branches(branches) => {
                 let starts = branches.iter().map(|&branch| start(branch));
                 let frozen = self.frozen(branches);
-                let open = match branches.first() {
-                    Some(&branch) if self.awaits_ok(branch) => quote!(#m.open_first(#node, #live, 1)?;),
+                let arms = branches.iter().map(|&branch| {
+                    self.glue.lowered.regions[self.glue.lowered.seqs[branch].region].only_sleeps
+                });
+                let sleeps = arms
+                    .collect::<Option<Vec<bool>>>()
+                    .map(|arms| (0..arms.len()).filter(move |&arm| arms[arm]));
+                let open = match (branches.first(), sleeps) {
+                    (_, Some(sleeps)) => quote!(#m.open_select(#node, #live, &[#(#sleeps),*])?;),
+                    (Some(&branch), _) if self.awaits_ok(branch) => quote!(#m.open_first(#node, #live, 1)?;),
                     _ => quote!(#m.open(#node, #live)?;),
                 };
                 quote! {
@@ -458,6 +507,12 @@ impl Context<'_> {
     }
 }
 
+/// A value, coerced to its type if that is known.
+fn stated(ty: Option<&syn::Type>, value: TokenStream) -> TokenStream {
+    let typed = typed();
+    ty.map_or_else(|| value.clone(), |ty| quote!(#typed.of::<#ty>(#value)))
+}
+
 fn branch_label(region: RegionId) -> syn::Lifetime {
     syn::Lifetime::new(&format!("'__branch{region}"), Span::mixed_site())
 }
@@ -471,21 +526,21 @@ impl Exits for Context<'_> {
             (false, Some(_)) => quote!(#m.give_back(&#returned, #name)),
             (false, None) => {
                 let is_err = is_err();
-                quote!(#m.end(&#returned, #name, #is_err))
+                quote!(#m.end(&#returned, __private::Given(#name).returned(), #is_err))
             }
         };
         let leave = self.leave(return_code);
-        let ty = region.output.as_ref().map(|ty| quote!(: #ty));
+        let value = stated(region.output.as_ref(), value);
         let counts = region.awaits_ok.then(|| quote!(let __counts = __private::Probe::of(&#name).is_err();));
-        quote!(let #name #ty = #value; #counts #leave)
+        quote!(let #name = #value; #counts #leave)
     }
 
     fn jump(&self, jump: JumpId) -> TokenStream {
         let jump = &self.glue.lowered.jumps[jump];
         let value = jump.value.as_ref().map(|(var, value)| {
             let (var, value) = (&self.glue.lowered.vars[*var], rewrite::expr(self, value));
-            let (name, ty) = (&var.ident, var.ty.as_ref().map(|ty| quote!(: #ty)));
-            quote!(let #name #ty = #value;)
+            let (name, value) = (&var.ident, stated(var.ty.as_ref(), value));
+            quote!(let #name = #value;)
         });
         let goto = self.goto(jump.target);
         quote!(#value #goto)

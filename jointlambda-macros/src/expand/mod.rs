@@ -18,7 +18,8 @@ use syn::{Type, spanned::Spanned};
 
 use crate::{
     lower::Lowered,
-    model::{Function, Model, Workflow},
+    model::{Function, Model, Param, Workflow},
+    params,
 };
 
 /// The text that the hash of the definition is computed from.
@@ -36,6 +37,17 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let tables = glue.tables();
     let definition = tables::expand_definition(model, lowered, &tables);
     let (glue_fn, reads, vars) = (glue.expand(), tables::expand_reads(&tables), &tables.vars);
+    let retried =
+        model.functions.iter().enumerate().filter(|(_, function)| function.placement.retry.attempts > 1);
+    let retried = retried.map(|(at, Function { output, .. })| {
+        let at = tables::index(at);
+        quote_spanned!(output.span()=> (#at, __private::outcomes::<#output, _>()))
+    });
+    let bodies = model.subroutines.iter().map(|subroutine| &subroutine.sig).chain([&model.workflow.sig]);
+    let compile = bodies.map(|sig| {
+        let (name, inferred) = (&sig.ident, sig.inputs.iter().map(|_| quote!(_)));
+        quote!(__private::compiles(#name as fn(#(#inferred),*) -> _))
+    });
     let (implementation, editor) = (expand_impl(model), editor::expand(model));
     quote! {
         #workflow_type
@@ -44,7 +56,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         const _: () = {
             use ::jointlambda::private as __private;
             #[allow(unused_imports)]
-            use __private::AnyArgs as _;
+            use __private::{AnyArgs as _, AnyGiven as _, NeverErr as _};
             #editor
             #checks
             #(#starts)*
@@ -56,7 +68,11 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 functions: &[#(#functions),*],
                 reads: #reads,
                 vars: &[#(#vars),*],
+                retried: &[#(#retried),*],
             };
+            #[cfg(not(rust_analyzer))]
+            #[allow(warnings, clippy::all, trivial_casts)]
+            const __COMPILES: bool = #(#compile)&*;
             #glue_fn
             #implementation
         };
@@ -77,18 +93,34 @@ fn expand_type(model: &Model) -> TokenStream {
 /// Checks that the types that functions take and return can travel. rustc reports each type once, where it is
 /// written. The generated function also gives the shapes of these types.
 fn expand_checks(model: &Model) -> TokenStream {
-    let functions = model.functions.iter().flat_map(|f| f.params.iter().map(|p| &p.ty).chain([&f.output]));
+    let sent =
+        |params: &[Param]| params.iter().map(|param| (params::sent(&param.ty), false)).collect::<Vec<_>>();
+    let functions =
+        model.functions.iter().flat_map(|f| sent(&f.params).into_iter().chain([(f.output.clone(), true)]));
     let workflow = &model.workflow;
     // The trait `Workflow` checks the types that the workflow takes and returns.
-    let ours = workflow.params.iter().map(|p| &p.ty).chain([&workflow.output]);
-    let mut seen: HashSet<&Type> = ours.collect();
-    let types: Vec<_> = functions.filter(|ty| seen.insert(ty)).collect();
+    let mut seen: HashSet<Type> = sent(&workflow.params).into_iter().map(|(ty, _)| ty).collect();
+    seen.insert(workflow.output.clone());
+    let types: Vec<_> = functions.filter(|(ty, _)| seen.insert(ty.clone())).collect();
     let count = types.len();
-    let checks = types.iter().map(|ty| quote_spanned!(ty.span()=> __private::travels::<#ty>()));
+    let checks = types.iter().map(|(ty, is_output)| match is_output {
+        true => quote_spanned!(ty.span()=> __private::returns::<#ty, _>()),
+        false => quote_spanned!(ty.span()=> __private::travels::<#ty>()),
+    });
+    // An argument may have the type of an outcome that was checked before it, and must meet the stricter rule.
+    let outputs: HashSet<&Type> =
+        model.functions.iter().map(|f| &f.output).chain([&workflow.output]).collect();
+    let strict = model.functions.iter().flat_map(|f| &f.params).map(|param| params::sent(&param.ty));
+    let strict = strict
+        .filter(|ty| outputs.contains(ty))
+        .map(|ty| quote_spanned!(ty.span()=> __private::sends::<#ty, _>();));
     quote! {
         #[cfg(not(rust_analyzer))]
         #[allow(warnings, unused, clippy::all)]
-        fn __travel() -> [fn(&mut __private::Shapes); #count] { [#(#checks),*] }
+        fn __travel() -> [fn(&mut __private::Shapes); #count] {
+            #(#strict)*
+            [#(#checks),*]
+        }
     }
 }
 
@@ -104,7 +136,7 @@ fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) 
 /// Decodes the arguments of a function and calls it.
 fn expand_function(function: &Function) -> TokenStream {
     let (ident, output) = (&function.ident, &function.output);
-    let types: Vec<&Type> = function.params.iter().map(|param| &param.ty).collect();
+    let types: Vec<Type> = function.params.iter().map(|param| params::sent(&param.ty)).collect();
     let is_err = quote_spanned! {ident.span()=> {
         #[allow(unused)]
         use __private::NeverErr as _;
@@ -119,28 +151,45 @@ fn expand_function(function: &Function) -> TokenStream {
     }
     let args: Vec<_> = (0..types.len()).map(|i| format_ident!("__a{i}")).collect();
     let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(__args).decoded()?);
+    let call = called(ident, &function.params, &args);
     let start = match &function.placement.retry.unless {
         Some(unless) => quote_spanned! {ident.span()=>
             |__args| {
-                __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #ident(#(#args),*), #unless)
+                __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #unless)
             }
         },
         None => quote_spanned! {ident.span()=>
             |__args| {
-                __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #ident(#(#args),*), #is_err)
+                __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #is_err)
             }
         },
     };
     match function.placement.pure {
-        true => quote_spanned!(ident.span()=> __private::Start::Pure(#start, __private::encoded::<#output>)),
+        true => {
+            quote_spanned!(ident.span()=> __private::Start::Pure(#start, __private::encoded::<#output, _>))
+        }
         false => quote_spanned!(ident.span()=> __private::Start::Call(#start)),
     }
 }
 
+/// The future of a call with what was sent for its parameters. If it borrows, the future owns the copies.
+fn called(function: &Ident, params: &[Param], sent: &[Ident]) -> TokenStream {
+    let args = params.iter().zip(sent).map(|(param, sent)| params::received(&param.ty, sent));
+    match params.iter().all(|param| params::sent(&param.ty) == param.ty) {
+        true => quote_spanned!(function.span()=> #function(#(#args),*)),
+        false => quote_spanned!(function.span()=> async move { #function(#(#args),*).await }),
+    }
+}
+
+/// The type that a run ends with.
+fn output(workflow: &Workflow) -> TokenStream {
+    let ty = &workflow.output;
+    quote_spanned!(ty.span()=> <#ty as __private::Returned<{ __private::Probe::<#ty>::ANY_ERROR }>>::Output)
+}
+
 /// The type of a run's input: the one parameter, or a tuple of all parameters.
 fn input(workflow: &Workflow) -> TokenStream {
-    let types: Vec<_> = workflow.params.iter().map(|param| &param.ty).collect();
-    let types: Vec<_> = types.into_iter().map(travelling).collect();
+    let types: Vec<_> = workflow.params.iter().map(|param| travelling(&params::sent(&param.ty))).collect();
     match &types[..] {
         [ty] => quote!(#ty),
         _ => quote!((#(#types,)*)),
@@ -154,12 +203,13 @@ fn travelling(ty: &Type) -> TokenStream {
 
 fn expand_impl(model: &Model) -> TokenStream {
     let workflow = &model.workflow;
-    let (ident, function, output) = (&workflow.type_ident, &workflow.ident, travelling(&workflow.output));
+    let (ident, function, output) = (&workflow.type_ident, &workflow.ident, output(workflow));
     let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("__a{i}")).collect();
     let (input, pattern) = match &args[..] {
         [arg] => (input(workflow), quote!(#arg)),
         _ => (input(workflow), quote!((#(#args,)*))),
     };
+    let call = called(function, &workflow.params, &args);
     // With these spans, rustc reports an error in a type where that type is written.
     let first = workflow.params.first().map_or_else(Span::call_site, |param| param.ty.span());
     let plain = (quote_spanned!(first=> Self::Input), quote_spanned!(workflow.output.span()=> Self::Output));
@@ -184,7 +234,7 @@ fn expand_impl(model: &Model) -> TokenStream {
                 &__CODE
             }
             fn plain(#pattern: #taken) -> __private::LocalBoxFuture<'static, #given> {
-                ::std::boxed::Box::pin(#function(#(#args),*))
+                ::std::boxed::Box::pin(async move { __private::Given(#call.await).returned() })
             }
         }
     }

@@ -73,7 +73,7 @@ pub(super) fn expand_checks(lowered: &Lowered) -> TokenStream {
         .filter(|(_, user)| seen.insert(user.as_str()) && syn::parse_str::<Ident>(user).is_ok())
         .map(|(var, user)| {
             let name = Ident::new(user, var.ident.span());
-            quote!(let #name @ _ = ();)
+            quote!(match () { #name @ _ => {} })
         })
         .collect();
     if words.is_empty() && constants.is_empty() {

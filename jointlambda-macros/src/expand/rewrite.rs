@@ -9,7 +9,7 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use crate::lower::{JUMP, JumpId, jump_of};
+use crate::lower::{JUMP, JumpId, Word, is_sleep, jump_of};
 
 /// How a piece of glue leaves its state.
 pub(super) trait Exits {
@@ -63,6 +63,12 @@ impl VisitMut for Rewriter<'_> {
             mac.mac.tokens = call.args.to_token_stream();
             *expr = Expr::Macro(mac);
             return;
+        }
+        if let Expr::Call(call) = expr
+            && is_sleep(&call.func) == Some(Word::SleepUntil)
+            && let Some(time) = call.args.first_mut()
+        {
+            *time = Expr::Verbatim(crate::plain::converted(&time.to_token_stream()));
         }
         let Some(exits) = self.exits else { return };
         match expr {

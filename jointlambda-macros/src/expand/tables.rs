@@ -42,7 +42,8 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
     let outline = tokens(&outline(&lowered.outline));
     let (max_turns, max_branches, max_calls) =
         (workflow.max_turns, workflow.max_branches, workflow.max_calls);
-    let public_callbacks = workflow.public_callbacks;
+    let (public_callbacks, longest_wait_ms) = (workflow.public_callbacks, lowered.longest_wait_ms);
+    let deadline_ms = parse(&option(workflow.deadline_ms, |ms| ms.to_string()));
     quote! {
         __private::Definition {
             name: #name,
@@ -60,6 +61,8 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
             max_branches: #max_branches,
             max_calls: #max_calls,
             public_callbacks: #public_callbacks,
+            deadline_ms: #deadline_ms,
+            longest_wait_ms: #longest_wait_ms,
         }
     }
 }
@@ -201,6 +204,7 @@ fn outline_part(part: &Outline) -> String {
             format!("Choice {{ on: {}, arms: {arms} }}", text(on))
         }
         Outline::Loop { head, body } => format!("Loop {{ head: {}, body: {} }}", text(head), outline(body)),
+        Outline::Group { name, body } => format!("Group {{ name: {}, body: {} }}", text(name), outline(body)),
         Outline::Return => "Return".to_owned(),
         Outline::Break { loops } => format!("Break {{ loops: {} }}", index(*loops)),
         Outline::Continue { loops } => format!("Continue {{ loops: {} }}", index(*loops)),

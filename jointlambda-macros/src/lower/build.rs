@@ -9,30 +9,37 @@ use std::collections::BTreeMap;
 
 use proc_macro2::{Ident, Span};
 use quote::format_ident;
-use syn::{Block, Expr, ExprMacro, Local, Pat, Stmt, StmtMacro, parse_quote};
+use syn::{Block, Expr, ExprMacro, Local, Pat, Stmt, StmtMacro, parse_quote, spanned::Spanned};
 
 use super::{
     JUMP, Jump, Lowered, Node, NodeId, NodeKind, Op, Outline, Region, RegionId, Seq, SeqId, State, StateId,
-    Target, Var, VarId, VarSet, format, mentions::Names, rename::Renamed, unwrapped,
+    Target, Var, VarId, VarSet, constructs::selected, format, mentions::Names, rename::Renamed, unwrapped,
 };
-use crate::model::Model;
+use crate::{
+    model::{Model, Param, Subroutine},
+    params,
+};
 
 mod branches;
 mod choices;
 mod drawn;
 mod loops;
 mod operands;
+mod select;
+mod subroutines;
 mod suspends;
 mod waits;
 
 use drawn::drawn_let;
 use loops::Loop;
+pub(super) use operands::is_field;
+pub(super) use select::may_fail;
 use suspends::JumpMarker;
 pub(super) use suspends::{block_suspends, suspends};
 
 /// Builds the machine of a body whose names are unique.
 pub(super) fn build(model: &Model, params: Vec<Pat>, body: &Block, renamed: Renamed) -> Lowered {
-    let Renamed { vars, ambiguous, .. } = renamed;
+    let Renamed { vars, ambiguous, uses, .. } = renamed;
     let mut builder = Builder {
         model,
         names: Names::new(&vars, &ambiguous, &model.reading_methods),
@@ -43,24 +50,23 @@ pub(super) fn build(model: &Model, params: Vec<Pat>, body: &Block, renamed: Rena
         names_used: BTreeMap::new(),
         outline: Vec::new(),
         temporaries: 0,
+        uses,
+        prefix: String::new(),
+        lent: VarSet::new(),
     };
     builder.out.regions.push(Region {
         parent: None,
         output: Some(model.workflow.output.clone()),
         span: model.workflow.ident.span(),
         awaits_ok: false,
+        only_sleeps: None,
     });
     let start = builder.new_state();
     builder.open(start);
     for pat in &params {
         builder.declare(pat);
     }
-    let types = model.workflow.params.iter().map(|param| &param.ty);
-    let (pat, ty) = match &params[..] {
-        [one] => (one.clone(), model.workflow.params[0].ty.clone()),
-        _ => (parse_quote!((#(#params,)*)), parse_quote!((#(#types,)*))),
-    };
-    builder.push(Op::Outcome { pat, ty: Box::new(ty), is_caught: false });
+    builder.input(params);
     builder.stmts(body, Dest::Return);
     builder.out.outline = builder.outline;
     builder.out.names = Names::new(&builder.out.vars, &builder.out.ambiguous, &model.reading_methods);
@@ -87,9 +93,38 @@ struct Builder<'a> {
     names_used: BTreeMap<String, usize>,
     outline: Vec<Outline>,
     temporaries: usize,
+    /// Each use of a subroutine, by the name of its call.
+    uses: BTreeMap<String, Subroutine>,
+    /// What the names of nodes begin with: `pay/` in the subroutine `pay`.
+    prefix: String,
+    /// The variables that stand for `&mut` parameters here.
+    lent: VarSet,
 }
 
 impl Builder<'_> {
+    /// Binds the parameters to the run's input. One that borrows gets a borrow of it.
+    fn input(&mut self, params: Vec<Pat>) {
+        let (mut patterns, mut types, mut borrows) = (Vec::new(), Vec::new(), Vec::new());
+        for (pat, Param { ty, .. }) in params.into_iter().zip(&self.model.workflow.params) {
+            let sent = params::sent(ty);
+            if sent == *ty {
+                patterns.push(pat);
+            } else {
+                let owner = self.temporary(ty.span());
+                let received = params::received(ty, &self.path(owner));
+                patterns.push(binding(&self.out.vars[owner].ident));
+                borrows.push(Op::Glue(parse_quote!(let #pat: #ty = #received;)));
+            }
+            types.push(sent);
+        }
+        let (pat, ty) = match (&patterns[..], &types[..]) {
+            ([pat], [ty]) => (pat.clone(), ty.clone()),
+            _ => (parse_quote!((#(#patterns,)*)), parse_quote!((#(#types,)*))),
+        };
+        self.push(Op::Outcome { pat, ty: Box::new(ty), is_caught: false });
+        borrows.into_iter().for_each(|borrow| self.push(borrow));
+    }
+
     fn new_seq(&mut self) -> SeqId {
         self.out.seqs.push(Seq { ops: Vec::new(), region: self.region })
     }
@@ -143,6 +178,8 @@ impl Builder<'_> {
             ty: None,
             region: self.region,
             borrows: false,
+            borrows_mutably: false,
+            keeps_temporaries: false,
             user: None,
             may_be_constant: false,
             is_element: false,
@@ -198,10 +235,16 @@ impl Builder<'_> {
         expr
     }
 
-    fn node(&mut self, name: &str, kind: NodeKind, span: Span) -> NodeId {
-        let count = self.names_used.entry(name.to_owned()).or_default();
+    /// A name for a node or a subroutine: `name#2` at its second use here.
+    fn numbered(&mut self, name: &str) -> String {
+        let count = self.names_used.entry(format!("{}{name}", self.prefix)).or_default();
         *count += 1;
-        let name = if *count == 1 { name.to_owned() } else { format!("{name}#{count}") };
+        if *count == 1 { name.to_owned() } else { format!("{name}#{count}") }
+    }
+
+    fn node(&mut self, name: &str, kind: NodeKind, span: Span) -> NodeId {
+        let name = self.numbered(name);
+        let name = format!("{}{name}", self.prefix);
         let (next, line) = (Vec::new(), Vec::new());
         self.out.nodes.push(Node {
             name,
@@ -230,6 +273,8 @@ impl Builder<'_> {
 
     fn stmt(&mut self, stmt: &Stmt) {
         match stmt {
+            // A subroutine may be inlined several times.
+            Stmt::Item(item) if !self.prefix.is_empty() && self.out.items.contains(item) => {}
             Stmt::Item(item) => self.out.items.push(item.clone()),
             Stmt::Local(local) => self.local(local),
             Stmt::Expr(expr, _) => self.expr(expr, Dest::Discard),
@@ -284,6 +329,7 @@ impl Builder<'_> {
     /// Lowers an expression whose value goes to `dest`.
     fn expr(&mut self, expr: &Expr, dest: Dest) {
         match unwrapped(expr) {
+            Expr::Return(returned) if self.body_around().is_some() => self.leave_body(returned),
             Expr::Return(returned) => {
                 match &returned.expr {
                     Some(value) => self.expr(value, Dest::Return),
@@ -315,6 +361,7 @@ impl Builder<'_> {
                 self.deliver(glue, dest);
             }
             Expr::If(branch) => self.if_(branch, dest),
+            Expr::Match(branch) if selected(branch).is_some() => self.select(branch, dest),
             Expr::Match(branch) => self.match_(branch, dest),
             Expr::Block(block) if block.label.is_none() => self.block(&block.block, dest),
             Expr::Block(block) => self.labelled(block, dest),

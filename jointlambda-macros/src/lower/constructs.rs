@@ -3,7 +3,8 @@
 
 use proc_macro2::Ident;
 use syn::{
-    Block, Expr, ExprCall, ExprMacro, GenericArgument, Item, PathArguments, PathSegment, Type, UseTree,
+    Block, Expr, ExprCall, ExprIf, ExprMacro, ExprMatch, GenericArgument, Item, PathArguments, PathSegment,
+    Stmt, Type, UseTree,
     visit::{self, Visit},
 };
 
@@ -57,6 +58,7 @@ pub(super) enum Join {
     All,
     Try,
     Race,
+    Select,
 }
 
 /// The most branches of a fan-in that waits only for the first ones. Its branches share one row.
@@ -133,7 +135,7 @@ pub(super) fn is_catch(function: &Expr) -> bool {
 }
 
 /// Whether it is `sleep` or `sleep_until`.
-pub(super) fn is_sleep(function: &Expr) -> Option<Word> {
+pub(crate) fn is_sleep(function: &Expr) -> Option<Word> {
     let name = &named(function)?.ident;
     if name == "sleep" {
         return Some(Word::Sleep);
@@ -160,7 +162,7 @@ pub(super) const TAKING: [&str; 2] = ["within", "first"];
 /// The methods that take an answer out of an `Option` or a list.
 pub(super) const UNPACKING: [&str; 4] = ["expect", "remove", "swap_remove", "unwrap"];
 
-/// Whether the expression is not a branch of `join!` as it is, but would be one as `async { ….await }`.
+/// Whether the expression is a sleep or an answer, as far as its form tells.
 pub(super) fn is_wait(expr: &Expr) -> bool {
     match unwrapped(expr) {
         Expr::Path(_) | Expr::Field(_) => true,
@@ -270,12 +272,41 @@ pub(super) fn is_join(call: &ExprCall) -> Option<Join> {
     join_named(&mac.path)
 }
 
+/// The call with the futures of a parsed `select!`. That is a `match` on this call, with an arm for each future, and
+/// one more for `else`. A future with a condition is in an `if`.
+pub(super) fn selected(matched: &ExprMatch) -> Option<&ExprCall> {
+    match &*matched.expr {
+        Expr::Call(call) if is_join(call) == Some(Join::Select) => Some(call),
+        _ => None,
+    }
+}
+
+/// The condition of an arm of `select!`, if it has one, and its future.
+pub(super) fn guarded(arm: &Expr) -> (Option<&Expr>, &Expr) {
+    match arm {
+        Expr::If(ExprIf { cond, then_branch, else_branch: None, .. }) => match &then_branch.stmts[..] {
+            [Stmt::Expr(future, None)] => (Some(cond), future),
+            _ => (None, arm),
+        },
+        _ => (None, arm),
+    }
+}
+
+/// The place of an answer that an arm of `select!` borrows.
+pub(super) fn lent(future: &Expr) -> Option<&Expr> {
+    match unwrapped(future) {
+        Expr::Reference(reference) if reference.mutability.is_some() => Some(&reference.expr),
+        _ => None,
+    }
+}
+
 /// The construct that a macro's name stands for.
 pub(super) fn join_named(path: &syn::Path) -> Option<Join> {
     match path.segments.last()?.ident.to_string().as_str() {
         "join" => Some(Join::All),
         "try_join" => Some(Join::Try),
         "race" => Some(Join::Race),
+        "select" => Some(Join::Select),
         _ => None,
     }
 }
@@ -283,30 +314,32 @@ pub(super) fn join_named(path: &syn::Path) -> Option<Join> {
 /// Crates whose `try_join!` returns the first error at once, and drops the other branches.
 const FOREIGN_CRATES: [&str; 5] = ["tokio", "futures", "futures_util", "futures_lite", "async_std"];
 
-fn is_leaving(name: &Ident) -> bool {
-    name == "try_join" || name == "race"
+/// Whether a macro of such a crate differs from ours. tokio's `select!` does not.
+fn is_leaving(of: &Ident, name: &Ident) -> bool {
+    name == "try_join" || name == "race" || name == "select_biased" || (name == "select" && of != "tokio")
 }
 
 /// Whether the path of a macro names a `try_join!` or `race!` of the crates in `FOREIGN_CRATES`.
 pub(super) fn is_foreign_macro(path: &syn::Path) -> bool {
     let (first, last) = (path.segments.first(), path.segments.last());
-    first.is_some_and(|first| FOREIGN_CRATES.iter().any(|other| first.ident == *other))
-        && last.is_some_and(|last| is_leaving(&last.ident))
+    first.zip(last).is_some_and(|(first, last)| {
+        FOREIGN_CRATES.iter().any(|other| first.ident == *other) && is_leaving(&first.ident, &last.ident)
+    })
 }
 
 /// Adds the names of `try_join!` and `race!` if a `use` imports them from the crates in `FOREIGN_CRATES`.
 pub(crate) fn imported_foreign_macros(tree: &UseTree, names: &mut Vec<String>) {
-    fn within(tree: &UseTree, names: &mut Vec<String>) {
+    fn within(of: &Ident, tree: &UseTree, names: &mut Vec<String>) {
         match tree {
-            UseTree::Path(path) => within(&path.tree, names),
-            UseTree::Group(group) => group.items.iter().for_each(|tree| within(tree, names)),
-            UseTree::Name(name) if is_leaving(&name.ident) => names.push(name.ident.to_string()),
+            UseTree::Path(path) => within(of, &path.tree, names),
+            UseTree::Group(group) => group.items.iter().for_each(|tree| within(of, tree, names)),
+            UseTree::Name(name) if is_leaving(of, &name.ident) => names.push(name.ident.to_string()),
             _ => {}
         }
     }
     match tree {
         UseTree::Path(path) if FOREIGN_CRATES.iter().any(|other| path.ident == *other) => {
-            within(&path.tree, names)
+            within(&path.ident, &path.tree, names)
         }
         UseTree::Group(group) => group.items.iter().for_each(|tree| imported_foreign_macros(tree, names)),
         _ => {}

@@ -4,7 +4,7 @@
 //! 1. macros are parsed into their arguments, and [`hidden`] and [`items`] make sure that a name means one
 //!    thing;
 //! 2. [`rules`] refuses what only this crate can refuse in the body, with all errors at once;
-//! 3. [`rename`] gives every binding a unique name;
+//! 3. [`rename`] gives every binding a unique name, and each use of a subroutine its own copy of the body;
 //! 4. [`build`] turns control flow around calls into states; everything else stays as written;
 //! 5. [`live`] finds the variables that live across calls;
 //! 6. [`flow`] and [`lines`] find what can follow each call, and which calls run as one instance.
@@ -15,6 +15,7 @@ mod arm;
 mod build;
 mod changes;
 mod constructs;
+mod downcasts;
 mod flow;
 mod format;
 mod hidden;
@@ -29,6 +30,7 @@ mod parts;
 mod rename;
 mod restore;
 mod rules;
+mod subroutines;
 
 use std::collections::BTreeSet;
 
@@ -36,18 +38,22 @@ use proc_macro2::{Ident, Span};
 use syn::{Expr, Item, Local, Pat, Stmt, Type};
 
 pub(crate) use arm::{Arm, arm_of, declared_by, mentioned_in};
-pub(crate) use constructs::{Bound, Wait, Word, imported_foreign_macros, is_word, slept};
+pub(crate) use constructs::{Bound, Wait, Word, imported_foreign_macros, is_sleep, is_word, slept};
+pub(crate) use downcasts::{downcast, downcasting};
 pub(crate) use format::{captures, evaluates};
 pub(crate) use ids::{JumpId, List, NodeId, RegionId, SeqId, StateId, VarId};
 pub(crate) use lines::{Needs, needs};
 pub(crate) use live::{of_fork, of_region};
 pub(crate) use mentions::jump_of;
 pub(crate) use methods::reading_methods;
-pub(crate) use orders::read_again;
+pub(crate) use orders::{advanced, advancing_methods, read_again};
 pub(crate) use parts::partly_moved;
 pub(crate) use restore::restored_names;
 
-use crate::{diagnostics::Diagnostics, model::Model};
+use crate::{
+    diagnostics::Diagnostics,
+    model::{Model, Subroutine},
+};
 
 pub(crate) type VarSet = BTreeSet<VarId>;
 
@@ -73,6 +79,8 @@ pub(crate) struct Lowered {
     pub(crate) words: Vec<(Word, Expr)>,
     /// The types of the answers from outside, each once.
     pub(crate) answers: Vec<Type>,
+    /// The longest wait that is written as a literal, in milliseconds.
+    pub(crate) longest_wait_ms: u64,
     /// The names that mean a variable in one place, and something else in another.
     ambiguous: BTreeSet<String>,
     /// The variables by name.
@@ -205,6 +213,10 @@ pub(crate) struct Var {
     pub(crate) region: RegionId,
     /// Whether it visibly holds a borrow.
     pub(crate) borrows: bool,
+    /// Whether that borrow is mutable.
+    pub(crate) borrows_mutably: bool,
+    /// Whether its value may borrow temporaries of the expression that makes it. They must outlive its `let`.
+    pub(crate) keeps_temporaries: bool,
     /// The name that the user gave it; `None` for a temporary.
     pub(crate) user: Option<String>,
     /// Whether it is a name alone in a pattern that may fail. If there is a constant of that name, this is
@@ -229,6 +241,8 @@ pub(crate) struct Region {
     pub(crate) span: Span,
     /// Whether this is a branch whose fan-in waits only for the first branches that return `Ok`.
     pub(crate) awaits_ok: bool,
+    /// Set for an arm of `select!`: whether the arm only sleeps.
+    pub(crate) only_sleeps: Option<bool>,
 }
 
 #[derive(Debug)]
@@ -290,6 +304,11 @@ pub(crate) enum Outline {
         head: String,
         body: Vec<Outline>,
     },
+    /// The body of a subroutine.
+    Group {
+        name: String,
+        body: Vec<Outline>,
+    },
     Return,
     /// Leaves this many loops.
     Break {
@@ -308,23 +327,38 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     let mut body = model.workflow.body.clone();
     let mut params: Vec<Pat> = model.workflow.params.iter().map(|param| param.pat.clone()).collect();
     let functions = model.functions.iter().map(|function| format::unraw(&function.ident));
-    let callees = functions.chain(constructs::WORDS.map(str::to_owned)).collect();
-    let constants = constants(model, &body);
-
+    let mut subroutines = model.subroutines.clone();
+    let inlined = subroutines.iter().map(|subroutine| format::unraw(&subroutine.sig.ident));
+    let callees = functions.chain(inlined).chain(constructs::WORDS.map(str::to_owned)).collect();
     rules::parse_macros(model, &mut body, diagnostics);
+    subroutines
+        .iter_mut()
+        .for_each(|subroutine| rules::parse_macros(model, &mut subroutine.body, diagnostics));
+    let constants = constants(model, &body, &subroutines);
     let before = diagnostics.len();
     hidden::check(&params, &body, &callees, &constants, diagnostics);
-    items::check(model, &params, &body, diagnostics);
+    for Subroutine { params, body, .. } in &subroutines {
+        let params: Vec<Pat> = params.iter().map(|param| param.pat.clone()).collect();
+        hidden::check(&params, body, &callees, &constants, diagnostics);
+    }
+    items::check(model, &params, &subroutines::beside(&body, &subroutines), diagnostics);
+    let mut longest_wait_ms = 0;
     if diagnostics.len() == before {
-        rules::check(model, &mut body, diagnostics);
+        longest_wait_ms = rules::check(model, None, &mut body, diagnostics);
+        for (at, subroutine) in subroutines.iter_mut().enumerate() {
+            longest_wait_ms =
+                longest_wait_ms.max(rules::check(model, Some(at), &mut subroutine.body, diagnostics));
+        }
+        subroutines::check(model, &body, &subroutines, diagnostics);
     }
     if !diagnostics.is_empty() {
         return None;
     }
-    let renamed = rename::rename(&mut params, &mut body, &callees, &constants);
+    let renamed = rename::rename(&mut params, &mut body, &subroutines, &callees, &constants);
     let is_looked_at = renamed.is_looked_at;
     let mut lowered = build::build(model, params, &body, renamed);
-    lowered.answers = constructs::answers(&body);
+    lowered.answers = constructs::answers(&subroutines::beside(&body, &subroutines));
+    lowered.longest_wait_ms = longest_wait_ms;
     live::analyse(&mut lowered);
     flow::analyse(model, &mut lowered);
     lines::analyse(model, &mut lowered);
@@ -342,13 +376,16 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
 }
 
 /// The names of constants that are visible in the body, as far as this crate can know.
-fn constants(model: &Model, body: &syn::Block) -> BTreeSet<String> {
-    let inside = body.stmts.iter().filter_map(|stmt| match stmt {
+fn constants(model: &Model, body: &syn::Block, subroutines: &[Subroutine]) -> BTreeSet<String> {
+    let bodies = || subroutines.iter().map(|subroutine| &subroutine.body).chain([body]);
+    let params = subroutines.iter().flat_map(|subroutine| &subroutine.params).chain(&model.workflow.params);
+    let matched = rename::constants_in_arms(params.map(|param| &param.pat), bodies());
+    let inside = bodies().flat_map(|body| &body.stmts).filter_map(|stmt| match stmt {
         Stmt::Item(Item::Const(item)) => Some(format::unraw(&item.ident)),
         Stmt::Item(Item::Static(item)) => Some(format::unraw(&item.ident)),
         _ => None,
     });
-    inside.chain(model.constants.iter().cloned()).collect()
+    inside.chain(model.constants.iter().cloned()).chain(matched).collect()
 }
 
 /// The identifier of a single-segment path.

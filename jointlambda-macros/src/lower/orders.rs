@@ -1,14 +1,18 @@
 //! Variables that are read from the first element to the last, and again after a call. A `HashMap` has another order
 //! then, so that what was made of both would not fit together. Only rustc knows which variables are of such a type.
+//!
+//! Also variables that are advanced as iterators: a `RangeInclusive` in one forgets that it has ended.
 
 use std::collections::BTreeSet;
 
+use proc_macro2::TokenStream;
+use quote::ToTokens;
 use syn::{
     Expr, ExprForLoop, ExprMethodCall, Item,
     visit::{self, Visit},
 };
 
-use super::{Lowered, Op, Over, SeqId, StateId, VarSet, flow::jumps_of, unwrapped};
+use super::{Lowered, Op, Over, SeqId, StateId, VarId, VarSet, flow::jumps_of, unwrapped};
 
 /// Methods that go through all elements.
 const IN_ORDER: &[&str] = &[
@@ -27,7 +31,7 @@ const IN_ORDER: &[&str] = &[
 /// The variables that may be read both before and after a call.
 pub(crate) fn read_again(lowered: &Lowered) -> VarSet {
     let states = lowered.states.map(|state| {
-        let mut reading = Reading { lowered, vars: VarSet::new(), next: BTreeSet::new() };
+        let mut reading = Reading::of(lowered);
         reading.seq(state.seq);
         reading
     });
@@ -45,14 +49,76 @@ pub(crate) fn read_again(lowered: &Lowered) -> VarSet {
     again
 }
 
+/// Methods that advance an iterator in place.
+const ADVANCING: &[&str] = &[
+    "all",
+    "any",
+    "by_ref",
+    "find",
+    "find_map",
+    "next",
+    "next_back",
+    "nth",
+    "nth_back",
+    "position",
+    "try_fold",
+    "try_for_each",
+];
+
+/// The variables that are advanced as an iterator, or have a part that is: directly, or by a method in `methods`.
+pub(crate) fn advanced(lowered: &Lowered, methods: &BTreeSet<String>) -> VarSet {
+    let states = lowered.states.iter().map(|state| {
+        let mut reading = Reading::of(lowered);
+        reading.seq(state.seq);
+        reading.receivers
+    });
+    let is_advancing = |method: &String| ADVANCING.contains(&&**method) || methods.contains(method);
+    states
+        .flatten()
+        .filter(|(var, method)| lowered.vars[*var].mutable && is_advancing(method))
+        .map(|(var, _)| var)
+        .collect()
+}
+
+/// The names of the methods in these items that advance an iterator in a field of `self`.
+pub(crate) fn advancing_methods(items: impl Iterator<Item = TokenStream>) -> BTreeSet<String> {
+    let impls = items.filter_map(|item| syn::parse2::<syn::ItemImpl>(item).ok());
+    let methods = impls.flat_map(|item| item.items).filter_map(|item| match item {
+        syn::ImplItem::Fn(method) => Some(method),
+        _ => None,
+    });
+    let advances = |method: &syn::ImplItemFn| {
+        let body = method.block.to_token_stream().to_string().replace(char::is_whitespace, "");
+        body.split("self.").skip(1).any(|after| {
+            let place = after.split('(').next().unwrap_or_default();
+            place.split_once('.').is_some_and(|(_, method)| ADVANCING.contains(&method))
+        })
+    };
+    methods.filter(advances).map(|method| method.sig.ident.to_string()).collect()
+}
+
 /// What a state reads in order, and the states that can follow it.
 struct Reading<'a> {
     lowered: &'a Lowered,
     vars: VarSet,
     next: BTreeSet<StateId>,
+    /// The variables that methods are called on, or on their fields. A `for` over `&mut` counts as `next`.
+    receivers: Vec<(VarId, String)>,
 }
 
-impl Reading<'_> {
+impl<'a> Reading<'a> {
+    fn of(lowered: &'a Lowered) -> Self {
+        Reading { lowered, vars: VarSet::new(), next: BTreeSet::new(), receivers: Vec::new() }
+    }
+
+    fn receives(&mut self, place: &Expr, method: String) {
+        match unwrapped(place) {
+            Expr::Field(field) => self.receives(&field.base, method),
+            Expr::Reference(reference) => self.receives(&reference.expr, method),
+            root => self.receivers.extend(self.lowered.names.of_path(root).map(|var| (var, method))),
+        }
+    }
+
     fn seq(&mut self, seq: SeqId) {
         let lowered = self.lowered;
         for op in &lowered.seqs[seq].ops {
@@ -113,6 +179,7 @@ impl Reading<'_> {
 
 impl<'ast> Visit<'ast> for Reading<'_> {
     fn visit_expr_method_call(&mut self, call: &'ast ExprMethodCall) {
+        self.receives(&call.receiver, call.method.to_string());
         if IN_ORDER.iter().any(|name| call.method == name) {
             self.read(&call.receiver);
         }
@@ -121,6 +188,9 @@ impl<'ast> Visit<'ast> for Reading<'_> {
 
     fn visit_expr_for_loop(&mut self, looped: &'ast ExprForLoop) {
         self.read(&looped.expr);
+        if matches!(unwrapped(&looped.expr), Expr::Reference(to) if to.mutability.is_some()) {
+            self.receives(&looped.expr, "next".to_owned());
+        }
         visit::visit_expr_for_loop(self, looped);
     }
 

@@ -20,12 +20,16 @@ use super::{
     format::{self, unraw},
 };
 
+use crate::model::Subroutine;
+
+mod constants;
 mod macros;
 mod pattern;
 mod value;
 
+pub(super) use constants::constants_in_arms;
 use pattern::Binder;
-use value::{is_borrow, is_name, text_of};
+use value::{is_borrow, is_mutable_borrow, is_name, text_of};
 
 /// The variables of a body whose names are unique.
 pub(super) struct Renamed {
@@ -35,6 +39,8 @@ pub(super) struct Renamed {
     pub(super) ambiguous: BTreeSet<String>,
     /// Whether a macro may look at the name of a variable.
     pub(super) is_looked_at: bool,
+    /// Each use of a subroutine, by the name that its call has now.
+    pub(super) uses: BTreeMap<String, Subroutine>,
 }
 
 /// Renames the variables in the parameters and the body. A call of one of the `callees` always means that
@@ -42,28 +48,32 @@ pub(super) struct Renamed {
 pub(super) fn rename(
     params: &mut [Pat],
     body: &mut Block,
+    subroutines: &[Subroutine],
     callees: &BTreeSet<String>,
     constants: &BTreeSet<String>,
 ) -> Renamed {
     let mut written = BTreeSet::new();
     params.iter().for_each(|param| words(param.to_token_stream(), &mut written));
     words(body.to_token_stream(), &mut written);
+    for Subroutine { sig, body, .. } in subroutines {
+        words(quote::quote!(#sig #body), &mut written);
+    }
     // This pass finds the names that also mean something other than a variable. A second pass is needed only
     // if a variable has such a name, which is rare.
     let before = (params.to_vec(), body.clone());
-    let mut renamer = Renamer::new(&written, callees, constants, BTreeSet::new());
+    let mut renamer = Renamer { subroutines, ..Renamer::new(&written, callees, constants, BTreeSet::new()) };
     renamer.rename_all(params, body);
     let mut other: BTreeSet<String> = renamer.unresolved.union(&renamer.called).cloned().collect();
     other.extend(renamer.contested());
     if renamer.vars.iter().any(|var| other.contains(&unraw(&var.ident))) {
         params.clone_from_slice(&before.0);
         *body = before.1;
-        renamer = Renamer::new(&written, callees, constants, other);
+        renamer = Renamer { subroutines, ..Renamer::new(&written, callees, constants, other) };
         renamer.rename_all(params, body);
     }
     let of_vars: BTreeSet<&String> = renamer.vars.iter().filter_map(|var| var.user.as_ref()).collect();
     let ambiguous = renamer.unresolved.iter().filter(|name| of_vars.contains(name)).cloned().collect();
-    Renamed { ambiguous, is_looked_at: !renamer.looked_at.is_empty(), vars: renamer.vars }
+    Renamed { ambiguous, is_looked_at: !renamer.looked_at.is_empty(), vars: renamer.vars, uses: renamer.uses }
 }
 
 /// Names that do not mean what later passes take them for.
@@ -128,6 +138,8 @@ struct Renamer<'a> {
     /// Whether the visitor is inside a macro that may look at names.
     is_in_macro: bool,
     vars: List<VarId, Var>,
+    subroutines: &'a [Subroutine],
+    uses: BTreeMap<String, Subroutine>,
 }
 
 impl<'a> Renamer<'a> {
@@ -152,6 +164,8 @@ impl<'a> Renamer<'a> {
             looked_at: BTreeSet::new(),
             is_in_macro: false,
             vars: List::default(),
+            subroutines: &[],
+            uses: BTreeMap::new(),
         }
     }
 
@@ -239,6 +253,8 @@ impl<'a> Renamer<'a> {
             ty,
             region: RegionId::WORKFLOW,
             borrows: pat.by_ref.is_some(),
+            borrows_mutably: pat.by_ref.is_some() && pat.mutability.is_some(),
+            keeps_temporaries: false,
             user: Some(name.clone()),
             may_be_constant: false,
             is_element: false,
@@ -246,6 +262,25 @@ impl<'a> Renamer<'a> {
             text: None,
         });
         self.scopes.last_mut().expect("there is a scope").insert(name, ours);
+    }
+
+    /// If this calls a subroutine, gives the call a name of its own, and renames a copy of the subroutine. That sees
+    /// none of the caller's variables.
+    fn inline(&mut self, call: &mut ExprCall) {
+        let Some(name) = super::path_ident(&call.func) else { return };
+        let Some(mut copy) = self.subroutines.iter().find(|one| one.sig.ident == *name).cloned() else {
+            return;
+        };
+        let scopes = std::mem::replace(&mut self.scopes, vec![BTreeMap::new()]);
+        let by_macros = std::mem::replace(&mut self.by_macros, vec![BTreeMap::new()]);
+        for param in &mut copy.params {
+            self.bind_plainly(&mut param.pat);
+        }
+        self.visit_block_mut(&mut copy.body);
+        (self.scopes, self.by_macros) = (scopes, by_macros);
+        let name = Ident::new(&format!("{}__use{}", unraw(name), self.uses.len()), name.span());
+        *call.func = syn::parse_quote!(#name);
+        self.uses.insert(name.to_string(), copy);
     }
 
     /// Visits the condition of an `if` or `while`. The code after it sees the variables of its `let`s.
@@ -295,6 +330,8 @@ impl VisitMut for Renamer<'_> {
 
     fn visit_local_mut(&mut self, local: &mut Local) {
         let borrows = local.init.as_ref().is_some_and(|init| is_borrow(super::unwrapped(&init.expr)));
+        let is_mutable =
+            local.init.as_ref().is_some_and(|init| is_mutable_borrow(super::unwrapped(&init.expr)));
         if let Some(init) = &mut local.init {
             self.visit_expr_mut(&mut init.expr);
             if let Some((_, diverge)) = &mut init.diverge {
@@ -311,6 +348,7 @@ impl VisitMut for Renamer<'_> {
         }
         if let [var] = self.vars.since_mut(before) {
             var.borrows |= borrows;
+            var.borrows_mutably |= is_mutable;
             var.text = text.filter(|_| !var.mutable);
         }
     }
@@ -384,7 +422,8 @@ impl VisitMut for Renamer<'_> {
                 }
                 _ => self.visit_expr_mut(&mut call.func),
             }
-            return call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
+            call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
+            return self.inline(call);
         };
         self.within(&name, |this| this.arguments(&name, call));
     }

@@ -3,6 +3,7 @@
 //! There is one small check for each forbidden thing. rustc sees the same body as a plain function, so these
 //! rules leave to rustc what it explains better.
 
+use proc_macro2::Ident;
 use quote::ToTokens;
 use syn::{
     Attribute, Block, Expr, ExprAsync, ExprAwait, ExprCall, ExprClosure, Item, Local, Stmt, Token,
@@ -14,7 +15,11 @@ use super::{
     constructs::{is_catch, is_fan_out, is_join, is_sleep},
     format::macro_name,
 };
-use crate::{diagnostics::Diagnostics, model::Model, suggest};
+use crate::{
+    diagnostics::Diagnostics,
+    model::{Model, Subroutine},
+    suggest,
+};
 
 mod awaited;
 mod chunks;
@@ -23,6 +28,7 @@ mod lists;
 mod lowered;
 mod macros;
 mod patterns;
+mod select;
 mod waits;
 
 pub(super) use chunks::check_chunks;
@@ -30,12 +36,26 @@ pub(super) use lists::check_changes;
 pub(super) use lowered::check_borrows;
 pub(super) use macros::parse as parse_macros;
 
-/// Checks a body whose macros are parsed.
-pub(super) fn check(model: &Model, body: &mut Block, diagnostics: &mut Diagnostics) {
+/// Checks a body whose macros are parsed: that of the workflow function, or of a subroutine. Returns its longest
+/// literal wait, in milliseconds.
+pub(super) fn check(
+    model: &Model,
+    subroutine: Option<usize>,
+    body: &mut Block,
+    diagnostics: &mut Diagnostics,
+) -> u64 {
     jumps::check(body, diagnostics);
     patterns::check(body, diagnostics);
-    let mut checker = Checker { model, diagnostics, place: Place::Workflow, holds_future: false };
+    let mut checker = Checker {
+        model,
+        diagnostics,
+        place: Place::Workflow,
+        holds_future: false,
+        subroutine: subroutine.map(|at| &model.subroutines[at]),
+        longest_wait_ms: 0,
+    };
     checker.visit_block_mut(body);
+    checker.longest_wait_ms
 }
 
 /// Where in the workflow function an expression is.
@@ -54,6 +74,9 @@ struct Checker<'a> {
     /// Whether a call without `.await` was reported. If later code awaits its future, that is the same
     /// mistake.
     holds_future: bool,
+    /// The subroutine whose body this is.
+    subroutine: Option<&'a Subroutine>,
+    longest_wait_ms: u64,
 }
 
 impl Checker<'_> {
@@ -70,6 +93,12 @@ impl Checker<'_> {
     fn function(&self, callee: &Expr) -> Option<usize> {
         let ident = super::path_ident(callee)?;
         self.model.function(ident)
+    }
+
+    /// The name of the function or subroutine that is called.
+    fn callee(&self, callee: &Expr) -> Option<Ident> {
+        let name = super::path_ident(callee)?;
+        self.model.function(name).or(self.model.subroutine(name)).map(|_| name.clone())
     }
 
     /// The names of the workflow's functions, for a message. `None` if it has none.
@@ -118,6 +147,7 @@ impl VisitMut for Checker<'_> {
                 None => self.call_expr(call),
             },
             Expr::Match(matched) => {
+                self.patterns_of_select(matched);
                 self.visit_expr_mut(&mut matched.expr);
                 for arm in &mut matched.arms {
                     self.attributes(&arm.attrs);
@@ -195,19 +225,24 @@ impl Checker<'_> {
     /// Checks a call that is not awaited.
     fn call_expr(&mut self, call: &mut ExprCall) {
         if let Some(name) = macro_name(call) {
+            if name == "pin" && self.pins(call) {
+                return;
+            }
             if self.place == Place::Workflow {
                 self.macro_arguments(call, &name);
             }
             return call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
         }
-        if let (Some(function), Place::Workflow) = (self.function(&call.func), self.place) {
-            let name = self.model.functions[function].ident.clone();
+        if let (Some(name), Place::Workflow) = (self.callee(&call.func), self.place) {
             self.holds_future = true;
             self.error(
                 &call.func,
-                format!("the call of `{name}` is not awaited\nhelp: write `{name}(…).await`, or run it beside others with `join!`"),
+                format!(
+                    "the call of `{name}` is not awaited\n\
+                 help: write `{name}(…).await`, or write the call inside `join!` or `select!`"
+                ),
             );
-        } else if self.function(&call.func).is_some() {
+        } else if self.callee(&call.func).is_some() {
             if let Place::Inside(place) = self.place {
                 self.error(&call.func, no_calls_in(place));
             }
@@ -221,7 +256,9 @@ impl Checker<'_> {
         } else if let Some(word) = is_sleep(&call.func) {
             let name = word.name();
             self.holds_future = true;
-            self.error(&call.func, format!("`{name}` is not awaited\nhelp: write `{name}(…).await`"));
+            self.error(&call.func, format!("`{name}` is not awaited\n\
+                help: write `{name}(…).await`; for a timer that outlasts a `select!`, write `let due = now() + …;` here, \
+                and `sleep_until(due)` in the arm"));
         } else if self.callback(call) {
             // It stays in the glue like any other code.
         } else if let Expr::Path(path) = &*call.func {

@@ -89,7 +89,7 @@ fn regrouped(delimiter: Delimiter, inner: TokenStream) -> TokenTree {
 
 /// Broken input must not cause a panic, and every whole `async fn` in it must be emitted.
 fn assert_holds_what_is_whole(input: TokenStream) {
-    let output = expand_block(input.clone(), Form::Items).to_string();
+    let output = super::as_written(expand_block(input.clone(), Form::Items)).to_string();
     for item in scan::split(input) {
         let tokens: TokenStream = item.rest.iter().cloned().collect();
         let whole = syn::parse2::<syn::Item>(tokens.clone());

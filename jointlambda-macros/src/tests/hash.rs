@@ -11,7 +11,7 @@ fn hash_text(input: &str) -> String {
     let tokens: TokenStream = input.parse().unwrap_or_else(|error| panic!("{error}: {input}"));
     let mut diagnostics = Diagnostics::new();
     let mut source = parse::parse(tokens, &mut diagnostics);
-    plain::call_batches_with_one(&mut source);
+    plain::rewrite(&mut source);
     validate::validate(&source, &mut diagnostics);
     assert!(diagnostics.is_empty(), "{:?}", diagnostics.into_errors());
     let model = resolve::resolve(&source, &HashSet::new())

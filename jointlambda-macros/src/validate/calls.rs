@@ -32,16 +32,20 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
             let name = ident.to_string();
             // If the body also uses the name in another way, it may be a variable or a local function.
             let Some(role) = names.get(&name).filter(|_| !found.others.contains(&name)) else { continue };
+            let own = &item.sig.ident;
             let (what, instead) = match role {
-                Role::Function(_) => ("a function of the workflow", "call it in the workflow function"),
-                Role::Workflow(_) => ("the workflow", "start a run of it with a `Client`"),
+                Role::Function(_) => (
+                    "a function of the workflow",
+                    format!(
+                        "remove `#[function]` from `{own}`, which makes it a subroutine: its calls then run separately"
+                    ),
+                ),
+                Role::Workflow(_) => ("the workflow", "start a run of it with a `Client`".to_owned()),
             };
             diagnostics.error(
                 &ident,
                 format!(
-                    "`{name}` is {what}, and would run in place here, as a part of `{}`\n\
-                     help: {instead}, or move what both need into an `async fn` without an attribute",
-                    item.sig.ident
+                    "`{name}` is {what}, and would run in place here, as a part of `{own}`\nhelp: {instead}"
                 ),
             );
         }

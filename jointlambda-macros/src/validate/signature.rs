@@ -1,6 +1,6 @@
 //! Rules for the signatures of `#[function]`s and of the `#[workflow]`.
 //!
-//! Only values of one concrete, owned type travel between clouds. rustc checks whether that type can be
+//! Only values of one concrete type travel between clouds. rustc checks whether that type can be
 //! serialised.
 
 use quote::ToTokens;
@@ -10,7 +10,7 @@ use syn::{
     visit::{self, Visit},
 };
 
-use crate::{diagnostics::Diagnostics, source::FnItem};
+use crate::{diagnostics::Diagnostics, params, source::FnItem};
 
 /// With more parameters, a struct reads better. The standard traits for tuples end here, too.
 const MAX_PARAMS: usize = 12;
@@ -25,6 +25,46 @@ pub(super) fn validate(item: &FnItem, diagnostics: &mut Diagnostics) {
     not_variadic(item, diagnostics);
     few_params(item, diagnostics);
     owned_and_concrete(item, diagnostics);
+}
+
+/// Checks the signature of a subroutine. Its types are written in the workflow's code, so they must be concrete.
+pub(super) fn subroutine(sig: &syn::Signature, diagnostics: &mut Diagnostics) {
+    struct Finder(Option<proc_macro2::TokenStream>, bool);
+
+    impl<'ast> Visit<'ast> for Finder {
+        fn visit_type(&mut self, ty: &'ast Type) {
+            let is_borrow = matches!(ty, Type::Reference(to) if to.lifetime.as_ref().is_none_or(|name| name.ident != "static"));
+            if matches!(ty, Type::ImplTrait(_)) || (self.1 && is_borrow) {
+                self.0.get_or_insert_with(|| ty.to_token_stream());
+            }
+            visit::visit_type(self, ty);
+        }
+    }
+
+    let name = &sig.ident;
+    let mut finder =
+        Finder((!sig.generics.params.is_empty()).then(|| sig.generics.params.to_token_stream()), false);
+    sig.inputs.iter().for_each(|input| finder.visit_fn_arg(input));
+    if let Some(generic) = finder.0.take() {
+        return diagnostics.error(
+            &generic,
+            format!(
+                "`{name}` makes calls or waits, so it is a subroutine, and cannot be generic\n\
+         help: write the concrete type, and no lifetimes"
+            ),
+        );
+    }
+    finder.1 = true;
+    finder.visit_return_type(&sig.output);
+    if let Some(returned) = finder.0 {
+        diagnostics.error(
+            &returned,
+            format!(
+                "`{name}` makes calls or waits, so it is a subroutine, and returns a concrete, owned type\n\
+         help: return that, such as `String` for `&str`"
+            ),
+        );
+    }
 }
 
 fn is_async(item: &FnItem, diagnostics: &mut Diagnostics) {
@@ -75,7 +115,8 @@ fn not_generic(item: &FnItem, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             &generics.params,
             format!(
-                "{role} cannot have lifetimes: its values travel, so nothing can be borrowed\nhelp: take and return owned values"
+                "{role} cannot have lifetimes: it borrows its own copy of an argument\n\
+                 help: remove them, and return an owned value"
             ),
         );
     } else if !generics.params.is_empty() {
@@ -129,7 +170,9 @@ fn owned_and_concrete(item: &FnItem, diagnostics: &mut Diagnostics) {
     let role = item.role_name();
     for input in &item.sig.inputs {
         if let FnArg::Typed(param) = input {
-            travelling(&param.ty, role, "take", diagnostics);
+            // The callee borrows its own copy.
+            let borrowed = params::borrowed(params::in_option(&param.ty).unwrap_or(&param.ty));
+            travelling(borrowed.unwrap_or(&param.ty), role, "take", diagnostics);
         }
     }
     if let ReturnType::Type(_, ty) = &item.sig.output {
@@ -160,14 +203,26 @@ struct Travelling<'a> {
 
 impl<'ast> Visit<'ast> for Travelling<'_> {
     fn visit_type_reference(&mut self, reference: &'ast syn::TypeReference) {
-        let owned = owned(&reference.elem);
-        self.diagnostics.error(
-            reference,
-            format!(
-                "{} cannot {} a reference: values travel between clouds\nhelp: {} `{owned}`",
-                self.role, self.verb, self.verb
+        // A named lifetime is reported where it is declared.
+        if reference.lifetime.as_ref().is_some_and(|name| name.ident != "static" && name.ident != "_") {
+            return;
+        }
+        let (role, verb, owned) = (self.role, self.verb, owned(&reference.elem));
+        let message = match (verb, &reference.mutability) {
+            ("take", Some(_)) => format!(
+                "{role} cannot take a `&mut`: it would change its own copy\n\
+                 help: take `{owned}`, and return the changed value"
             ),
-        );
+
+            ("take", None) => {
+                format!("{role} can borrow only a whole argument, while it runs\nhelp: write `{owned}` here")
+            }
+
+            _ => format!(
+                "{role} cannot return a reference: values travel between clouds\nhelp: return `{owned}`"
+            ),
+        };
+        self.diagnostics.error(reference, message);
     }
 
     fn visit_type_impl_trait(&mut self, hidden: &'ast syn::TypeImplTrait) {

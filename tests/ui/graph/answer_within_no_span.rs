@@ -6,7 +6,7 @@ jointlambda::workflow! {
     #[workflow]
     async fn run(x: u32) -> u32 {
         let (_ticket, answer) = callback::<u32>();
-        double(x).await + answer.within("3 weeks").await.unwrap_or(x)
+        double(x).await + answer.within("3 months").await.unwrap_or(x)
     }
 
     #[function]

@@ -5,7 +5,7 @@ jointlambda::workflow! {
 
     #[workflow]
     async fn run(x: u32) -> u32 {
-        sleep("3 weeks").await;
+        sleep("3 months").await;
         double(x).await
     }
 

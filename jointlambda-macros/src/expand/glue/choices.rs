@@ -3,10 +3,10 @@
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{Expr, Local, Stmt};
+use syn::{Expr, Local, Pat, Stmt};
 
-use super::{Context, rewrite};
-use crate::lower::{SeqId, VarId};
+use super::{Context, rewrite, stated};
+use crate::lower::{SeqId, VarId, declared_by};
 
 impl Context<'_> {
     /// `let … else` with a sequence that leaves.
@@ -20,11 +20,27 @@ impl Context<'_> {
         quote!(#glue #number)
     }
 
+    /// Whether a `let` gives a value to a temporary of ours with a type.
+    pub(super) fn is_ours(self, local: &Local) -> bool {
+        let is_ours = |var: &VarId| self.glue.lowered.vars[*var].user.is_none();
+        matches!(local.pat, Pat::Type(_))
+            && declared_by(self.glue.lowered, &Stmt::Local(local.clone())).iter().any(is_ours)
+    }
+
+    /// The pattern of a `let` with a value, and that value with the type of the pattern.
+    pub(super) fn parts_of(self, local: &Local) -> (&Pat, TokenStream) {
+        let value = local.init.as_ref().map(|init| rewrite::expr(&self, &init.expr)).unwrap_or_default();
+        match &local.pat {
+            Pat::Type(typed) => (&typed.pat, stated(Some(&typed.ty), value)),
+            pat => (pat, value),
+        }
+    }
+
     /// The value of a choice or block, in its variable if it has one.
     pub(super) fn given_to(self, var: Option<VarId>, value: TokenStream) -> TokenStream {
         let Some(var) = var else { return value };
         let def = &self.glue.lowered.vars[var];
-        let (name, ty) = (&def.ident, def.ty.as_ref().map(|ty| quote!(: #ty)));
-        quote!(let #name #ty = #value;)
+        let (name, value) = (&def.ident, stated(def.ty.as_ref(), value));
+        quote!(let #name = #value;)
     }
 }

@@ -3,37 +3,65 @@
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
+use syn::Stmt;
 
 use super::{Context, machine};
-use crate::lower::{SeqId, VarId, VarSet, of_region, partly_moved};
+use crate::lower::{Op, SeqId, VarId, VarSet, declared_by, of_region, partly_moved};
 
 impl<'a> Context<'a> {
     pub(super) fn seq(self, seq: SeqId) -> TokenStream {
+        self.ops(&self.glue.lowered.seqs[seq].ops)
+    }
+
+    fn ops(self, ops: &[Op]) -> TokenStream {
         let (lowered, mut encoded, mut code) = (self.glue.lowered, self.encoded.clone(), TokenStream::new());
-        let ops = &lowered.seqs[seq].ops;
+
         for (at, op) in ops.iter().enumerate() {
             let partly_moved = of_region(lowered, &partly_moved(lowered, &ops[at..]), self.region);
             code.extend(Context { encoded: &encoded, ..self }.encode(&partly_moved));
             encoded.extend(partly_moved);
-            code.extend(Context { encoded: &encoded, ..self }.op(op));
+            let context = Context { encoded: &encoded, ..self };
+            if let Op::Glue(stmt @ Stmt::Local(local)) = op
+                && declared_by(lowered, stmt).iter().any(|&var| lowered.vars[var].keeps_temporaries)
+            {
+                // The temporaries of a `match` live until its end.
+                let ((pat, value), rest) = (context.parts_of(local), context.ops(&ops[at + 1..]));
+                code.extend(quote!(match #value { #pat => { #rest } }));
+                break;
+            }
+            code.extend(context.op(op));
         }
         code
     }
 
     /// The variables in `live` that the code of this state holds, and that are not encoded yet.
-    pub(super) fn not_encoded<'b>(self, live: &'b VarSet) -> impl Iterator<Item = &'b VarId>
+    pub(super) fn not_encoded<'b>(self, live: &'b VarSet) -> impl DoubleEndedIterator<Item = &'b VarId>
     where
         'a: 'b,
     {
-        live.intersection(&self.arm.mentions).filter(move |var| !self.encoded.contains(var))
+        live.iter().filter(move |var| self.arm.mentions.contains(var) && !self.encoded.contains(var))
+    }
+
+    /// The witness with which a variable is stored here.
+    ///
+    /// The code that starts a branch does not return, so the variable's own witness would outlive what the variable
+    /// borrows in the branch. It gets a new one. Unreachable code gives both the same type, but not the same
+    /// lifetimes.
+    pub(super) fn witness(self, var: VarId) -> TokenStream {
+        let (own, fresh) = (self.glue.witness(var), super::ident("__fresh"));
+        if self.branch.is_none() {
+            return quote!(#own);
+        }
+        let made = self.glue.new_witness(var);
+        quote!({ let #fresh = #made; if false { loop {} #own.is_like(&#fresh); } #fresh })
     }
 
     /// Encodes the variables that are bound here, so that they can travel.
     pub(super) fn encode(self, live: &VarSet) -> TokenStream {
         let m = machine();
         let encoded = self.not_encoded(live).map(|&var| {
-            let (name, witness) = (&self.glue.lowered.vars[var].ident, self.glue.witness(var));
-            quote_spanned!(name.span()=> #m.keep(&#witness, &#name)?;)
+            let (name, witness) = (&self.glue.lowered.vars[var].ident, self.witness(var));
+            quote_spanned!(name.span()=> #m.keep(&*#witness, &#name)?;)
         });
         quote!(#(#encoded)*)
     }

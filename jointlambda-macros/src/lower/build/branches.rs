@@ -29,6 +29,9 @@ impl Builder<'_> {
         if let Some(together) = is_join(call) {
             return self.join(call, together);
         }
+        if let Some(subroutine) = self.subroutine(call) {
+            return self.inline(call, subroutine);
+        }
         let function = path_ident(&call.func).and_then(|ident| self.model.function(ident));
         match function {
             Some(function) => {
@@ -79,6 +82,7 @@ impl Builder<'_> {
         let params = &self.model.functions[function].params;
         let set_aside = |(arg, param): (Expr, &Param)| {
             let var = self.set_aside(arg, Some(param.ty.clone()));
+            self.out.vars[var].keeps_temporaries = crate::params::sent(&param.ty) != param.ty;
             self.path(var)
         };
         let args: Vec<Expr> = args.into_iter().zip(params).map(set_aside).collect();
@@ -156,7 +160,7 @@ impl Builder<'_> {
     fn join(&mut self, call: &ExprCall, together: Join) -> Expr {
         let (name, first) = match together {
             Join::All | Join::Try => ("join", None),
-            Join::Race => ("race", Some("1".to_owned())),
+            Join::Race | Join::Select => ("race", Some("1".to_owned())),
         };
         let kind = NodeKind::Join { home: 0, branches: Some(call.args.len()), first, wait: None };
         let node = self.node(name, kind, call.func.span());
@@ -178,20 +182,25 @@ impl Builder<'_> {
         let outcomes = match together {
             Join::All => Outcomes::Tuple { regions, fallible: false },
             Join::Try => Outcomes::Tuple { regions, fallible: true },
-            Join::Race => Outcomes::Winner { regions },
+            Join::Race | Join::Select => Outcomes::Winner { regions },
         };
         self.fork(node, Over::Branches(branches), None, outcomes, call.func.span())
     }
 
     /// Lowers the body of a branch, in a region of its own.
-    fn branch(
+    pub(super) fn branch(
         &mut self,
         output: Option<syn::Type>,
         span: Span,
         body: impl FnOnce(&mut Self),
     ) -> (RegionId, SeqId, Vec<Outline>) {
-        let region =
-            self.out.regions.push(Region { parent: Some(self.region), output, span, awaits_ok: false });
+        let region = self.out.regions.push(Region {
+            parent: Some(self.region),
+            output,
+            span,
+            awaits_ok: false,
+            only_sleeps: None,
+        });
         let around =
             (self.cursor, self.region, std::mem::take(&mut self.loops), std::mem::take(&mut self.outline));
         self.region = region;
@@ -203,7 +212,7 @@ impl Builder<'_> {
         (region, seq, drawn)
     }
 
-    fn fork(
+    pub(super) fn fork(
         &mut self,
         node: NodeId,
         over: Over,

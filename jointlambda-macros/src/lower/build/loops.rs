@@ -19,6 +19,8 @@ pub(super) struct Loop {
     /// How many loops are around it.
     depth: usize,
     pub(super) value: Option<VarId>,
+    /// Whether `return` and `?` leave it: it is the body of a subroutine, or an `async` block in `select!`.
+    pub(super) is_body: bool,
 }
 
 impl Loop {
@@ -58,7 +60,7 @@ impl Builder<'_> {
 
     pub(super) fn enter(&mut self, label: Option<String>, head: Option<StateId>, value: Option<VarId>) {
         let (depth, exit) = (self.depth(), self.new_state());
-        self.loops.push(Loop { label, head, exit, exit_used: false, depth, value });
+        self.loops.push(Loop { label, head, exit, exit_used: false, depth, value, is_body: false });
     }
 
     pub(super) fn innermost(&self) -> (StateId, usize) {
@@ -147,6 +149,7 @@ impl Builder<'_> {
         if how == "each" {
             self.out.lists.push(items.clone());
             self.out.vars[each].is_list = true;
+            self.out.vars[each].keeps_temporaries = true;
         }
         let args = if how == "each" { quote::quote!(#items, #max) } else { quote::quote!(#items) };
         self.assign(each, parse_quote!(::jointlambda::private::#how(#args)));
@@ -194,20 +197,28 @@ impl Builder<'_> {
 
     pub(super) fn jump_of_break(&self, jump: &ExprBreak) -> Option<(usize, Target)> {
         let at = self.find_loop(jump.label.as_ref())?;
-        let Loop { exit, depth, .. } = &self.loops[at];
-        Some((at, Target { state: *exit, turns: Turns::Leave(*depth) }))
+        Some((at, self.exit_of(at)))
     }
 
     pub(super) fn break_(&mut self, jump: &ExprBreak) {
-        let Some((at, target)) = self.jump_of_break(jump) else { return };
-        self.loops[at].exit_used |= self.cursor.is_some();
-        if let Some(value) = &jump.expr {
-            let dest = self.loops[at].value.map_or(Dest::Discard, Dest::Var);
-            self.expr(value, dest);
-        } else if let Some(var) = self.loops[at].value {
-            self.deliver_unit(Dest::Var(var), jump.break_token.span);
-        }
+        let Some((at, _)) = self.jump_of_break(jump) else { return };
+        self.leave_with(at, jump.expr.as_deref(), jump.break_token.span);
         self.outline.extend(self.drawn_break(jump.label.as_ref()));
-        self.goto(target);
+    }
+
+    /// Leaves the loop or block at `at` with a value.
+    pub(super) fn leave_with(&mut self, at: usize, value: Option<&Expr>, span: Span) {
+        self.loops[at].exit_used |= self.cursor.is_some();
+        match (value, self.loops[at].value) {
+            (Some(value), var) => self.expr(value, var.map_or(Dest::Discard, Dest::Var)),
+            (None, Some(var)) => self.deliver_unit(Dest::Var(var), span),
+            (None, None) => {}
+        }
+        self.goto(self.exit_of(at));
+    }
+
+    pub(super) fn exit_of(&self, at: usize) -> Target {
+        let Loop { exit, depth, .. } = &self.loops[at];
+        Target { state: *exit, turns: Turns::Leave(*depth) }
     }
 }

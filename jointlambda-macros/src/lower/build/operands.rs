@@ -71,6 +71,7 @@ impl Builder<'_> {
                 if self.outline.len() > drawn {
                     self.outline.push(Outline::Try);
                 }
+                return self.tried(tried);
             }
             Expr::Paren(paren) => *paren.expr = self.value(&paren.expr),
             Expr::Group(group) => *group.expr = self.value(&group.expr),
@@ -86,6 +87,9 @@ impl Builder<'_> {
                     Some(name) if format::borrows(&name) => Use::Borrowed,
                     _ => Use::Value,
                 };
+                if !suspends(&call.func) {
+                    *call.func = self.glue(&call.func);
+                }
                 let func = suspends(&call.func).then_some(&mut *call.func);
                 let args = call.args.iter_mut().map(named_argument);
                 self.each_in_order(func.into_iter().chain(args).map(|part| (part, used)).collect());
@@ -189,6 +193,8 @@ impl Builder<'_> {
         let changes = match used {
             Use::Value => !read.is_disjoint(&later.changed),
             Use::Number => may_change || !read.is_disjoint(&later.assigned),
+            // While a method borrows a `&mut` parameter, no argument can change it.
+            Use::Receiver if is_field(expr) && read.is_subset(&self.lent) => false,
             Use::Borrowed | Use::Compared | Use::Receiver => !read.is_disjoint(&later.assigned),
         };
         match expr {
@@ -406,7 +412,7 @@ fn is_rooted(expr: &Expr) -> bool {
 }
 
 /// Whether the place is a variable or a field, with nothing to evaluate.
-fn is_field(place: &Expr) -> bool {
+pub(in crate::lower) fn is_field(place: &Expr) -> bool {
     is_rooted(place) && !has_index(place)
 }
 

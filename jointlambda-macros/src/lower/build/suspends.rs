@@ -96,6 +96,18 @@ impl VisitMut for JumpMarker<'_, '_> {
                     };
                 }
             }
+            Expr::Return(_) | Expr::Try(_) => {
+                visit_mut::visit_expr_mut(self, expr);
+                match expr {
+                    Expr::Try(tried) => *expr = self.builder.tried(tried),
+                    Expr::Return(returned) if self.builder.body_around().is_some() => {
+                        let value =
+                            returned.expr.take().map_or_else(|| syn::parse_quote!(()), |value| *value);
+                        *expr = self.builder.returning(value);
+                    }
+                    _ => {}
+                }
+            }
             Expr::Continue(jump) => {
                 if !self.stays(jump.label.as_ref())
                     && let Some(at) = self.builder.find_loop(jump.label.as_ref())

@@ -31,3 +31,12 @@ pub(super) fn is_borrow(value: &Expr) -> bool {
         _ => false,
     }
 }
+
+/// Whether the value is a mutable borrow.
+pub(super) fn is_mutable_borrow(value: &Expr) -> bool {
+    match value {
+        Expr::Reference(reference) => reference.mutability.is_some(),
+        Expr::MethodCall(call) => call.method == "as_mut" || call.method == "as_deref_mut",
+        _ => false,
+    }
+}

@@ -7,13 +7,15 @@ use syn::{Expr, ExprCall, visit_mut::VisitMut as _};
 use super::{Checker, jumps::way_out};
 use crate::{
     lower::{
+        build::is_field,
         constructs::{
-            FanOut, Join, MAX_FIRST, bounded, callback_call, is_catch, is_fan_out, is_join, is_sleep, is_wait,
+            FanOut, Join, MAX_FIRST, bounded, callback_call, is_catch, is_fan_out, is_join, is_sleep,
+            is_wait, lent,
         },
         format::macro_name,
-        unwrapped,
+        path_ident, unwrapped,
     },
-    model::Function,
+    model::{Function, Subroutine},
     suggest,
 };
 
@@ -58,6 +60,8 @@ impl Checker<'_> {
             for arg in &mut call.args {
                 self.visit_expr_mut(arg);
             }
+        } else if let Some(subroutine) = path_ident(&call.func).and_then(|name| self.model.subroutine(name)) {
+            self.arguments(call, &self.model.subroutines[subroutine]);
         } else if let Some(each) = is_fan_out(&call.func) {
             self.fan_out(call, each);
         } else if is_catch(&call.func) {
@@ -74,12 +78,44 @@ impl Checker<'_> {
         }
     }
 
+    /// Checks the arguments of a subroutine.
+    fn arguments(&mut self, call: &mut ExprCall, subroutine: &Subroutine) {
+        if call.args.len() != subroutine.params.len() {
+            self.diagnostics.leave_to_rustc();
+        }
+        let is_mutable = |ty: &syn::Type| matches!(ty, syn::Type::Reference(to) if to.mutability.is_some());
+        for (arg, param) in call.args.iter_mut().zip(&subroutine.params) {
+            let own = self.subroutine.iter().flat_map(|own| &own.params).filter(|own| is_mutable(&own.ty));
+            let is_own = own
+                .into_iter()
+                .any(|own| matches!(&own.pat, syn::Pat::Ident(own) if Some(&own.ident) == path_ident(arg)));
+            let is_named = matches!(&param.pat, syn::Pat::Ident(name) if name.mutability.is_none());
+            if is_mutable(&param.ty) && !(is_named && (is_own || lent(arg).is_some_and(is_field))) {
+                self.error(arg, "a subroutine can change a variable or a field of its caller, under one name\n\
+                 help: write `&mut name` or `&mut name.field`; take an element out of a list before, and put it back after");
+            }
+            self.visit_expr_mut(arg);
+        }
+    }
+
     /// `catch` takes one call of a function.
     fn catch(&mut self, call: &mut ExprCall) {
         let is_call =
             |arg: &Expr| matches!(unwrapped(arg), Expr::Call(call) if self.function(&call.func).is_some());
         if call.args.len() == 1 && is_call(&call.args[0]) {
             return self.future(&mut call.args[0]);
+        }
+        if let Some(Expr::Call(inner)) = call.args.first()
+            && let Some(name) = self.callee(&inner.func).filter(|name| self.model.subroutine(name).is_some())
+        {
+            return self.error(
+                &name,
+                format!(
+                    "`catch` takes one call of a function, and `{name}` is a subroutine\n\
+             help: write `catch` around the calls inside `{name}`; \
+                 for a time limit, write `select!` with a `sleep` beside `{name}(…)`"
+                ),
+            );
         }
         let at = match call.args.first() {
             Some(Expr::Await(awaited)) => awaited.await_token.to_token_stream(),
@@ -250,6 +286,7 @@ impl Checker<'_> {
         let (names, name, more) = match together {
             Join::All | Join::Try => ("`join!` and `try_join!` take", "join!", "fan_out"),
             Join::Race => ("`race!` takes", "race!", "first_ok"),
+            Join::Select => ("`select!` takes", "select!", "first_ok"),
         };
         let count = call.args.len();
         if count == 0 || count > 12 {
@@ -259,6 +296,13 @@ impl Checker<'_> {
             );
         }
         for branch in &mut call.args {
+            let branch = match together {
+                Join::Select => match self.arm_of_select(branch) {
+                    Some(future) => future,
+                    None => continue,
+                },
+                _ => branch,
+            };
             match branch {
                 Expr::Async(block) => self.visit_block_mut(&mut block.block),
                 Expr::Await(awaited) if self.is_branch(&awaited.base) => {
@@ -279,16 +323,18 @@ impl Checker<'_> {
                 }
                 other => {
                     let other = other.clone();
-                    let help = match is_wait(&other) {
-                        true => "write `async { ….await }` around it",
-                        false => "write `async { … }` around it",
-                    };
-                    self.error(
-                        &other,
-                        format!(
-                            "a branch of `{name}` is a call of a function or an `async` block\nhelp: {help}"
+                    match &other {
+                        Expr::Call(inner) if macro_name(inner).is_none() => {
+                            self.not_declared(&mut inner.clone())
+                        }
+                        _ => self.error(
+                            &other,
+                            format!(
+                                "a branch of `{name}` is a call, a wait or an `async` block\n\
+     help: write `async {{ … }}` around it"
+                            ),
                         ),
-                    );
+                    }
                 }
             }
         }
@@ -297,10 +343,9 @@ impl Checker<'_> {
     /// Whether the expression can be a branch of `join!` as it is.
     fn is_branch(&self, expr: &Expr) -> bool {
         match expr {
+            _ if is_wait(expr) => true,
             Expr::Call(call) => {
-                self.function(&call.func).is_some()
-                    || is_fan_out(&call.func).is_some()
-                    || is_catch(&call.func)
+                self.callee(&call.func).is_some() || is_fan_out(&call.func).is_some() || is_catch(&call.func)
             }
             Expr::MethodCall(_) => bounded(expr).is_some(),
             _ => false,

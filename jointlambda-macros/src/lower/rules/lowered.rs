@@ -7,18 +7,21 @@ use crate::{
     lower::{Lowered, Op, Var, VarSet, changes::Changes, mentions::Names},
 };
 
-/// What needs liveness: borrows that would travel, and branches that change what is outside.
+/// What needs liveness: mutable borrows that would travel, and branches that change what is outside.
 pub(in crate::lower) fn check_borrows(lowered: &Lowered, diagnostics: &mut Diagnostics) {
     let mut travels = VarSet::new();
     for state in lowered.order.iter().map(|&id| &lowered.states[id]) {
         travels.extend(state.live_in.iter().copied());
     }
     for &id in &travels {
-        let Var { ident, borrows, user, .. } = &lowered.vars[id];
-        if let (true, Some(name)) = (*borrows, user) {
+        let Var { ident, borrows_mutably, user, .. } = &lowered.vars[id];
+        if let (true, Some(name)) = (*borrows_mutably, user) {
             diagnostics.error(
                 ident,
-                format!("`{name}` borrows, and would live across a call: a borrow cannot travel\nhelp: make it owned (`.clone()`, `.to_owned()`), or use it before the next call only"),
+                format!(
+                    "`{name}` borrows mutably, and would live across a call: it would change a copy\n\
+                 help: after the call, write the variable that it borrows in its place"
+                ),
             );
         }
     }

@@ -1,6 +1,7 @@
 //! Parses macros in the body if their tokens are a list of expressions. So later passes see only expressions.
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
+use quote::{ToTokens, quote_spanned};
 use syn::{
     Block, Expr, ExprCall, ExprMacro, Item, Stmt, Token,
     parse::Parser as _,
@@ -29,13 +30,15 @@ pub(in crate::lower) fn parse(model: &Model, body: &mut Block, diagnostics: &mut
             imported_foreign_macros(&import.tree, &mut of_others);
         }
     }
-    Parser { model, of_others, diagnostics }.visit_block_mut(body);
+    Parser { model, of_others, is_in_closure: false, diagnostics }.visit_block_mut(body);
 }
 
 struct Parser<'a> {
     model: &'a Model,
     /// The names of imported macros that belong to other crates.
     of_others: Vec<String>,
+    /// Whether a `return` here leaves only a closure without calls.
+    is_in_closure: bool,
     diagnostics: &'a mut Diagnostics,
 }
 
@@ -59,10 +62,63 @@ impl VisitMut for Parser<'_> {
         }
     }
 
+    fn visit_expr_closure_mut(&mut self, closure: &mut syn::ExprClosure) {
+        let around = std::mem::replace(&mut self.is_in_closure, closure.asyncness.is_none());
+        visit_mut::visit_expr_closure_mut(self, closure);
+        self.is_in_closure = around;
+    }
+
     fn visit_item_mut(&mut self, _: &mut Item) {}
 }
 
 impl Parser<'_> {
+    /// Makes the `return` in a `bail!` or `ensure!` visible. The macro itself runs in a closure, and makes the error.
+    fn returning(&mut self, name: &str, mac: &syn::Macro) -> Option<Expr> {
+        let (path, span) = (&mac.path, mac.path.span());
+        let error = proc_macro2::Ident::new("__error", span);
+        let returns = |mac: TokenStream| {
+            quote_spanned! {span=>
+                if let ::core::result::Result::Err(#error) = (|| { #mac; ::core::result::Result::Ok(()) })() {
+                    return ::core::result::Result::Err(#error);
+                }
+            }
+        };
+        let split = |input: syn::parse::ParseStream<'_>| {
+            Ok((input.parse::<Expr>()?, input.parse::<Option<Token![,]>>()?, input.parse::<TokenStream>()?))
+        };
+        let split = split.parse2(mac.tokens.clone());
+        let message =
+            split.as_ref().ok().filter(|_| name == "ensure").map_or(&mac.tokens, |(.., message)| message);
+        let parts =
+            Punctuated::<Expr, Token![,]>::parse_terminated.parse2(message.clone()).unwrap_or_default();
+        if let Some(call) = parts.iter().find(|part| suspends(part)) {
+            self.diagnostics.error(
+                call,
+                format!(
+                    "the message of `{name}!` cannot have a call in it\nhelp: call before it, in a `let`"
+                ),
+            );
+            return None;
+        }
+        let (checked, bailing) = match split {
+            Ok((condition, _, message)) if name == "ensure" && !message.is_empty() => (
+                quote_spanned!(span=> if !(#condition)),
+                returns(quote_spanned!(span=> #path!(false, #message))),
+            ),
+            Ok((condition, ..)) if name == "ensure" && suspends(&condition) => {
+                self.diagnostics.error(
+                    &condition,
+                    "without a message, `ensure!` shows its condition, which cannot have a call in it\n\
+                 help: add a message",
+                );
+                return None;
+            }
+            _ if name == "ensure" => return syn::parse2(returns(mac.to_token_stream())).ok(),
+            _ => (TokenStream::new(), returns(mac.to_token_stream())),
+        };
+        syn::parse2(quote_spanned!(span=> #checked { #bailing ::core::unreachable!() })).ok()
+    }
+
     /// Turns a macro whose tokens are a list of expressions into a call of the macro, and `matches!` into a
     /// `match`.
     fn parse_macro(&mut self, expr: &mut Expr) {
@@ -72,22 +128,38 @@ impl Parser<'_> {
         if is_imported || is_foreign_macro(&mac.path) {
             self.diagnostics.error(
                 &mac.path,
-                format!("this `{name}!` is another crate's, which leaves branches before they end\nhelp: use jointlambda's, `jointlambda::prelude::{name}!`"),
+                match name.starts_with("select") {
+                    true => format!(
+                        "this `{name}!` has rules of its own for futures that have ended\n\
+ help: write `jointlambda::select!`, without `.fuse()`"
+                    ),
+                    false => format!(
+                        "this `{name}!` is another crate's, which leaves branches before they end\n\
+ help: use jointlambda's, `jointlambda::prelude::{name}!`"
+                    ),
+                },
             );
             return;
         }
         match name.as_str() {
             "select" => {
-                self.diagnostics.error(&mac.path, "a workflow does not `select!`: every branch that starts ends\nhelp: use `race!` for the first that is `Ok`, or `join!`, and choose with `match` afterwards");
+                match (|input: syn::parse::ParseStream<'_>| super::select::parse(mac, input))
+                    .parse2(mac.tokens.clone())
+                {
+                    Ok(matched) => *expr = matched,
+                    Err(error) => self.diagnostics.error_instead_of_rustc(
+                        error.span(),
+                        format!(
+                            "this is no arm of `select!`: {error}\nhelp: write `pattern = future => handler,`"
+                        ),
+                    ),
+                }
                 return;
             }
-            "bail" | "ensure" => {
-                self.diagnostics.error(
-                    &mac.path,
-                    format!(
-                        "`{name}!` hides a `return`, which ends the run\nhelp: write `return Err(…)` instead"
-                    ),
-                );
+            "bail" | "ensure" if !self.is_in_closure => {
+                if let Some(returning) = self.returning(&name, mac) {
+                    *expr = returning;
+                }
                 return;
             }
             // `stringify!` needs its tokens as they are written.

@@ -9,12 +9,13 @@ use syn::{
 };
 
 use super::{Checker, awaited::OWN_BRANCHES};
+use crate::diagnostics::Diagnostics;
 use crate::lower::{
     constructs::{
         Bound, FanOut, Join, TAKING, UNPACKING, Word, bounded, callback_call, is_catch, is_fan_out, is_join,
         is_sleep,
     },
-    unwrapped,
+    path_ident, unwrapped,
 };
 
 /// The value that a method is called on.
@@ -32,14 +33,28 @@ enum Receiver {
 struct Leaving<'c, 'm> {
     checker: &'c Checker<'m>,
     has_calls: bool,
+    /// The subroutines around the current place.
+    inside: Vec<usize>,
     found: Vec<(Expr, &'static str)>,
 }
 
 impl<'ast> Visit<'ast> for Leaving<'_, '_> {
     fn visit_expr_call(&mut self, call: &'ast ExprCall) {
         self.has_calls |= self.checker.function(&call.func).is_some();
+        if let Some(at) = path_ident(&call.func).and_then(|name| self.checker.model.subroutine(name))
+            && !self.inside.contains(&at)
+        {
+            let mut body = self.checker.model.subroutines[at].body.clone();
+            let mut reported = Diagnostics::new();
+            super::parse_macros(self.checker.model, &mut body, &mut reported);
+            reported.into_errors();
+            self.inside.push(at);
+            self.visit_block(&body);
+            self.inside.pop();
+        }
         let name = match (is_join(call), is_fan_out(&call.func)) {
             (Some(Join::Race), _) => "race!",
+            (Some(Join::Select), _) => "select!",
             (_, Some(FanOut::FirstOk)) => "first_ok",
             _ => return visit::visit_expr_call(self, call),
         };
@@ -64,15 +79,26 @@ impl Checker<'_> {
         call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
     }
 
-    /// Checks a literal that must be a span of time.
+    /// Checks a duration, if it is a literal.
     fn span(&mut self, time: &Expr) {
-        let Expr::Lit(ExprLit { lit, .. }) = unwrapped(time) else { return };
-        let is_span = matches!(lit, Lit::Str(text) if span::milliseconds(&text.value()).is_some());
-        if !is_span {
+        if let Some(milliseconds) = literal_ms(time) {
+            self.longest_wait_ms = self.longest_wait_ms.max(milliseconds);
+            if let Some(deadline) =
+                self.model.workflow.deadline_ms.filter(|deadline| milliseconds >= *deadline)
+            {
+                let (wait, deadline) = (span::text(milliseconds), span::text(deadline));
+                self.error(time, format!("a wait of {wait} cannot end before the deadline of the workflow, which is {deadline}\n\
+                 help: write a later `deadline` in `#[workflow(…)]`, or a shorter wait"));
+            }
+        } else if let Expr::Lit(ExprLit { lit, .. }) = unwrapped(time) {
             let written = lit.to_token_stream();
             self.error(
                 lit,
-                format!("`{written}` is no span of time\nhelp: write a text such as `\"90s\"`, `\"2h\"` or `\"3 days\"`, or a `Duration`"),
+                format!(
+                    "`{written}` is no span of time\n\
+                 help: write a text such as `\"90s\"`, `\"1h30m\"` or `\"30 days\"`, or a `Duration`; \
+                 months and years have no fixed length"
+                ),
             );
         }
     }
@@ -179,7 +205,7 @@ impl Checker<'_> {
         let Expr::Call(call) = unwrapped(fan_out) else { return };
         // The list is made before the branches begin.
         let Some(branch) = call.args.last() else { return };
-        let mut finder = Leaving { checker: &*self, has_calls: false, found: Vec::new() };
+        let mut finder = Leaving { checker: &*self, has_calls: false, inside: Vec::new(), found: Vec::new() };
         finder.visit_expr(branch);
         for (construct, name) in finder.found {
             self.error(
@@ -210,5 +236,30 @@ impl Checker<'_> {
             );
         }
         true
+    }
+}
+
+/// A duration that is written as a text, or as `Duration::from_secs(30 * 86_400)` or the like, in milliseconds.
+fn literal_ms(time: &Expr) -> Option<u64> {
+    fn number(expr: &Expr) -> Option<u64> {
+        match unwrapped(expr) {
+            Expr::Lit(ExprLit { lit: Lit::Int(number), .. }) => number.base10_parse().ok(),
+            Expr::Binary(product) if matches!(product.op, syn::BinOp::Mul(_)) => {
+                number(&product.left)?.checked_mul(number(&product.right)?)
+            }
+            _ => None,
+        }
+    }
+    match unwrapped(time) {
+        Expr::Lit(ExprLit { lit: Lit::Str(text), .. }) => span::milliseconds(&text.value()),
+        Expr::Call(call) => {
+            let function = call.func.to_token_stream().to_string().replace(' ', "");
+            span::milliseconds(&format!(
+                "{} {}",
+                number(call.args.first()?)?,
+                function.split_once("Duration::from_")?.1
+            ))
+        }
+        _ => None,
     }
 }

@@ -1,0 +1,88 @@
+//! Adds a first statement to each `#[function]`. It is empty unless the feature `testing` is on. Then a test sees each
+//! call and can replace the function, also in the direct call of the workflow function.
+
+use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
+use quote::{format_ident, quote};
+use syn::{FnArg, Pat, Type, parse_quote};
+
+use crate::{
+    params,
+    source::{FnItem, Role},
+};
+
+/// The tokens of a function, with that statement.
+pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
+    let (Role::Function(_), Some(body)) = (&item.role, &item.body) else { return item.tokens.clone() };
+    let (mut sig, mut params, mut patterns) = (item.sig.clone(), Vec::new(), Vec::new());
+    for (at, input) in sig.inputs.iter_mut().enumerate() {
+        let FnArg::Typed(param) = input else { continue };
+        let name = match &*param.pat {
+            // An editor must not take this use for the user's.
+            Pat::Ident(pat) if pat.by_ref.is_none() && pat.subpat.is_none() => {
+                let mut name = pat.ident.clone();
+                name.set_span(Span::call_site().resolved_at(name.span()));
+                name
+            }
+            pattern => {
+                let name = format_ident!("__argument{at}", span = Span::mixed_site());
+                patterns.push(quote!(let #pattern = #name;));
+                *param.pat = parse_quote!(#name);
+                name
+            }
+        };
+        params.push((name, (*param.ty).clone()));
+    }
+    let args = params.iter().map(|(name, ty)| params::sending(ty, quote!(&#name)));
+    let mocked = Ident::new("mocked", Span::mixed_site());
+    let call = call_of_mock(&mocked, &params);
+    let (name, running) = (item.sig.ident.to_string(), Ident::new("_running", Span::mixed_site()));
+    let first = quote! {
+        ::jointlambda::private::in_tests! {
+            let #running = match ::jointlambda::private::enter(#name, &|| {
+                #[allow(unused_imports)]
+                use ::jointlambda::private::AnyArgs as _;
+                ::jointlambda::private::Args((#(#args,)*)).encoded()
+            }) {
+                ::core::ops::ControlFlow::Break(#mocked) => return #call,
+                ::core::ops::ControlFlow::Continue(running) => running,
+            };
+        }
+    };
+    let tokens: Vec<TokenTree> = body.stream().into_iter().collect();
+    let is_inner = |attribute: &&[TokenTree]| match attribute {
+        [TokenTree::Punct(pound), TokenTree::Punct(_), _] => pound.as_char() == '#',
+        _ => false,
+    };
+    let (inner, rest) = tokens.split_at(3 * tokens.chunks(3).take_while(is_inner).count());
+    let mut new = Group::new(body.delimiter(), quote!(#(#inner)* #first #(#patterns)* #(#rest)*));
+    new.set_span(body.span());
+    let (attributes, vis) = (&item.attributes, &item.vis);
+    quote!(#attributes #vis #sig #new)
+}
+
+/// Calls the mock with the arguments. For a borrowed one it gets a borrow of a copy.
+fn call_of_mock(mocked: &Ident, params: &[(Ident, Type)]) -> TokenStream {
+    let copies = Ident::new("copies", Span::mixed_site());
+    let borrows = |ty: &Type| params::borrowed(params::in_option(ty).unwrap_or(ty)).is_some();
+    let args = params.iter().enumerate().map(|(at, (name, ty))| {
+        let at = syn::Index::from(at);
+        match params::borrowed(ty) {
+            Some(error) if params::any_error(ty).is_some() => {
+                let copy = params::received(error, &quote!(#copies.#at.clone()));
+                quote!(#mocked.leak(#copy))
+            }
+            _ if borrows(ty) => params::received(ty, &quote!(#copies.#at)),
+            _ => quote!(#name),
+        }
+    });
+    let (types, sent) = (params.iter().map(|(_, ty)| ty), params.iter().map(|(_, ty)| params::sent(ty)));
+    let copied = params.iter().any(|(_, ty)| borrows(ty)).then(|| {
+        quote! {
+            #[allow(unused_imports)]
+            use ::jointlambda::private::AnyArgs as _;
+            let #copies = ::jointlambda::private::Encoded::<(#(#sent,)*)>::new(&#mocked.args).decoded();
+            let #copies = #mocked.leak(#copies.expect("the arguments can be decoded"));
+        }
+    });
+    quote!({ #copied #mocked.call::<(#(#types,)*), _>((#(#args,)*)) })
+}
