@@ -92,7 +92,7 @@ fn note(outline: &[Outline], around: &mut Vec<NodeIndex>, places: &mut [Place]) 
                 arms.iter().for_each(|(_, arm)| note(arm, around, places));
                 continue;
             }
-            Outline::Loop { body, .. } => {
+            Outline::Loop { body, .. } | Outline::Group { body, .. } => {
                 note(body, around, places);
                 continue;
             }

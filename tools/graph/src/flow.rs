@@ -197,6 +197,12 @@ impl Builder<'_> {
                 }
                 after
             }
+            Outline::Group { name, body } => {
+                let mut inside = Vec::new();
+                let ends = self.until_return(body, open, &mut inside);
+                items.push(Item::Group { title: (*name).to_owned(), items: inside });
+                ends
+            }
             Outline::Return => {
                 self.connect(&open, self.end);
                 Vec::new()
@@ -227,8 +233,13 @@ impl Builder<'_> {
 
     /// Draws a branch of a fan-out. A `return` in it ends the branch, not the run.
     fn branch(&mut self, body: &[Outline], fork: usize, label: String, items: &mut Vec<Item>) -> Vec<Loose> {
+        self.until_return(body, vec![Loose { from: fork, label }], items)
+    }
+
+    /// Draws parts that a `return` leaves. Returns the edges that are open at their end, and those that return.
+    fn until_return(&mut self, body: &[Outline], open: Vec<Loose>, items: &mut Vec<Item>) -> Vec<Loose> {
         let edges = self.flow.edges.len();
-        let mut ends = self.sequence(body, vec![Loose { from: fork, label }], items);
+        let mut ends = self.sequence(body, open, items);
         let end = self.end;
         let added = self.flow.edges.split_off(edges);
         for edge in added {

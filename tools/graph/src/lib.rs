@@ -148,13 +148,7 @@ fn begins_with(piece: &[(&Outline, bool)]) -> Option<NodeIndex> {
 
 /// Whether an outline contains a `?`.
 fn has_try(outline: &[Outline]) -> bool {
-    outline.iter().any(|part| match part {
-        Outline::Try => true,
-        Outline::Map { body, .. } | Outline::Loop { body, .. } => has_try(body),
-        Outline::Join { branches, .. } => branches.iter().any(|branch| has_try(branch)),
-        Outline::Choice { arms, .. } => arms.iter().any(|(_, arm)| has_try(arm)),
-        _ => false,
-    })
+    outline.iter().any(|part| matches!(part, Outline::Try) || part.bodies().any(has_try))
 }
 
 /// The legend for the mark of a `?`.

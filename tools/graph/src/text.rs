@@ -119,6 +119,10 @@ impl Tree<'_> {
                     self.arm(&inside, at + 1 == arms.len(), &one_line(label), body);
                 }
             }
+            Outline::Group { name, body } => {
+                let inside = self.line(indent, is_last, (name, tried), "subroutine".to_owned());
+                self.sequence(&inside, body);
+            }
             Outline::Loop { head, body } => {
                 let inside = self.line(indent, is_last, (&one_line(head), ""), String::new());
                 self.sequence(&inside, body);

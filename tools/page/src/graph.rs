@@ -91,23 +91,20 @@ impl Drawing<'_, '_> {
                     (self.sequence(body))
                 }
             },
+            Outline::Group { name, body } => html! {
+                li.box.idle[!self.is_reached(part)] {
+                    h3 { code { (name) } (mark) }
+                    (self.sequence(body))
+                }
+            },
             other => html! { @if let Some(jump) = jump(other) { li { span.jump { (jump) } } } },
         }
     }
 
     /// Whether a call of a part has been dispatched.
     fn is_reached(&self, part: &Outline) -> bool {
-        let any = |parts: &[Outline]| parts.iter().any(|part| self.is_reached(part));
-        match part {
-            Outline::Call { node } | Outline::Wait { node, .. } => self.calls.at(*node).next().is_some(),
-            Outline::Map { node, body, .. } => self.calls.at(*node).next().is_some() || any(body),
-            Outline::Join { node, branches } => {
-                self.calls.at(*node).next().is_some() || branches.iter().any(|branch| any(branch))
-            }
-            Outline::Choice { arms, .. } => arms.iter().any(|(_, arm)| any(arm)),
-            Outline::Loop { body, .. } => any(body),
-            _ => false,
-        }
+        part.node().is_some_and(|node| self.calls.at(node).next().is_some())
+            || part.bodies().flatten().any(|part| self.is_reached(part))
     }
 
     fn node(&self, index: NodeIndex, is_tried: bool, within: Option<&str>) -> Markup {

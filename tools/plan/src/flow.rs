@@ -221,6 +221,13 @@ impl Walk<'_> {
             Outline::Join { node, branches } => self.fork(*node, branches, 1.0, &ends, inside),
             Outline::Choice { on, arms } => self.choice(on, arms, &ends, stays, inside),
             Outline::Loop { body, .. } => self.turns(body, ends, inside),
+            Outline::Group { body, .. } => {
+                // A `return` leaves only the subroutine.
+                let mut own = Inside { region: inside.region, returns: Vec::new(), loops: Vec::new() };
+                let mut ends = self.sequence(body, ends, &mut own);
+                ends.append(&mut own.returns);
+                joined(ends)
+            }
             Outline::Try => {
                 let (stay, leave) = split(&ends, stays.unwrap_or(f64::INFINITY));
                 inside.returns.extend(leave);

@@ -80,6 +80,7 @@ impl Places {
                 }
                 Outline::Choice { arms, .. } => arms.iter().for_each(|(_, arm)| self.note(arm, at, loops)),
                 Outline::Loop { body, .. } => self.note(body, at, loops + 1),
+                Outline::Group { body, .. } => self.note(body, at, loops),
                 Outline::Return | Outline::Break { .. } | Outline::Continue { .. } | Outline::Try => {}
             }
         }

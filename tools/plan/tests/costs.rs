@@ -68,6 +68,8 @@ const fn workflow(
         max_branches: 1_000,
         max_calls: 1_000,
         public_callbacks: false,
+        deadline_ms: None,
+        longest_wait_ms: 0,
     }
 }
 

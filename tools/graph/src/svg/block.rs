@@ -54,9 +54,9 @@ enum Kind {
         clouds: Vec<CloudIndex>,
     },
     Sequence(Vec<Block>),
-    /// Calls that run together.
+    /// Calls that run together, or a subroutine.
     Frame {
-        title: &'static str,
+        title: String,
         calls: Box<Block>,
     },
     /// `fan_out` or `first_ok`: many copies of one branch.
@@ -120,6 +120,7 @@ impl Block {
                 Block { width, height, ends: false, kind: Kind::Join { title, branches } }
             }
             Outline::Choice { on, arms } => Self::choice(definition, on, arms),
+            Outline::Group { name, body } => Self::frame(name, Self::all(definition, body)),
             other => Block { ends: true, ..Self::pill(jump(other).unwrap_or_default()) },
         }
     }
@@ -145,10 +146,11 @@ impl Block {
             _ if !is_tried => {}
             Kind::Call { lines, .. } => lines[0].push('?'),
             Kind::Wait(text) => text.push('?'),
-            Kind::Map { title, .. } | Kind::Join { title, .. } | Kind::Choice { title, .. } => {
-                title.push('?')
-            }
-            Kind::Pill(_) | Kind::Sequence(_) | Kind::Frame { .. } | Kind::Loop { .. } => {}
+            Kind::Frame { title, .. }
+            | Kind::Map { title, .. }
+            | Kind::Join { title, .. }
+            | Kind::Choice { title, .. } => title.push('?'),
+            Kind::Pill(_) | Kind::Sequence(_) | Kind::Loop { .. } => {}
         }
         block
     }
@@ -158,10 +160,18 @@ impl Block {
         if calls.len() == 1 {
             return calls.remove(0);
         }
-        let calls = Self::sequence(calls);
+        Self::frame(title, Self::sequence(calls))
+    }
+
+    fn frame(title: &str, calls: Block) -> Self {
         let width = calls.width.max(2.0 * text_width(title)) + 2.0 * PADDING;
         let height = TITLE + calls.height + PADDING;
-        Block { width, height, ends: false, kind: Kind::Frame { title, calls: Box::new(calls) } }
+        Block {
+            width,
+            height,
+            ends: false,
+            kind: Kind::Frame { title: title.to_owned(), calls: Box::new(calls) },
+        }
     }
 
     /// Blocks one after another.

@@ -76,6 +76,8 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         max_branches: 10,
         max_calls: 1_000,
         public_callbacks: false,
+        deadline_ms: None,
+        longest_wait_ms: 0,
     }
 }
 
