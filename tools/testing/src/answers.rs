@@ -1,9 +1,13 @@
 //! Answers the tickets of a workflow in a test.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, panic::resume_unwind, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::{sync::RwLock, time::Instant};
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, RwLock},
+    time::Instant,
+};
 
 use crate::harness::CLIENT_TRIES;
 use jointlambda_runtime::{
@@ -61,7 +65,7 @@ impl Answers {
     }
 
     /// Answers the tickets that are created on this thread with a client, as somebody outside would do. This
-    /// lasts until the returned value is dropped. If the client crashes, it is started again. The test holds
+    /// lasts until the returned value is dropped. If the client crashes or freezes, it is started again. The test holds
     /// `starting` for writing while it starts the run.
     pub fn by(&self, client: &Arc<Client>, faults: &Arc<Faults>, starting: &Arc<RwLock<()>>) -> Subscription {
         let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());
@@ -69,8 +73,20 @@ impl Answers {
             let (client, faults, starting) = (client.clone(), faults.clone(), starting.clone());
             async move {
                 for _ in 0..CLIENT_TRIES {
-                    let signalled = client.signal_encoded(&made.ticket, &answer);
-                    match faults.client(signalled).await {
+                    let (client, faults, ticket, answer) =
+                        (client.clone(), faults.clone(), made.ticket.clone(), answer.clone());
+                    let held = Arc::<Notify>::default();
+                    let told = held.clone();
+                    let signalled = tokio::spawn(async move {
+                        let signalled = client.signal_encoded(&ticket, &answer);
+                        faults.watched_client(told, signalled).await
+                    });
+                    let signalled = tokio::select! {
+                        biased;
+                        done = signalled => done.unwrap_or_else(|error| resume_unwind(error.into_panic())),
+                        () = held.notified() => None,
+                    };
+                    match signalled {
                         None | Some(Err(SignalError::Fault(_))) => {}
                         // The code before the first call runs before the run is stored. Only a test can
                         // know such a ticket that early.
@@ -95,8 +111,10 @@ impl Answers {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (began, all) = (Instant::now(), self.0.clone());
+        let (began, all, clock) = (Instant::now(), self.0.clone(), Handle::current());
         on_ticket(move |made| {
+            // With real I/O, the direct call runs in the context of another runtime.
+            let _entered = clock.enter();
             let Some((later, given)) = all.iter().find_map(|give| give(&made, began.elapsed())) else {
                 return;
             };

@@ -5,7 +5,15 @@
 //! happened. [`Conditions`](crate::Conditions) does this for users. The tests of jointlambda itself do more
 //! between the steps. If a step returns `Err`, it says what went wrong.
 
-use std::{convert::Infallible, future::pending, iter, slice, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    future::pending,
+    iter,
+    ops::Range,
+    slice,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
 use jointlambda_local::{
@@ -14,19 +22,20 @@ use jointlambda_local::{
 use jointlambda_runtime::{
     Fusion, Runtime,
     backend::{Backend, Band, Handler, IndexPart, Table, Timestamp},
-    client::{Client, RunError},
+    client::{Client, RunError, Status},
     definition::Definition,
     id::RunId,
     machine::Workflow,
     runtime::Options,
+    testing::wake_waits,
     untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
 };
-use jointlambda_testkit::fault::{Faults, Schedule};
+use jointlambda_testkit::fault::{Faults, Operation, Schedule};
 
 /// How often a client starts its run again after a crash or a refusal.
 pub const CLIENT_TRIES: usize = 4;
 /// The time on the clouds' clock when a trial begins. It is fixed, so that a run is reproducible.
-const EPOCH_MS: u64 = 1_800_000_000_000;
+pub(crate) const EPOCH_MS: u64 = 1_800_000_000_000;
 /// How long after the end of a run late events may still arrive.
 pub(crate) const LATEST: Duration = Duration::from_secs(3 * 3600);
 /// The pause between sweeps: a little more than `Options::check_after`.
@@ -35,6 +44,17 @@ const SWEEP_EVERY: Duration = Duration::from_secs(61);
 const LONGEST_IDLE: Duration = Duration::from_secs(3600);
 /// How many late runs one sweep handles.
 const SWEPT_AT_ONCE: usize = 10;
+
+const ALL_BANDS: [Band; 4] = [Band::Young, Band::Old, Band::Waits, Band::Ended];
+
+/// When the runs of a trial only waited, by the numbers of operations.
+#[derive(Clone, Debug, Default)]
+pub struct Idle {
+    /// The first operation after each pause of more than an hour.
+    pub pauses: Vec<usize>,
+    /// The sweeps that found nothing to do.
+    pub sweeps: Vec<Range<usize>>,
+}
 
 /// The parts of a deployment. Tests replace some of them, and mutants break them.
 pub trait Parts {
@@ -82,6 +102,11 @@ pub trait Parts {
     /// operations at which faults can happen.
     fn sweeps_when_idle(&self) -> bool {
         true
+    }
+
+    /// Whether scheduled faults are all that can go wrong. Then a run that waits needs no checks without one.
+    fn skips_idle_checks(&self) -> bool {
+        false
     }
 
     /// A run that takes longer than this counts as endless.
@@ -164,6 +189,8 @@ struct Driver {
     table: Arc<dyn Table>,
     sweeps: bool,
     sweeps_when_idle: bool,
+    skips_idle_checks: bool,
+    idle: Mutex<Idle>,
     longest: Duration,
 }
 
@@ -261,6 +288,8 @@ impl Harness {
             table: clouds.backends_from(home).swap_remove(home).table,
             sweeps: parts.sweeps(),
             sweeps_when_idle: parts.sweeps_when_idle(),
+            skips_idle_checks: parts.skips_idle_checks(),
+            idle: Mutex::default(),
             longest: parts.longest(),
         };
         let (client, stopper) = (Arc::new(starter), Arc::new(stopper));
@@ -288,6 +317,11 @@ impl<W> Harness<W> {
     pub async fn drain_events(&self) {
         tokio::time::sleep(LATEST).await;
         self.clouds.idle().await;
+    }
+
+    /// When the runs only waited.
+    pub fn idle(&self) -> Idle {
+        self.driver.idle().clone()
     }
 
     /// Checks that no operation broke the promises of the protocol.
@@ -334,20 +368,80 @@ impl Driver {
         runs: &'a [RunId],
     ) -> BoxFuture<'a, Result<Vec<Result<AnyOutput, RunError>>, String>> {
         Box::pin(async move {
-            let all = async {
+            let all = async || {
                 let mut ends = Vec::with_capacity(runs.len());
                 for run in runs {
                     ends.push(self.observer.any_result(run).await);
                 }
                 ends
             };
-            tokio::select! {
-                biased;
-                ends = all => Ok(ends),
-                never = self.sweep_for_ever() => match never {},
-                () = tokio::time::sleep(self.longest) => Err(format!("the run did not end in {:?}", self.longest)),
-            }
+            let swept = async {
+                if self.skips_idle_checks {
+                    self.sweep_as_needed(runs).await;
+                    return all().await;
+                }
+                tokio::select! {
+                    biased;
+                    ends = all() => ends,
+                    never = self.sweep_for_ever() => match never {},
+                }
+            };
+            tokio::time::timeout(self.longest, swept)
+                .await
+                .map_err(|_| format!("the run did not end in {:?}", self.longest))
         })
+    }
+
+    /// Drives runs to their end with as little work as possible. A check of a run reads all of it, and finds work only
+    /// after a fault. So while a wait is open, runs are checked only until they are idle after the last fault.
+    async fn sweep_as_needed(&self, runs: &[RunId]) {
+        let mut repaired = 0;
+        loop {
+            tokio::time::sleep(SWEEP_EVERY).await;
+            if self.have_ended(runs).await {
+                return;
+            }
+            let (seen, happened) = (self.faults.operations(), self.faults.happened());
+            let wait = self.due_in(&[Band::Waits]).await;
+            let check = match wait {
+                Some(_) if happened == repaired => None,
+                _ => self.due_in(&[Band::Young, Band::Old, Band::Ended]).await,
+            };
+            // Only a run that does nothing but wait has its next check after more than an hour.
+            let check = check.filter(|check| wait.is_none() || *check <= 2 * LONGEST_IDLE);
+            if check.is_none() {
+                repaired = happened;
+            }
+            let pause = check.into_iter().chain(wait).min().unwrap_or(LONGEST_IDLE);
+            if tokio::time::timeout(pause, self.faults.next_change()).await.is_ok() {
+                continue;
+            }
+            if pause > LONGEST_IDLE {
+                self.idle().pauses.push(seen);
+            }
+            if check.is_some() || self.faults.client(wake_waits(&self.sweeper)).await == Some(0) {
+                let before = self.faults.operations();
+                self.sweep().await;
+                let is_idle =
+                    |done: &Operation| matches!(done, Operation::Due | Operation::Get | Operation::Postpone);
+                if self.faults.log()[before..].iter().all(is_idle) {
+                    self.idle().sweeps.push(before..self.faults.operations());
+                }
+            }
+        }
+    }
+
+    async fn have_ended(&self, runs: &[RunId]) -> bool {
+        for run in runs {
+            if matches!(self.observer.status(run).await, Ok(Status::Running | Status::Cancelling)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Idle> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn sweep_for_ever(&self) -> Infallible {
@@ -367,7 +461,7 @@ impl Driver {
     async fn until_due(&self) {
         loop {
             let seen = self.faults.operations() as u64;
-            let pause = self.due_in().await;
+            let pause = self.due_in(&ALL_BANDS).await.unwrap_or(LONGEST_IDLE);
             if pause.is_zero() {
                 return;
             }
@@ -380,18 +474,18 @@ impl Driver {
         }
     }
 
-    /// How long it is until anything is due in the run index.
-    async fn due_in(&self) -> Duration {
+    /// How long it is until anything is due in these bands of the run index. `None` if they are empty.
+    async fn due_in(&self, bands: &[Band]) -> Option<Duration> {
         let table = &self.table;
         let mut next = Timestamp::MAX;
-        for band in [Band::Young, Band::Old, Band::Waits, Band::Ended] {
+        for &band in bands {
             let part = IndexPart { deployment: self.sweeper.deployment(), band };
             for key in table.due(part, Timestamp::MAX, 1).await.unwrap_or_default() {
                 let row = table.get(&key).await.ok().flatten();
                 next = next.min(row.and_then(|row| row.check_at).unwrap_or(0));
             }
         }
-        Duration::from_millis(next.saturating_sub(table.now()))
+        (next < Timestamp::MAX).then(|| Duration::from_millis(next.saturating_sub(table.now())))
     }
 
     fn sweep(&self) -> BoxFuture<'_, ()> {

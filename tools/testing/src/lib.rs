@@ -32,48 +32,43 @@
 //! Each run without a fault also checks the `pure` functions. It calls them twice more with the same
 //! arguments, and panics with the names of those that return different results. If a function draws random
 //! numbers or reads a clock on purpose, name it in [`Conditions::differs`].
+//! # Mocks and effects
+//! [`Conditions::mock`] replaces a function with a closure, and [`Conditions::init`] the value of an `#[init]`.
+//! [`calls`](calls()) lists the calls that a run made, and [`Conditions::same_calls`] compares them with those of the
+//! direct call.
 //!
-//! # Functions that speak to something outside
-//! Time is skipped whenever every task waits, so asynchronous I/O is not available: tokio's sockets panic
-//! with "IO is disabled". Blocking code works, also in `tokio::task::spawn_blocking`; the run waits for it. A
-//! server that answers such code needs its own thread, because the test's thread waits for the run. If you
-//! spawn the server in a `#[tokio::test]`, use `flavor = "multi_thread"`.
+//! # Functions with I/O
+//! Time is skipped whenever every task waits, so by default tokio's sockets panic with "IO is disabled". Turn them on
+//! with [`Conditions::real_io`]. Blocking code always works, also in `tokio::task::spawn_blocking`. A server in the
+//! test needs its own thread, because the test's thread waits for the run. If you spawn it in a `#[tokio::test]`, use
+//! `flavor = "multi_thread"`.
 //!
-//! Each run has its own tokio runtime, but the value of an `#[init]` is created once per process. So it must
-//! not depend on tasks that it has spawned. `SystemTime::now()` is the time of day, and never jumps.
+//! Without real I/O each run has its own tokio runtime, but the value of an `#[init]` is created once per process. So
+//! it must not depend on tasks that it has spawned. `SystemTime::now()` is the time of day, and never jumps.
 
 #[doc(hidden)]
 pub mod answers;
+mod calls;
 #[doc(hidden)]
 pub mod harness;
+mod mocks;
 mod purity;
+mod rig;
+mod trial;
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    sync::{Arc, Mutex, PoisonError},
-    thread,
-    time::Duration,
-};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use jointlambda_local::{Config, Profile, virtual_time};
-use jointlambda_runtime::{
-    Fusion, Travel,
-    backend::Backend,
-    client::RunError,
-    machine::Workflow,
-    runtime::Options,
-    untyped::{AnyInput, AnyOutput, AnyWorkflow},
-    wait::Span,
-};
-use jointlambda_testkit::fault::{Action, FunctionsState, Operation, Outages, Schedule};
+use jointlambda_runtime::{Fusion, Travel, client::RunError, machine::Workflow, wait::Span};
+use jointlambda_testkit::fault::Schedule;
 
 use answers::Answers;
 pub use answers::Asked;
-use harness::{Harness, LATEST, Parts};
-use purity::PureCalls;
-
-/// If there are more faults than this, a random sample of this size is tried.
-const MOST_FAULTS: usize = 10_000;
+pub use calls::{Call, calls};
+use mocks::Mocks;
+pub use mocks::{Function, Mock};
+#[doc(hidden)]
+pub use trial::Attempt;
+use trial::{Trials, decoded, merge_schedules};
 
 /// Runs `W` once, distributed. Returns its output, or why it failed.
 ///
@@ -92,6 +87,8 @@ where
 ///
 /// The process of a function crashes before and after each of its steps, or freezes while a second copy runs.
 /// Services refuse, throttle and lose requests, and lose answers. Events are lost, late and duplicated.
+///
+/// A loop around a long wait repeats the same operations and calls. Their faults are tried in one such iteration.
 ///
 /// When `check` runs, all user functions have ended, late copies too. So `check` can also inspect what they
 /// did outside, such as how often a card was charged.
@@ -116,22 +113,16 @@ pub struct Conditions {
     down: Vec<String>,
     schedule: Schedule,
     answers: Answers,
-    /// The `pure` functions that may return different results.
+    /// The functions whose results or arguments may differ from run to run.
     differing: Vec<String>,
     fusion: Fusion,
-}
-
-/// The result of a run, and what it did.
-#[doc(hidden)]
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Attempt<T> {
-    /// How it ended.
-    pub ended: Result<T, RunError>,
-    /// Its requests to the clouds, in order.
-    pub operations: Vec<Operation>,
-    /// How many of the faults happened.
-    pub happened: usize,
+    mocks: Mocks,
+    has_real_io: bool,
+    deadline: Option<Duration>,
+    /// When the run starts, if the test says so.
+    start: Option<SystemTime>,
+    /// Whether the calls of each run are compared with those of the direct call.
+    compares_calls: bool,
 }
 
 impl Conditions {
@@ -173,7 +164,43 @@ impl Conditions {
         Conditions { schedule: merge_schedules(&self.schedule, &fault), ..self }
     }
 
-    /// Allows a `pure` function to return different results, for example because it draws random numbers.
+    /// Lets functions use sockets and other asynchronous I/O, as reqwest does. Their own timers then take real time,
+    /// and the clock of the workflow stands still while they run.
+    #[must_use]
+    pub fn real_io(self) -> Self {
+        Conditions { has_real_io: true, ..self }
+    }
+
+    /// Sets how long the run may take, in the place of the workflow's `deadline` or the default of 7 days.
+    ///
+    /// # Panics
+    /// If the text is no duration.
+    #[must_use]
+    pub fn deadline(self, deadline: impl Span) -> Self {
+        Conditions { deadline: Some(deadline.span()), ..self }
+    }
+
+    /// Sets what `now()` returns when the run, or the direct call, starts.
+    #[must_use]
+    pub fn starting_at(self, time: SystemTime) -> Self {
+        Conditions { start: Some(time), ..self }
+    }
+
+    /// Compares the effects of each run with those of the direct call: the same calls must begin, with the same
+    /// arguments, in any order. The test panics otherwise.
+    ///
+    /// The direct call runs first, and [`every_fault`](Self::every_fault) gives its output to `check`, too. Calls in
+    /// the branches of a race may differ, because a loser may get further in one run than in another. A run is not
+    /// compared if a fault has changed the winner of a race, caused a timeout, or interrupted an `at_most_once`
+    /// function.
+    #[must_use]
+    pub fn same_calls(self) -> Self {
+        let start = self.start.unwrap_or(UNIX_EPOCH + Duration::from_millis(harness::EPOCH_MS));
+        Conditions { compares_calls: true, start: Some(start), ..self }
+    }
+
+    /// Allows a `pure` function to return different results, for example because it draws random numbers. With
+    /// [`same_calls`](Self::same_calls), also allows any function to get different arguments, such as the time.
     /// `function` is its name.
     #[must_use]
     pub fn differs(mut self, function: &str) -> Self {
@@ -204,12 +231,7 @@ impl Conditions {
 
     /// Runs the workflow function itself, as ordinary Rust. Time is skipped, and tickets are answered.
     pub fn plain<W: Workflow>(&self, input: W::Input) -> W::Output {
-        on_new_thread(|| {
-            virtual_time(0, async {
-                let _answering = self.answers.plain();
-                W::plain(input).await
-            })
-        })
+        trial::direct::<W>(self, input)
     }
 
     /// Like [`run`](run()), under these conditions.
@@ -220,8 +242,7 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        let attempt = self.fault_free(&Subject::of::<W>(input)).unwrap_or_else(|why| panic!("{why}"));
-        decoded(attempt.ended)
+        decoded(Trials::of::<W>(self, input, drop).first().ended)
     }
 
     /// Like [`every_fault`], under these conditions. Faults from [`fault`](Self::fault) also happen in each
@@ -237,63 +258,7 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        self.try_every_fault(&Subject::of::<W>(input), &|ended| check(decoded(ended)))
-    }
-
-    fn try_every_fault(&self, subject: &Subject, check: &dyn Fn(Result<AnyOutput, RunError>)) -> usize {
-        let given = &self.schedule.0;
-        let attempt = |fault: &Schedule| {
-            let schedule = merge_schedules(&self.schedule, fault);
-            let attempt = self.try_schedule(subject, &schedule).unwrap_or_else(|why| panic!("{why}"));
-            check(attempt.ended);
-            (attempt.operations, attempt.happened)
-        };
-        let first = self.fault_free(subject).unwrap_or_else(|why| panic!("{why}"));
-        check(first.ended);
-        let (fault_free, already) = (first.operations, first.happened);
-        let at = |(number, operation): (u64, &Operation)| {
-            Action::at(*operation).into_iter().map(move |action| Schedule(vec![(number, action)]))
-        };
-        let mut faults: Vec<_> = (0..).zip(&fault_free).flat_map(at).collect();
-        faults.retain(|fault| given.iter().all(|(number, _)| *number != fault.0[0].0));
-        if faults.len() > MOST_FAULTS {
-            eprintln!("{MOST_FAULTS} of the {} faults that can happen are tried", faults.len());
-            faults = fastrand::Rng::with_seed(0).choose_multiple(faults, MOST_FAULTS);
-        }
-        let mut happened = 0;
-        for fault in &faults {
-            match catch_unwind(AssertUnwindSafe(|| attempt(fault))) {
-                Ok((_, all)) => happened += all.saturating_sub(already),
-                Err(panic) => {
-                    let operation = fault_free[fault.0[0].0 as usize];
-                    eprintln!(
-                        "that was under the fault `{fault}`, of operation {operation:?}: the same `Conditions` \
-                         with `.fault(\"{fault}\")` and `run` do it again"
-                    );
-                    resume_unwind(panic);
-                }
-            }
-        }
-        happened
-    }
-
-    /// Runs `W` once, and checks its `pure` functions.
-    fn fault_free(&self, subject: &Subject) -> Result<Attempt<AnyOutput>, String> {
-        on_new_thread(|| {
-            let calls = PureCalls::noted();
-            let attempt = virtual_time(0, self.attempt_here(subject, &self.schedule))?;
-            let mut differing = virtual_time(0, calls.differing(subject.workflow));
-            differing.retain(|name| self.differing.iter().all(|other| other != name));
-            if differing.is_empty() {
-                return Ok(attempt);
-            }
-            let names: Vec<_> = differing.into_iter().map(|name| format!("`{name}`")).collect();
-            Err(format!(
-                "these functions are `pure`, and gave two results for the same arguments: {}\n\
-                 help: remove `pure`; or name them by `Conditions::differs`, if it does not matter which result counts",
-                names.join(", ")
-            ))
-        })
+        Trials::of::<W>(self, input, |output| check(Ok(output))).every_fault(&|ended| check(decoded(ended)))
     }
 
     /// Runs `W` once with a schedule of faults.
@@ -309,103 +274,8 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        let Attempt { ended, operations, happened } =
-            self.try_schedule(&Subject::of::<W>(input), schedule)?;
-        Ok(Attempt { ended: decoded(ended), operations, happened })
+        let Attempt { ended, operations, happened, calls, winners, idle } =
+            Trials::of::<W>(self, input, drop).under(schedule)?;
+        Ok(Attempt { ended: decoded(ended), operations, happened, calls, winners, idle })
     }
-
-    fn try_schedule(&self, subject: &Subject, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
-        on_new_thread(|| virtual_time(0, self.attempt_here(subject, schedule)))
-    }
-
-    async fn attempt_here(
-        &self,
-        subject: &Subject,
-        schedule: &Schedule,
-    ) -> Result<Attempt<AnyOutput>, String> {
-        let harness = Harness::of_any(subject.workflow, self, schedule, Options::default())?;
-        let starting = Arc::default();
-        let _answering = self.answers.by(&harness.client, &harness.faults, &starting);
-        let guard = starting.write().await;
-        let run = harness.start_any("test", &*subject.input).await?;
-        drop(guard);
-        let ended = harness.any_ends_of(&[run]).await?.remove(0);
-        harness.drain_events().await;
-        harness.check().map_err(|why| format!("the run broke a promise of jointlambda's: {why}"))?;
-        Ok(Attempt { ended, operations: harness.faults.log(), happened: harness.faults.happened() })
-    }
-}
-
-/// A workflow and its input without their types, so that the trials are compiled once, and not for each test.
-struct Subject {
-    workflow: AnyWorkflow,
-    input: Box<dyn Fn() -> AnyInput + Sync>,
-}
-
-impl Subject {
-    fn of<W: Workflow>(input: W::Input) -> Self
-    where
-        W::Input: Clone,
-    {
-        // An input need not be `Sync`.
-        let input = Mutex::new(input);
-        let input = move || AnyInput::of(input.lock().unwrap_or_else(PoisonError::into_inner).clone());
-        Subject { workflow: AnyWorkflow::of::<W>(), input: Box::new(input) }
-    }
-}
-
-fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T, RunError> {
-    Ok(ended?.decode()?)
-}
-
-impl Parts for Conditions {
-    fn config(&self, mut config: Config) -> Config {
-        if self.has_latencies {
-            config.profile = Profile::TOKYO;
-        }
-        config.clouds.iter_mut().for_each(|cloud| cloud.duplicate_percent = self.duplicate_percent);
-        config
-    }
-
-    /// The services of the clouds. Some of them may be down.
-    fn services(&self, embedded: Vec<Backend>) -> Vec<Backend> {
-        let outages = Arc::<Outages>::default();
-        for down in &self.down {
-            let cloud = embedded.iter().position(|cloud| *cloud.name == **down);
-            let cloud = cloud.unwrap_or_else(|| {
-                let names: Vec<_> = embedded.iter().map(|cloud| &*cloud.name).collect();
-                panic!("there is no cloud `{down}`, only {}", names.join(", "))
-            });
-            outages.set_functions(cloud, FunctionsState::Down);
-        }
-        outages.around(embedded)
-    }
-
-    fn sweeps_when_idle(&self) -> bool {
-        false
-    }
-
-    fn fusion(&self) -> Fusion {
-        self.fusion
-    }
-
-    fn longest(&self) -> Duration {
-        Options::default().deadline + LATEST
-    }
-}
-
-/// Runs a closure on a new thread. The test may already have a tokio runtime, and a thread can have only one.
-fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
-    let name = thread::current().name().unwrap_or("workflow").to_owned();
-    thread::scope(|scope| {
-        let thread = thread::Builder::new().name(name).spawn_scoped(scope, work);
-        thread.expect("the system has a thread").join().unwrap_or_else(|panic| resume_unwind(panic))
-    })
-}
-
-/// Merges the faults of two schedules, in order.
-fn merge_schedules(one: &Schedule, other: &Schedule) -> Schedule {
-    let mut faults = [&one.0[..], &other.0[..]].concat();
-    faults.sort_by_key(|(number, _)| *number);
-    Schedule(faults)
 }

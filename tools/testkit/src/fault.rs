@@ -28,12 +28,14 @@ use tokio::sync::Notify;
 
 use jointlambda_runtime::{
     backend::{Backend, Delivery, Handler},
+    definition::races::Races,
     error::{Fault, GivenUp},
     testing::{self, Hook},
 };
 pub use operation::{Action, Operation, Schedule};
 pub use outages::{FunctionsState, Outages, TableState};
 use services::Faulty;
+pub use watch::Standing;
 use watch::Watch;
 
 /// How long an operation is delayed while a second copy runs.
@@ -48,6 +50,8 @@ tokio::task_local! {
 struct Execution {
     faults: Arc<Faults>,
     crash: Arc<Notify>,
+    /// Announces that it is held.
+    held: Arc<Notify>,
     /// How to run a second copy; `None` for the client.
     copy: Option<Copy>,
 }
@@ -122,6 +126,7 @@ impl Faults {
             None => tokio::time::sleep(HOLD).await,
             Some(released) => self.until(released, |state| state.is_released).await,
         }
+        self.begun.notify_waiters();
     }
 
     /// Waits until `holds` is true. tokio's `watch` would wake several waiters in a random order, and the
@@ -151,6 +156,11 @@ impl Faults {
         self.until(&self.begun, |state| state.log.len() as u64 > number).await;
     }
 
+    /// Waits until an operation begins, or one that was held continues.
+    pub async fn next_change(&self) {
+        self.begun.notified().await;
+    }
+
     /// How many of the scheduled faults have happened.
     pub fn happened(&self) -> usize {
         self.lock().happened
@@ -159,6 +169,16 @@ impl Faults {
     /// How many calls ran in the process of the call before them.
     pub fn fused(&self) -> usize {
         self.watch.fused()
+    }
+
+    /// The state of the branch of the call with this id, when it was first sent.
+    pub fn standing(&self, id: &str, races: &Races) -> Standing {
+        self.watch.standing(id, races)
+    }
+
+    /// Which branch won each race, and which waits timed out. Two runs with the same list took the same path.
+    pub fn winners(&self) -> Vec<(String, u32)> {
+        self.watch.winners()
     }
 
     /// The broken invariants, in words.
@@ -189,7 +209,16 @@ impl Faults {
 
     /// Runs a client's work, which may crash. `None` if it did.
     pub async fn client<T>(self: &Arc<Self>, part: impl Future<Output = T>) -> Option<T> {
-        let execution = Execution { faults: self.clone(), crash: Arc::default(), copy: None };
+        self.watched_client(Arc::default(), part).await
+    }
+
+    /// Like [`client`](Self::client). Notifies `held` if the client freezes.
+    pub async fn watched_client<T>(
+        self: &Arc<Self>,
+        held: Arc<Notify>,
+        part: impl Future<Output = T>,
+    ) -> Option<T> {
+        let execution = Execution { faults: self.clone(), crash: Arc::default(), held, copy: None };
         let crash = execution.crash.clone();
         tokio::select! {
             biased;
@@ -262,6 +291,7 @@ async fn crash<T>() -> T {
 
 /// Starts a second copy of the current execution.
 fn second_copy() {
+    let _ = EXECUTION.try_with(|execution| execution.held.notify_one());
     let copy = EXECUTION.try_with(|execution| execution.copy.clone()).ok().flatten();
     if let Some(copy) = copy {
         tokio::spawn(async move {
@@ -314,7 +344,8 @@ impl FaultyHandler {
         copy: Option<Copy>,
         work: impl Future<Output = Result<(), Fault>>,
     ) -> Result<(), Fault> {
-        let execution = Execution { faults: self.faults.clone(), crash: Arc::default(), copy };
+        let execution =
+            Execution { faults: self.faults.clone(), crash: Arc::default(), held: Arc::default(), copy };
         let crash = execution.crash.clone();
         let answered = async {
             let done = work.await;

@@ -171,6 +171,8 @@ pub static ALL: Definition = Definition {
     max_branches: 100_000,
     max_calls: 1_000_000,
     public_callbacks: true,
+    deadline_ms: None,
+    longest_wait_ms: 0,
 };
 
 /// A workflow without calls.
@@ -190,6 +192,8 @@ pub static NOTHING: Definition = Definition {
     max_branches: 1,
     max_calls: 1,
     public_callbacks: false,
+    deadline_ms: None,
+    longest_wait_ms: 0,
 };
 
 /// A workflow with two calls that run as one instance, and one call after them.
@@ -222,4 +226,6 @@ pub static LINE: Definition = Definition {
     max_branches: 1,
     max_calls: 1,
     public_callbacks: false,
+    deadline_ms: None,
+    longest_wait_ms: 0,
 };

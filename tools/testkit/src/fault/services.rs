@@ -13,6 +13,7 @@ use jointlambda_runtime::{
         NewRow, Objects, Page, Row, Sent, StoreError, Table, Timestamp,
     },
     id::{Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
+    testing,
 };
 
 /// A backend whose requests are numbered, and fail as scheduled.
@@ -144,13 +145,19 @@ impl Table for Faulty {
         let effect = async {
             let arrived = self.inner.table.arrive(key, arrival.clone()).await;
             let (watch, now) = (&self.faults.watch, self.inner.table.now());
-            // An answer that comes early asks for an open row, too, and is no member of a batch.
-            let is_member = arrival.mode == ArrivalMode::IfOpen && !key.is_ticket();
+            let is_member = arrival.mode == ArrivalMode::IfOpen && key.is_batch();
             if let (true, Ok(arrived)) = (is_member, &arrived) {
                 watch.gathered(key, &arrival, now, arrived);
             }
-            if let Ok(Arrived { fresh: true, .. }) = &arrived {
+            if let Ok(arrived @ Arrived { fresh: true, .. }) = &arrived {
                 watch.filled(key, &arrival, now);
+                let is_timeout = key.is_ticket()
+                    && !arrival.ok
+                    && arrival.of == Arrival::NEVER_FULL
+                    && testing::is_arrival(&arrival.value);
+                if is_timeout || arrival.first.is_some() && arrival.rule().is_due(arrived.counters()) {
+                    watch.decided(key, arrival.slot);
+                }
             }
             arrived
         };
@@ -190,6 +197,15 @@ impl Table for Faulty {
 impl Objects for Faulty {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         self.store(Operation::Put, self.inner.objects.put(key, bytes)).await
+    }
+
+    async fn put_until(
+        &self,
+        key: &ObjectKey,
+        bytes: Bytes,
+        expires_at: Timestamp,
+    ) -> Result<(), StoreError> {
+        self.store(Operation::Put, self.inner.objects.put_until(key, bytes, expires_at)).await
     }
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError> {

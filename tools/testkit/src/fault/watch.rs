@@ -9,12 +9,23 @@ use bytes::Bytes;
 
 use jointlambda_runtime::{
     backend::{self, Arrival, Created, NewRow, StoreError, Timestamp},
-    definition::VarIndex,
+    definition::{VarIndex, races::Races},
     envelope::{Call, Envelope, Frame, Value, Vars},
     error::Fault,
     id::{Digest, Incarnation, RowKey},
-    testing::{self, path},
+    testing::{self, Racing, path},
 };
+
+/// The state of a call's branch when the call was first sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// It is in no race.
+    Alone,
+    /// Its race was open, or it is the first step of its branch.
+    Racing,
+    /// A race around it was decided. Such a call must not begin.
+    Lost,
+}
 
 /// Checks everything that is sent and created.
 #[derive(Default)]
@@ -33,6 +44,11 @@ struct Seen {
     violations: Vec<String>,
     /// How many calls ran in the process of the call before them.
     fused: usize,
+    /// The join rows of the races that are due, and of other waits that ended without all their answers, each with
+    /// the slot that made it so.
+    decided: BTreeMap<RowKey, u32>,
+    /// The calls in races by their ids, each with those races that were due before it was first sent.
+    racing: BTreeMap<String, Racing>,
 }
 
 impl Seen {
@@ -44,6 +60,10 @@ impl Seen {
         let mut name = None;
         for (frames, call) in envelope.calls() {
             name = Some(self.called(&of, &frames, call));
+            if let Some(mut racing) = testing::racing(&envelope, &frames, call) {
+                racing.races.retain(|(_, row)| self.decided.contains_key(row));
+                self.racing.entry(racing.id.clone()).or_insert(racing);
+            }
         }
         name
     }
@@ -171,6 +191,32 @@ impl Watch {
             }
         } else if seen.is_cancelled(key, now) && !is_answer(key, arrival) {
             seen.violations.push(format!("slot {slot} of {key} was filled after its run was cancelled"));
+        }
+    }
+
+    /// An arrival has decided a race, or a time limit.
+    pub(super) fn decided(&self, key: &RowKey, slot: u32) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).decided.entry(key.clone()).or_insert(slot);
+    }
+
+    pub(super) fn winners(&self) -> Vec<(String, u32)> {
+        let seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // Incarnations and tickets differ from one trial to the next.
+        let place = |key: &RowKey| {
+            key.as_str().split_once('/').filter(|_| !key.is_ticket()).unwrap_or_default().1.to_owned()
+        };
+        let mut winners: Vec<_> = seen.decided.iter().map(|(key, slot)| (place(key), *slot)).collect();
+        winners.sort();
+        winners
+    }
+
+    pub(super) fn standing(&self, id: &str, races: &Races) -> Standing {
+        match self.0.lock().unwrap_or_else(PoisonError::into_inner).racing.get(id) {
+            None => Standing::Alone,
+            Some(call) if call.races.iter().any(|(race, _)| races.is_later_step(call.node, *race)) => {
+                Standing::Lost
+            }
+            Some(_) => Standing::Racing,
         }
     }
 

@@ -1,0 +1,116 @@
+//! What is around the functions in one run of a test: mocks, the record of calls, and real I/O.
+
+use std::{
+    any::{Any, TypeId},
+    cell::RefCell,
+    collections::BTreeSet,
+    ops::ControlFlow,
+    rc::Rc,
+    sync::{LazyLock, mpsc},
+    time::{Duration, SystemTime},
+};
+
+use bytes::Bytes;
+use jointlambda_runtime::{
+    Ticket,
+    current::call,
+    definition::Definition,
+    testing::{Mock, Rig, Running, Subscription, use_rig},
+};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    time::Instant,
+};
+
+use crate::{Conditions, calls::Call, mocks::Mocks};
+
+/// Drives the sockets and tasks of functions. It outlives all runs, as the value of an `#[init]` does.
+static IO: LazyLock<Runtime> = LazyLock::new(|| {
+    let runtime = Builder::new_multi_thread().worker_threads(1).thread_name("test I/O").enable_all().build();
+    runtime.expect("the system has a thread")
+});
+
+/// The rig of one run.
+pub(crate) struct Around {
+    workflow: &'static Definition,
+    mocks: Mocks,
+    /// The runtime with virtual time, if functions use real I/O.
+    clock: Option<Handle>,
+    /// When the run began: by the clock of the workflow, if the test sets that, and by virtual time.
+    began: (Option<SystemTime>, Instant),
+    tickets: RefCell<Vec<Ticket>>,
+    calls: RefCell<Vec<Call>>,
+    /// The calls that have begun. Later copies and attempts are not recorded.
+    known: RefCell<BTreeSet<(String, &'static str)>>,
+}
+
+impl Around {
+    /// Puts a rig around the functions on this thread, which runs on virtual time.
+    pub(crate) fn functions(
+        conditions: &Conditions,
+        workflow: &'static Definition,
+    ) -> (Rc<Self>, Subscription) {
+        conditions.mocks.check(workflow);
+        let around = Rc::new(Around {
+            workflow,
+            mocks: conditions.mocks.clone(),
+            clock: conditions.has_real_io.then(Handle::current),
+            began: (conditions.start, Instant::now()),
+            tickets: RefCell::default(),
+            calls: RefCell::default(),
+            known: RefCell::default(),
+        });
+        (around.clone(), use_rig(around))
+    }
+
+    /// The virtual time since the run began.
+    fn elapsed(&self) -> Duration {
+        let _entered = self.clock.as_ref().map(Handle::enter);
+        self.began.1.elapsed()
+    }
+
+    /// The calls that have begun, in order.
+    pub(crate) fn calls(&self) -> Vec<Call> {
+        self.calls.take()
+    }
+}
+
+impl Rig for Around {
+    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Running> {
+        let function = function.trim_start_matches("r#");
+        let def = self.workflow.functions.iter().find(|def| def.name.trim_start_matches("r#") == function);
+        let Some(def) = def else { return ControlFlow::Continue(None) };
+        let members = if def.batch.is_some() { Call::members(args) } else { vec![args.clone()] };
+        for (id, args) in call().ids().iter().cycle().zip(members) {
+            if self.known.borrow_mut().insert((id.clone(), function)) {
+                let begun = Call::new(function, id, args, &self.tickets.borrow(), self.elapsed());
+                self.calls.borrow_mut().push(begun);
+            }
+        }
+        if let Some(mock) = self.mocks.functions.get(function) {
+            return ControlFlow::Break(mock.clone());
+        }
+        ControlFlow::Continue(self.clock.as_ref().map(|clock| {
+            // tokio skips no time while a blocking task runs.
+            let (running, ended) = mpsc::channel::<()>();
+            clock.spawn_blocking(move || ended.recv_timeout(Duration::from_millis(def.timeout_ms)));
+            Box::new(running) as _
+        }))
+    }
+
+    fn ticket(&self, ticket: &Ticket) {
+        self.tickets.borrow_mut().push(ticket.clone());
+    }
+
+    fn state(&self, ty: TypeId) -> Option<&'static (dyn Any + Send + Sync)> {
+        self.mocks.states.get(&ty).copied()
+    }
+
+    fn runtimes(&self) -> Option<(Handle, Handle)> {
+        self.clock.clone().map(|clock| (IO.handle().clone(), clock))
+    }
+
+    fn now(&self) -> Option<SystemTime> {
+        self.began.0.map(|start| start + self.elapsed())
+    }
+}

@@ -1,0 +1,297 @@
+//! The runs of one test: the direct call, the run without a fault, and one for each fault.
+
+use std::{
+    collections::HashSet,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    sync::{Arc, Mutex, PoisonError},
+    thread,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use jointlambda_local::{Config, Profile, virtual_time};
+use jointlambda_runtime::{
+    Fusion, Travel,
+    backend::Backend,
+    client::RunError,
+    definition::races::Races,
+    machine::Workflow,
+    runtime::Options,
+    testing::with_io,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
+};
+use jointlambda_testkit::fault::{Action, FunctionsState, Operation, Outages, Schedule, Standing};
+
+use crate::{
+    Conditions,
+    calls::{self, Call},
+    harness::{Harness, Idle, LATEST, Parts},
+    purity::PureCalls,
+    rig::Around,
+};
+
+/// If there are more faults than this, a random sample of this size is tried.
+const MOST_FAULTS: usize = 10_000;
+
+/// The result of a run, and what it did.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Attempt<T> {
+    /// How it ended.
+    pub ended: Result<T, RunError>,
+    /// Its requests to the clouds, in order.
+    pub operations: Vec<Operation>,
+    /// How many of the faults happened.
+    pub happened: usize,
+    /// The calls that began.
+    pub calls: Vec<Call>,
+    pub(crate) winners: Vec<(String, u32)>,
+    pub(crate) idle: Idle,
+}
+
+impl<T> Attempt<T> {
+    /// The operations with their numbers, without idle sweeps, and without the stretches between two long pauses that
+    /// repeat an earlier one.
+    fn distinct_operations(&self) -> impl Iterator<Item = (usize, Operation)> {
+        let starts = [0].into_iter().chain(self.idle.pauses.iter().copied());
+        let ends = self.idle.pauses.iter().copied().chain([self.operations.len()]);
+        let (mut seen, mut functions) = (HashSet::new(), self.calls.iter().map(|call| call.function));
+        let distinct = starts.zip(ends).filter(move |&(start, end)| {
+            let stretch = &self.operations[start..end];
+            let begun = stretch.iter().filter(|operation| **operation == Operation::Begin).count();
+            seen.insert((stretch, functions.by_ref().take(begun).collect::<Vec<_>>()))
+        });
+        distinct
+            .flat_map(|(start, end)| start..end)
+            .filter(|number| !self.idle.sweeps.iter().any(|sweep| sweep.contains(number)))
+            .map(|number| (number, self.operations[number]))
+    }
+}
+
+/// Calls the workflow function itself.
+pub(crate) fn direct<W: Workflow>(conditions: &Conditions, input: W::Input) -> W::Output {
+    let (output, calls) = on_new_thread(|| {
+        virtual_time(0, async {
+            let ((around, _rig), _answering) =
+                (Around::functions(conditions, W::definition()), conditions.answers.plain());
+            (with_io(W::plain(input)).await, around.calls())
+        })
+    });
+    calls::remember(&calls);
+    output
+}
+
+/// A workflow and its input without their types, so that the trials are compiled once, and not for each test.
+pub(crate) struct Trials<'c> {
+    conditions: &'c Conditions,
+    workflow: AnyWorkflow,
+    input: Box<dyn Fn() -> AnyInput + Sync>,
+    /// The calls of the direct call, if runs are compared with it.
+    expected: Option<Vec<Call>>,
+}
+
+impl<'c> Trials<'c> {
+    /// If runs are compared with the direct call, this makes it, and gives its output to `check`.
+    pub(crate) fn of<W: Workflow>(
+        conditions: &'c Conditions,
+        input: W::Input,
+        check: impl FnOnce(W::Output),
+    ) -> Self
+    where
+        W::Input: Clone,
+    {
+        let expected = conditions.compares_calls.then(|| {
+            let (output, calls) = (direct::<W>(conditions, input.clone()), calls::calls());
+            check(output);
+            calls
+        });
+        // An input need not be `Sync`.
+        let input = Mutex::new(input);
+        let input = move || AnyInput::of(input.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        Trials { conditions, workflow: AnyWorkflow::of::<W>(), input: Box::new(input), expected }
+    }
+
+    pub(crate) fn every_fault(&self, check: &dyn Fn(Result<AnyOutput, RunError>)) -> usize {
+        let (given, first) = (&self.conditions.schedule, self.first());
+        let mut faults = Vec::new();
+        for (number, operation) in first.distinct_operations() {
+            let is_free = given.0.iter().all(|(taken, _)| *taken != number as u64);
+            // A read changes nothing, so it does not matter whether it took effect before the fault.
+            let is_read = matches!(operation, Operation::Get | Operation::GetObject | Operation::Due);
+            let is_new =
+                |action: &Action| !(is_read && matches!(action, Action::CrashAfter | Action::LoseAnswer));
+            let actions = Action::at(operation).into_iter().filter(|action| is_free && is_new(action));
+            faults.extend(actions.map(|action| (Schedule(vec![(number as u64, action)]), operation)));
+        }
+        if faults.len() > MOST_FAULTS {
+            eprintln!("{MOST_FAULTS} of the {} faults that can happen are tried", faults.len());
+            faults = fastrand::Rng::with_seed(0).choose_multiple(faults, MOST_FAULTS);
+        }
+        let Attempt { ended, happened: already, winners, .. } = first;
+        check(ended);
+        let may_be_interrupted =
+            self.workflow.definition.functions.iter().any(|function| function.at_most_once);
+        let attempt = |fault: &Schedule| {
+            let attempt = self.under(&merge_schedules(given, fault)).unwrap_or_else(|why| panic!("{why}"));
+            if attempt.winners == winners && !may_be_interrupted {
+                self.compare(&attempt);
+            }
+            check(attempt.ended);
+            attempt.happened.saturating_sub(already)
+        };
+        let tried = faults.iter().map(|(fault, operation)| {
+            catch_unwind(AssertUnwindSafe(|| attempt(fault))).unwrap_or_else(|panic| {
+                eprintln!(
+                    "that was under the fault `{fault}`, of operation {operation:?}: the same `Conditions` \
+                     with `.fault(\"{fault}\")` and `run` do it again"
+                );
+                resume_unwind(panic)
+            })
+        });
+        tried.sum()
+    }
+
+    /// Runs the workflow once, and checks its `pure` functions.
+    pub(crate) fn first(&self) -> Attempt<AnyOutput> {
+        let (attempt, mut differing) = on_new_thread(|| {
+            let calls = PureCalls::noted();
+            let attempt = virtual_time(0, self.attempt(&self.conditions.schedule));
+            let differing = virtual_time(0, async {
+                let _rig = Around::functions(self.conditions, self.workflow.definition);
+                calls.differing(self.workflow).await
+            });
+            (attempt, differing)
+        });
+        let attempt = attempt.unwrap_or_else(|why| panic!("{why}"));
+        calls::remember(&attempt.calls);
+        if let Err(error) = &attempt.ended
+            && error.to_string().contains("IO is disabled")
+        {
+            panic!(
+                "{error}\nhelp: add `.real_io()` to the `Conditions`, or replace the function with `.mock(…)`"
+            );
+        }
+        differing.retain(|name| self.conditions.differing.iter().all(|other| other != name));
+        let names: Vec<_> = differing.into_iter().map(|name| format!("`{name}`")).collect();
+        assert!(
+            names.is_empty(),
+            "these functions are `pure`, and gave two results for the same arguments: {}\n\
+             help: remove `pure`; or name them by `Conditions::differs`, if it does not matter which result counts",
+            names.join(", ")
+        );
+        self.compare(&attempt);
+        attempt
+    }
+
+    fn compare(&self, attempt: &Attempt<AnyOutput>) {
+        let (Some(expected), differing) = (&self.expected, &self.conditions.differing) else { return };
+        let compared = calls::compare(
+            self.workflow.definition,
+            differing,
+            expected,
+            &attempt.calls,
+            attempt.ended.is_err(),
+        );
+        compared.unwrap_or_else(|why| panic!("{why}"));
+    }
+
+    /// Runs the workflow once with these faults.
+    pub(crate) fn under(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
+        on_new_thread(|| virtual_time(0, self.attempt(schedule)))
+            .inspect(|attempt| calls::remember(&attempt.calls))
+    }
+
+    async fn attempt(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
+        let (around, _rig) = Around::functions(self.conditions, self.workflow.definition);
+        let harness = Harness::of_any(self.workflow, self, schedule, self.options())?;
+        let (faults, starting) = (&harness.faults, Arc::default());
+        let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
+        let guard = starting.write().await;
+        let run = harness.start_any("test", &*self.input).await?;
+        drop(guard);
+        let ended = harness.any_ends_of(&[run]).await?.remove(0);
+        harness.drain_events().await;
+        let broken = |why| format!("the run broke a promise of jointlambda's: {why}");
+        harness.check().map_err(broken)?;
+        let (mut calls, races) = (around.calls(), Races::of(self.workflow.definition));
+        for call in &mut calls {
+            match faults.standing(&call.id, &races) {
+                Standing::Lost => {
+                    return Err(broken(format!("`{call}` began after its branch had lost a race")));
+                }
+                standing => call.is_racing = standing == Standing::Racing,
+            }
+        }
+        let (winners, idle) = (faults.winners(), harness.idle());
+        Ok(Attempt { ended, operations: faults.log(), happened: faults.happened(), calls, winners, idle })
+    }
+
+    fn options(&self) -> Options {
+        self.conditions.deadline.into_iter().fold(Options::default(), Options::deadline)
+    }
+}
+
+pub(crate) fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T, RunError> {
+    Ok(ended?.decode()?)
+}
+
+impl Parts for Trials<'_> {
+    fn config(&self, mut config: Config) -> Config {
+        if self.conditions.has_latencies {
+            config.profile = Profile::TOKYO;
+        }
+        config
+            .clouds
+            .iter_mut()
+            .for_each(|cloud| cloud.duplicate_percent = self.conditions.duplicate_percent);
+        if let Some(start) = self.conditions.start {
+            config.epoch_ms = Some(start.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64);
+        }
+        config
+    }
+
+    /// The services of the clouds. Some of them may be down.
+    fn services(&self, embedded: Vec<Backend>) -> Vec<Backend> {
+        let outages = Arc::<Outages>::default();
+        for down in &self.conditions.down {
+            let cloud = embedded.iter().position(|cloud| *cloud.name == **down);
+            let cloud = cloud.unwrap_or_else(|| {
+                let names: Vec<_> = embedded.iter().map(|cloud| &*cloud.name).collect();
+                panic!("there is no cloud `{down}`, only {}", names.join(", "))
+            });
+            outages.set_functions(cloud, FunctionsState::Down);
+        }
+        outages.around(embedded)
+    }
+
+    fn sweeps_when_idle(&self) -> bool {
+        false
+    }
+
+    fn skips_idle_checks(&self) -> bool {
+        self.conditions.down.is_empty()
+    }
+
+    fn fusion(&self) -> Fusion {
+        self.conditions.fusion
+    }
+
+    fn longest(&self) -> Duration {
+        self.options().deadline_of(self.workflow.definition).saturating_add(LATEST)
+    }
+}
+
+/// Runs a closure on a new thread. The test may already have a tokio runtime, and a thread can have only one.
+fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let name = thread::current().name().unwrap_or("workflow").to_owned();
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().name(name).spawn_scoped(scope, work);
+        thread.expect("the system has a thread").join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
+}
+
+/// Merges the faults of two schedules, in order.
+pub(crate) fn merge_schedules(one: &Schedule, other: &Schedule) -> Schedule {
+    let mut faults = [&one.0[..], &other.0[..]].concat();
+    faults.sort_by_key(|(number, _)| *number);
+    Schedule(faults)
+}
