@@ -251,6 +251,7 @@ fn a_provider_is_known_by_its_row_alone() {
         "jointlambda-macros",
         "jointlambda-runtime",
         "tools/cli",
+        "tools/log",
         "tools/graph",
         "tools/page",
         "tools/plan",

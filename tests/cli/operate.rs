@@ -315,6 +315,11 @@ fn runs_are_listed_newest_first_by_status_key_and_page() {
     };
     assert_eq!(keys(&["--all"]), ("b2 a3 b1 a2 a1".to_owned(), None));
     assert_eq!(keys(&["--all", "--prefix", "a", "--since", "1h"]).0, "a3 a2 a1");
+    assert_eq!(
+        keys(&["--all", "--prefix", "a", "--since", "2020-01-31", "--until", "2999-01-01 08:00"]).0,
+        "a3 a2 a1"
+    );
+    assert_eq!(keys(&["--all", "--until", "1h30m"]).0, "");
     assert_eq!((keys(&["--status", "err"]).0, keys(&["--status", "failed"]).0), ("a2".into(), "".into()));
     let (first, next) = keys(&["--all", "--limit", "2"]);
     let (second, next) = keys(&["--all", "--limit", "2", "--page", &next.unwrap()]);

@@ -102,7 +102,12 @@ fn settings(def: &Declared<'_>, section: &Section, place: &str) -> Result<CloudS
         return Err(Mistake::new(format!("{} is `{stage}`", of("stage")), hint));
     }
     let needed = |key: &str, value: &Option<String>| {
-        let missing = || Mistake::new(format!("`[clouds.{}]` in {place} has no `{key}`", def.name), "add it");
+        let hint = if key == "table" {
+            "add it and `bucket`; or add `database`, to run this cloud on PostgreSQL"
+        } else {
+            "add it"
+        };
+        let missing = || Mistake::new(format!("`[clouds.{}]` in {place} has no `{key}`", def.name), hint);
         value.clone().ok_or_else(missing)
     };
     if row.storage == Storage::Database || section.database.is_some() {

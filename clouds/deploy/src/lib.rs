@@ -16,7 +16,6 @@ mod error;
 pub mod event;
 pub mod exporter;
 pub mod handler;
-mod log;
 pub mod logs;
 mod names;
 mod options;
@@ -30,7 +29,6 @@ use std::{env, process::ExitCode, sync::Arc, time::Duration};
 pub use self::{
     database::on_database,
     error::SettingsError,
-    log::log,
     names::{Names, workflow_name},
     options::{keys_of_environment, options, options_of_environment, telemetry, telemetry_of_environment},
 };
@@ -50,6 +48,7 @@ use jointlambda_runtime::{
     untyped::AnyWorkflow,
 };
 
+pub use jointlambda_log::log;
 pub use jointlambda_providers::deployed::{
     CALLBACKS, CALLBACKS_MEMORY_MB, CALLBACKS_TIMEOUT_S, DESCRIBE, EVENTS_AT_ONCE, FUNCTION, SECRET, SWEEPER,
     SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
@@ -313,7 +312,11 @@ pub fn describe(
         sweeper: own_function(SWEEPER, SWEEPER_MEMORY_MB),
         callbacks: definition.public_callbacks.then(|| own_function(CALLBACKS, CALLBACKS_MEMORY_MB)),
         has_precise_waits: definition.has_precise_waits(),
-        retention_s: Options::default().retention.as_secs(),
+        // Rows and objects outlast the deadline by a day.
+        retention_s: Options::default()
+            .retention
+            .as_secs()
+            .max(definition.deadline_ms.map_or(0, |ms| ms.div_ceil(1000) + 24 * 3600)),
         backends: platforms.iter().map(|platform| platform.provider).collect(),
         runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
     }

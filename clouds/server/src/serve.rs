@@ -92,6 +92,7 @@ fn start(workflow: AnyWorkflow, platforms: &[Platform]) -> ExitCode {
             }
         },
     };
+    let file = arguments.settings.display().to_string();
     let settings = arguments.applied(settings).platforms(platforms);
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let threads = match threads {
@@ -101,7 +102,7 @@ fn start(workflow: AnyWorkflow, platforms: &[Platform]) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let code = threads.block_on(run(workflow, settings));
+    let code = threads.block_on(run(workflow, settings, &file));
     // Do not wait for functions: one that never awaits would block the exit for ever.
     threads.shutdown_background();
     code
@@ -131,7 +132,8 @@ impl Arguments {
     }
 }
 
-async fn run(workflow: AnyWorkflow, settings: Settings) -> ExitCode {
+/// `file` is the name of the settings, for messages.
+async fn run(workflow: AnyWorkflow, settings: Settings, file: &str) -> ExitCode {
     // Listen before anything else, so that an early signal counts too.
     let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
     let (Ok(mut terminated), Ok(mut interrupted)) = signals else {
@@ -153,7 +155,7 @@ async fn run(workflow: AnyWorkflow, settings: Settings) -> ExitCode {
     let workers = match started {
         Ok(workers) => workers,
         Err(error) => {
-            eprintln!("error: {error}");
+            eprintln!("error: {}", error.to_string().replace(FILE, file));
             return match error {
                 StartError::Settings(_) => ExitCode::from(2),
                 _ => ExitCode::FAILURE,

@@ -16,7 +16,7 @@ pub fn folder_of(program: &str) -> &Path {
 }
 
 /// The sources of every program with a workflow.
-const SOURCES: [&str; 12] = [
+const SOURCES: [&str; 13] = [
     "src",
     "jointlambda-macros/src",
     "jointlambda-runtime/src",
@@ -28,6 +28,7 @@ const SOURCES: [&str; 12] = [
     "base/providers/src",
     "tools/cli/src",
     "tools/graph/src",
+    "tools/log/src",
     "base/text/src",
 ];
 

@@ -62,7 +62,8 @@ pub(super) struct RunArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
 pub(super) struct Times {
-    /// Fail the run if it has not ended so long after its start: `90s`, `5m`, `2h`, `3d`; 7 days unless given
+    /// Fail the run if it has not ended so long after its start: `90s`, `5m`, `2h`, `3d`; the workflow's `deadline`,
+    /// or 7 days, unless given
     #[arg(long, value_name = "TIME", value_parser = span)]
     deadline: Option<Duration>,
     /// Keep what is stored of the run for so long, at least until its deadline; 8 days unless given. Give `resume`
@@ -86,14 +87,14 @@ impl Times {
 
     /// Puts these times into `options`, where they are given.
     fn over(&self, options: Options) -> Options {
-        let (deadline, retention) = (options.deadline, options.retention);
-        options.deadline(self.deadline.unwrap_or(deadline)).retention(self.retention.unwrap_or(retention))
+        let options = self.deadline.into_iter().fold(options, Options::deadline);
+        self.retention.into_iter().fold(options, Options::retention)
     }
 
     /// Checks these times against a deployment with these options: its tables keep rows only for that long.
     #[cfg(feature = "deployed")]
-    pub(super) fn within(&self, options: Options) -> Result<Options, Trouble> {
-        let longer = self.deadline.filter(|deadline| *deadline > options.deadline);
+    pub(super) fn within(&self, options: Options, definition: &Definition) -> Result<Options, Trouble> {
+        let longer = self.deadline.filter(|deadline| *deadline > options.deadline_of(definition));
         match (longer, self.retention) {
             (None, None) => Ok(self.over(options)),
             (longer, _) => {
@@ -151,9 +152,13 @@ pub(super) struct ListArgs {
         allow_hyphen_values = true
     )]
     pub(super) prefix: String,
-    /// Only runs that were started in the last so many seconds, minutes, hours or days: `90s`, `5m`, `2h`, `3d`
-    #[arg(long, value_name = "TIME", value_parser = span)]
-    pub(super) since: Option<Duration>,
+    /// Only runs that were started at this time or later: how long ago, as in `2h`, or in UTC, as in `2027-01-31` or
+    /// `2027-01-31T08:00:00Z`
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub(super) since: Option<u64>,
+    /// Only runs that were started before this time
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub(super) until: Option<u64>,
     /// Go on behind the last run of another list, which names this
     #[arg(long, value_name = "PAGE", value_parser = page)]
     pub(super) page: Option<(u64, String)>,
@@ -182,6 +187,20 @@ pub(super) enum Doing {
 
 pub(super) fn span(text: &str) -> Result<Duration, String> {
     milliseconds(text).map(Duration::from_millis).ok_or_else(|| format!("write {SPAN}"))
+}
+
+/// Parses a time, or how long ago it was. Returns milliseconds since the Unix epoch.
+fn instant(text: &str) -> Result<u64, String> {
+    if let Some(ago) = milliseconds(text) {
+        return Ok(super::list::now().saturating_sub(ago));
+    }
+    let completed = ["", ":00", "T00:00:00"]
+        .iter()
+        .find_map(|rest| humantime::parse_rfc3339_weak(&format!("{}{rest}", text.trim())).ok());
+    let since = completed.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
+    since
+        .map(|since| since.as_millis() as u64)
+        .ok_or_else(|| format!("write a date or time in UTC, such as `2027-01-31 08:00`; or {SPAN}"))
 }
 
 /// Parses a page: when the last run of the previous page was started, and its key.

@@ -15,6 +15,7 @@ use super::{
     print,
     run::runtime,
 };
+use jointlambda_providers::span;
 use jointlambda_runtime::{
     ClocksApart,
     client::{Answers, Client, RunError, RunReport, Status, Which},
@@ -150,13 +151,17 @@ impl Seen {
 }
 
 pub(super) fn doctor(args: &DoctorArgs, app: &App) -> Result<ExitCode, Trouble> {
-    let ask = async |client: &Client| Seen::by(client, args, app).await;
+    let ask = async |client: &Client| Seen::by(client, args, app).await.map(|seen| (seen, client.deadline()));
     let definition = app.definition();
     // The settings say which clouds to ask.
     let seen = runtime()?.block_on(args.at.ask(app, Use::Look, ask))?;
-    let seen = seen.map_err(|error| Trouble::of(&error))?;
+    let (seen, deadline) = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", program_name(definition), args.at.words().unwrap_or_default());
-    let findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
+    let mut findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
+    findings.extend(
+        wait_past_deadline(definition, deadline)
+            .map(|text| Finding::note(About::Settings, text, LATER_DEADLINE)),
+    );
     print(&if args.json {
         #[derive(Serialize)]
         struct Body<'f> {
@@ -168,6 +173,22 @@ pub(super) fn doctor(args: &DoctorArgs, app: &App) -> Result<ExitCode, Trouble> 
     })?;
     let is_well = findings.iter().all(|finding| finding.level != Level::Problem);
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+}
+
+/// What to do about [`wait_past_deadline`].
+pub(super) const LATER_DEADLINE: &str =
+    "set a later one, by `#[workflow(deadline = …)]`, in the settings, or by `--deadline`";
+
+/// Says so if a wait that the workflow writes as a literal cannot end before this deadline.
+pub(super) fn wait_past_deadline(definition: &Definition, deadline: Duration) -> Option<String> {
+    let (wait, deadline) = (definition.longest_wait_ms, deadline.as_millis() as u64);
+    (wait >= deadline).then(|| {
+        format!(
+            "a run fails if it gets to its wait of {}, because its deadline is {}",
+            span::text(wait),
+            span::text(deadline)
+        )
+    })
 }
 
 /// The results of all checks. `is_embedded` says that the runs are in a store, where the command itself

@@ -86,6 +86,13 @@ impl Trouble {
         self
     }
 
+    /// Names the settings by their path. Whoever parses them knows only their text, and uses the usual name.
+    #[cfg(feature = "deployed")]
+    pub(super) fn of_settings(error: &dyn StdError, path: &std::path::Path) -> Self {
+        let trouble = Trouble::of(error);
+        Trouble { error: trouble.error.replace(jointlambda_deploy::FILE, &path.to_string_lossy()), ..trouble }
+    }
+
     /// The lines for stderr.
     pub(super) fn lines(&self) -> String {
         let mut lines = format!("error: {}\n", one_line(&self.error));

@@ -2,23 +2,26 @@
 //! never the whole input.
 
 use std::{
+    collections::BTreeSet,
     fmt, fs,
     io::{self, Read},
     path::Path,
 };
 
 use serde::{
-    Deserializer as _,
+    Deserializer as _, Serialize,
     de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor},
 };
 use serde_json::value::RawValue;
 
-use super::exit::Trouble;
+use super::exit::{Trouble, one_line, say};
 
 /// The largest input, in bytes.
 pub(super) const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How many bytes of the input a message shows on each side of a mistake.
 const NEAR_BYTES: usize = 24;
+/// How many warnings of one kind are shown.
+const MAX_WARNINGS: usize = 10;
 /// How many characters of serde's message are shown. It quotes values.
 const MAX_MESSAGE_CHARS: usize = 200;
 
@@ -63,19 +66,63 @@ fn bounded(source: impl Read, name: &str) -> Result<Vec<u8>, Trouble> {
 
 /// Parses the input of a workflow with these parameters. One parameter takes its value. Several parameters
 /// take an object with their names, or an array.
-pub(super) fn parse<I: DeserializeOwned>(text: &[u8], params: &[&str]) -> Result<I, Trouble> {
+pub(super) fn parse<I: DeserializeOwned + Serialize>(text: &[u8], params: &[&str]) -> Result<I, Trouble> {
+    let converted = from_utf16(text);
+    let text = converted.as_ref().map_or(text, String::as_bytes);
     let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
     if let Err(error) = std::str::from_utf8(text) {
         let at = error.valid_up_to();
         return Err(Trouble::new(format!("the input is not UTF-8 text, from byte {at} on"))
             .hint("JSON is text: give bytes as an array of numbers, or encoded as a string"));
     }
-    match params {
+    let input = match params {
         [] => parse_nothing(text),
         [_] => deserialize(text, &[]).map_err(|mistake| mistake.trouble(text)),
         _ if text.trim_ascii_start().starts_with(b"{") => parse_named(text, params),
         _ => deserialize(text, params).map_err(|mistake| mistake.trouble(text)),
+    }?;
+    warn_of_rounding(text, &input);
+    Ok(input)
+}
+
+/// The text, if it is UTF-16, as PowerShell writes it. JSON begins with ASCII, so a zero byte tells the order of bytes.
+fn from_utf16(text: &[u8]) -> Option<String> {
+    let unit = match text {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
+        _ => return None,
+    };
+    let (units, []) = text.as_chunks() else { return None };
+    char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
+}
+
+/// Warns of each integer that `input` has only rounded: a float or a `serde_json::Value` holds no more than 64 bits.
+fn warn_of_rounding(text: &[u8], input: &impl Serialize) {
+    let long = long_integers(text);
+    let kept = if long.is_empty() { Vec::new() } else { serde_json::to_vec(input).unwrap_or_default() };
+    let kept = long_integers(&kept);
+    for number in long.difference(&kept).take(MAX_WARNINGS) {
+        let number = shortened(&String::from_utf8_lossy(number));
+        say(format_args!(
+            "warning: the input's number {number} has more than 64 bits, and was rounded: to keep it, use a text or an `i128`"
+        ));
     }
+}
+
+/// The integers in JSON that do not fit into 64 bits.
+fn long_integers(json: &[u8]) -> BTreeSet<&[u8]> {
+    let (mut is_text, mut is_escaped) = (false, false);
+    let words = json.split(|&byte| {
+        is_text ^= byte == b'"' && !is_escaped;
+        is_escaped = is_text && byte == b'\\' && !is_escaped;
+        is_text || !(byte.is_ascii_alphanumeric() || b"-+.".contains(&byte))
+    });
+    let is_long = |word: &str| {
+        word.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit())
+            && word.parse::<u64>().is_err()
+            && word.parse::<i64>().is_err()
+    };
+    words.filter(|word| word.len() > 19 && str::from_utf8(word).is_ok_and(is_long)).collect()
 }
 
 fn parse_nothing<I: DeserializeOwned>(text: &[u8]) -> Result<I, Trouble> {
@@ -144,11 +191,27 @@ fn fields(text: &[u8]) -> Result<Vec<(String, &RawValue)>, Trouble> {
 
 fn deserialize<I: DeserializeOwned>(text: &[u8], params: &[&str]) -> Result<I, Mistake> {
     let mut deserializer = serde_json::Deserializer::from_slice(text);
-    let value = serde_path_to_error::deserialize(&mut deserializer).map_err(|error| {
-        let path = named_path(&error.path().to_string(), params);
-        Mistake::new(error.inner(), text, path)
-    })?;
+    let mut ignored = Vec::new();
+    let mut note = |path: serde_ignored::Path<'_>| {
+        if ignored.len() < MAX_WARNINGS {
+            ignored.push(path.to_string());
+        }
+    };
+    let value =
+        serde_path_to_error::deserialize(serde_ignored::Deserializer::new(&mut deserializer, &mut note))
+            .map_err(|error| {
+                let path = named_path(&error.path().to_string(), params);
+                Mistake::new(error.inner(), text, path)
+            })?;
     deserializer.end().map_err(|error| Mistake::new(&error, text, String::new()))?;
+    for path in ignored {
+        let path = path.replace("?.", "");
+        let named = path
+            .split_once('.')
+            .and_then(|(index, rest)| Some(format!("{}.{rest}", params.get(index.parse::<usize>().ok()?)?)));
+        let path = one_line(&shortened(&named.unwrap_or(path)));
+        say(format_args!("warning: the input has `{path}`, which its type does not have, so it is ignored"));
+    }
     Ok(value)
 }
 

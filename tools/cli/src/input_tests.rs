@@ -6,13 +6,13 @@ use serde::Deserialize;
 
 use super::*;
 
-#[derive(Debug, Deserialize, PartialEq)]
+#[derive(Debug, Deserialize, Serialize, PartialEq)]
 struct Clip {
     name: String,
     frames: Vec<u32>,
 }
 
-fn said<I: DeserializeOwned + fmt::Debug>(text: &str, params: &[&str]) -> String {
+fn said<I: DeserializeOwned + Serialize + fmt::Debug>(text: &str, params: &[&str]) -> String {
     parse::<I>(text.as_bytes(), params).expect_err("a mistake").lines()
 }
 
@@ -125,4 +125,21 @@ fn numbers_are_read_as_they_are_written() {
     {
         assert_eq!(parse::<f64>(text.as_bytes(), &["x"]).unwrap(), text.parse::<f64>().unwrap(), "{text}");
     }
+}
+
+#[test]
+fn utf_16_is_read_in_both_orders() {
+    for text in ["\u{feff}[\"é😀\"]\r\n", "[\"é😀\"]"] {
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<u8> = text.encode_utf16().flat_map(order).collect();
+            assert_eq!(parse::<Vec<String>>(&bytes, &["names"]).unwrap(), ["é😀"]);
+        }
+    }
+}
+
+#[test]
+fn only_integers_over_64_bits_are_long() {
+    let json =
+        br#"[18446744073709551615, -9223372036854775809, "\" 99999999999999999999", 1.00000000000000000001]"#;
+    assert_eq!(Vec::from_iter(long_integers(json)), [b"-9223372036854775809"]);
 }

@@ -197,7 +197,7 @@ impl App {
 
 /// Whether a text is an input for these parameters.
 #[doc(hidden)]
-pub fn is_input<I: DeserializeOwned>(text: &[u8], params: &[&str]) -> bool {
+pub fn is_input<I: DeserializeOwned + serde::Serialize>(text: &[u8], params: &[&str]) -> bool {
     input::parse::<I>(text, params).is_ok()
 }
 

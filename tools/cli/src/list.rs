@@ -42,10 +42,10 @@ type Errors = HashMap<RunId, Ended>;
 pub(super) fn list(args: &ListArgs, app: &App) -> Result<ExitCode, Trouble> {
     let has_ended = args.status.is_some_and(|status| status != Doing::Running);
     let which = if args.all || has_ended { Which::All } else { Which::Open };
-    let since = args.since.map_or(0, |age| now().saturating_sub(age.as_millis() as u64));
+    let started = args.since.unwrap_or(0)..args.until.unwrap_or(Timestamp::MAX);
     let matches = |run: &RunSummary| {
         run.key.starts_with(&args.prefix)
-            && run.started_at >= since
+            && started.contains(&run.started_at)
             && args.status.is_none_or(|status| status == doing(&run.status))
             && args.page.as_ref().is_none_or(|(started_at, key)| run.is_before(*started_at, key))
     };

@@ -79,7 +79,8 @@ pub(super) fn logs(args: &LogsArgs, app: &App) -> Result<ExitCode, Trouble> {
         return Err(Trouble::new("workers write their logs where they were started")
             .hint("see `journalctl`, or the logs of their containers"));
     }
-    let (definition, clouds) = Deployed::clouds_of(&deployed.read()?.1, app.definition())?;
+    let (path, text) = deployed.read()?;
+    let (definition, clouds) = Deployed::clouds_of((&path, &text), app.definition())?;
     let traced = operate::of_run(&args.run, app, Use::Look, async |client, run| client.traced(run).await)?;
     let started_at = traced.first().map_or(0, |run| run.started_at);
     let ended_at = traced.last().and_then(|run| run.ended.as_ref()).map_or_else(now, |(at, _)| *at);

@@ -291,11 +291,13 @@ pub(super) mod deployed {
 
         /// The definition with the placement in the settings, and the settings of its clouds.
         pub(crate) fn clouds_of(
-            text: &str,
+            (path, text): (&std::path::Path, &str),
             definition: &'static Definition,
         ) -> Result<(&'static Definition, Vec<CloudSettings>), Trouble> {
-            let definition = deployment::placed(text, definition).map_err(|error| Trouble::of(&error))?;
-            let clouds = deployment::from_toml(text, definition).map_err(|error| Trouble::of(&error))?;
+            let definition =
+                deployment::placed(text, definition).map_err(|error| Trouble::of_settings(&error, path))?;
+            let clouds = deployment::from_toml(text, definition)
+                .map_err(|error| Trouble::of_settings(&error, path))?;
             Ok((definition, clouds))
         }
 
@@ -305,11 +307,12 @@ pub(super) mod deployed {
             if let Some(address) = self.checked_database()? {
                 let (backends, options) =
                     self.on_database(address, app).map_err(|error| Trouble::of(&error))?;
-                let options = times.map_or(Ok(options.clone()), |times| times.within(options))?;
+                let options =
+                    times.map_or(Ok(options.clone()), |times| times.within(options, app.definition()))?;
                 return Ok(Some(Client::of(app.workflow, backends, options)));
             }
             let (path, text) = self.read()?;
-            let (definition, clouds) = Self::clouds_of(&text, app.definition())?;
+            let (definition, clouds) = Self::clouds_of((&path, &text), app.definition())?;
             let mut defs = definition.clouds.iter().zip(&clouds);
             let other = defs.find(|(_, settings)| only.is_some_and(|only| only != settings.provider));
             if let (Some(only), Some((def, settings))) = (only, other) {
@@ -323,14 +326,14 @@ pub(super) mod deployed {
                     )));
             }
             let backends = deployment::backends(app.platforms, definition, &clouds)
-                .map_err(|error| Trouble::of(&error))?;
+                .map_err(|error| Trouble::of_settings(&error, &path))?;
             let old = deployment::moved_from(app.platforms, &text, definition)
-                .map_err(|error| Trouble::of(&error))?;
-            let options = deployment::options(&text).map_err(|error| Trouble::of(&error))?;
+                .map_err(|error| Trouble::of_settings(&error, &path))?;
+            let options = deployment::options(&text).map_err(|error| Trouble::of_settings(&error, &path))?;
             let keys = deployment::keys_of_environment().map_err(|error| Trouble::of(&error))?;
             let options = options.keys(keys).placed(definition);
             let options = match times {
-                Some(times) => times.within(options)?,
+                Some(times) => times.within(options, definition)?,
                 None => options,
             };
             Ok(Some(Client::of(app.workflow, backends, options).moved_from(old)))

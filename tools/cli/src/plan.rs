@@ -250,7 +250,8 @@ impl PlanArgs {
     fn deployment(&self) -> Result<Option<File>, Trouble> {
         #[cfg(feature = "deployed")]
         if self.deployed.target.is_some() && self.deployed.database.is_none() {
-            return File::read(&self.deployed.read()?.1).map(Some).map_err(|error| Trouble::of(&error));
+            let (path, text) = self.deployed.read()?;
+            return File::read(&text).map(Some).map_err(|error| Trouble::of_settings(&error, &path));
         }
         Ok(None)
     }

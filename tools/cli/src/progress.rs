@@ -3,8 +3,9 @@
 
 use std::{
     collections::HashMap,
+    io,
     sync::{
-        Arc, OnceLock,
+        Arc, LazyLock, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
         mpsc,
     },
@@ -119,10 +120,28 @@ pub(super) struct Live {
     thread: Option<JoinHandle<()>>,
 }
 
+/// The progress bars on stderr.
+static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
+
+/// Writes to stderr, above the progress bars.
+pub(super) struct AboveBars;
+
+impl io::Write for AboveBars {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        // A reader that has gone must not end the run.
+        let _ = BARS.suspend(|| io::stderr().write_all(line));
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 impl Live {
     pub(super) fn start(progress: Arc<Progress>) -> Self {
         let (stop, stopped) = mpsc::channel();
-        let bars = MultiProgress::new();
+        let bars = BARS.clone();
         let thread = thread::Builder::new().name("progress".to_owned()).spawn({
             let bars = bars.clone();
             move || {

@@ -16,11 +16,12 @@ use super::{
     args::{self, AgainArgs, RunArgs},
     chart::Canvas,
     detail::Detail,
+    doctor,
     exit::{ERR_VALUE, FAILED, Trouble, one_line, say},
     interrupt, page,
     place::At,
     print,
-    progress::{Live, Progress},
+    progress::{AboveBars, Live, Progress},
     report::{self, Ended, Report, cancelled},
     show::{Layout, Shown},
     signal,
@@ -52,6 +53,7 @@ pub(super) fn run(
     input: impl FnOnce() -> Result<AnyInput, Trouble>,
     app: &App,
 ) -> Result<ExitCode, Trouble> {
+    jointlambda_log::log_to(app.workflow, || AboveBars);
     let runtime = runtime()?;
     let code = if args.plain {
         runtime.block_on((app.plain)(input()?)).and_then(plain)
@@ -81,6 +83,7 @@ pub(super) fn again(args: AgainArgs, begin: Begin, app: &App) -> Result<ExitCode
         html: None,
         plain: false,
     };
+    jointlambda_log::log_to(app.workflow, || AboveBars);
     let runtime = runtime()?;
     let code = runtime.block_on(beside_workers(&args, || Ok(begin), app));
     runtime.shutdown_background();
@@ -176,6 +179,14 @@ async fn beside_workers(
     }
 }
 
+/// Warns before a run starts whose deadline is too early for one of its waits.
+fn warn_of_waits(client: &Client, definition: &Definition, begin: &Begin) {
+    if let (Begin::Start(_), Some(text)) = (begin, doctor::wait_past_deadline(definition, client.deadline()))
+    {
+        say(format_args!("warning: {text}: {}", doctor::LATER_DEADLINE));
+    }
+}
+
 async fn on_clouds(args: &RunArgs, begin: Begin, app: &App) -> Result<ExitCode, Trouble> {
     let definition = app.definition();
     let key = args.id.clone().unwrap_or_else(fresh_key);
@@ -186,6 +197,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, app: &App) -> Result<ExitCode, 
             return Err(Trouble::new("only embedded clouds can skip time")
                 .hint("leave out `--target`, or `--skip-time`"));
         }
+        warn_of_waits(&client, definition, &begin);
         return deployed(args, &key, &client, begin, app).await;
     }
     let is_start = matches!(begin, Begin::Start(_));
@@ -193,6 +205,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, app: &App) -> Result<ExitCode, 
         check_existing(store)?;
     }
     let clouds = open(args, app).await?;
+    warn_of_waits(clouds.client(), definition, &begin);
     let before = match (&args.store, &begin) {
         (Some(_), Begin::Start(_) | Begin::Resume) => before(clouds.client(), &key).await?,
         (None, _) => Before::Nothing,

@@ -9,7 +9,7 @@ use std::{any::Any, fmt};
 
 use serde::Serialize;
 
-use jointlambda_runtime::{error::Error, private::Probe};
+use jointlambda_runtime::{ErrorChain, error::Error, private::Probe};
 
 /// The layout of JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +50,7 @@ impl<T: Serialize, E: Serialize + fmt::Display + 'static> ShowText<Result<T, E>>
             Err(error) => {
                 let text = match (error as &dyn Any).downcast_ref::<Error>() {
                     Some(error) => format!("{error:?}"),
+                    None if (error as &dyn Any).is::<ErrorChain>() => format!("{error:#}"),
                     None => error.to_string(),
                 };
                 Ok(Shown::Error { text, json: json(error, layout)? })

@@ -1,6 +1,7 @@
-//! The logs of a deployed function.
+//! Writes what a workflow and jointlambda log with `tracing`. A line from a function names its run and its call.
 
 mod json;
+mod text;
 
 use std::{env, io};
 
@@ -9,6 +10,7 @@ use jointlambda_runtime::untyped::AnyWorkflow;
 use tracing::Level;
 use tracing_subscriber::{
     filter::{LevelFilter, Targets, filter_fn},
+    fmt::writer::BoxMakeWriter,
     layer::SubscriberExt as _,
     util::SubscriberInitExt as _,
 };
@@ -19,22 +21,42 @@ use tracing_subscriber::{
 ///   it, `AWS_LAMBDA_LOG_LEVEL` does. The default is warnings.
 /// - A level without a name applies to jointlambda and to the crate of the workflow. Other crates log
 ///   only warnings, unless they are named.
-/// - If `JOINTLAMBDA_LOG_FORMAT` or `AWS_LAMBDA_LOG_FORMAT` is `JSON`, each line is JSON. Lines written while
-///   a function runs then name the run and the call.
+/// - If `JOINTLAMBDA_LOG_FORMAT` or `AWS_LAMBDA_LOG_FORMAT` is `JSON`, each line is JSON.
 pub fn log(workflow: AnyWorkflow) {
+    install(workflow, None, BoxMakeWriter::new(io::stderr));
+}
+
+/// Like [`log`], for a command. By default the workflow's crate logs from `info` on, and jointlambda nothing, because
+/// the command reports what went wrong.
+pub fn log_to<W: io::Write + 'static>(workflow: AnyWorkflow, writer: fn() -> W) {
+    install(
+        workflow,
+        Some(format!("{}=info,{JOINTLAMBDA}=off", crate_of(workflow))),
+        BoxMakeWriter::new(writer),
+    );
+}
+
+fn crate_of(workflow: AnyWorkflow) -> &'static str {
+    workflow.type_name.split("::").next().unwrap_or_default()
+}
+
+fn install(workflow: AnyWorkflow, default: Option<String>, writer: BoxMakeWriter) {
     let given = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
-    let own = workflow.type_name.split("::").next().unwrap_or_default();
-    let (wanted, wrong) = Wanted::read(given("RUST_LOG").or_else(|| given("AWS_LAMBDA_LOG_LEVEL")), own);
+
+    let (wanted, wrong) = Wanted::read(
+        given("RUST_LOG").or_else(|| given("AWS_LAMBDA_LOG_LEVEL")).or(default),
+        crate_of(workflow),
+    );
     let finest = wanted.finest();
     let filter = filter_fn(move |metadata| wanted.has(metadata.target(), *metadata.level()));
     let filter = filter.with_max_level_hint(finest);
     let lines =
-        tracing_subscriber::fmt().with_max_level(LevelFilter::TRACE).with_ansi(false).with_writer(io::stderr);
+        tracing_subscriber::fmt().with_max_level(LevelFilter::TRACE).with_ansi(false).with_writer(writer);
     // The program may have set a subscriber already.
     let format = given(LOG_FORMAT).or_else(|| given("AWS_LAMBDA_LOG_FORMAT")).unwrap_or_default();
     let _ = match format.eq_ignore_ascii_case("json") {
         true => lines.event_format(json::Json).finish().with(filter).try_init(),
-        false => lines.finish().with(filter).try_init(),
+        false => lines.event_format(text::Text).finish().with(filter).try_init(),
     };
     if let Some(wrong) = wrong {
         tracing::warn!(
