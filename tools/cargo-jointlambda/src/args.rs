@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
-use crate::platform::{DEBIAN_11, Image};
+use crate::{
+    platform::{DEBIAN_11, Image, Provider},
+    trouble::quoted,
+};
 
 /// Parses a stage, which becomes part of names.
 fn stage(text: &str) -> Result<String, String> {
@@ -21,7 +24,7 @@ fn stage(text: &str) -> Result<String, String> {
     about = "Packages a jointlambda workflow for its clouds",
     long_about = "Packages a jointlambda workflow for its clouds: per cloud a zip with its functions, and a \
                   Terraform module with all they need. It speaks to no cloud and needs no credentials.",
-    after_help = "Examples:\n  cargo jointlambda describe\n  cargo jointlambda build --dry-run\n  \
+    after_help = "Examples:\n  cargo jointlambda new orders\n  cargo jointlambda build --dry-run\n  \
                   cargo jointlambda build --out deploy && terraform -chdir=deploy/aws init",
     subcommand_required = true,
     arg_required_else_help = true,
@@ -34,6 +37,11 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Create a package with a workflow, a test, and a program for each provider
+    #[command(
+        after_help = "Examples:\n  cargo jointlambda new orders\n  cargo jointlambda new orders --on aws --on aliyun --git URL"
+    )]
+    New(NewArgs),
     /// Make the secret that events and tickets are signed with
     #[command(
         after_help = KEY_HELP,
@@ -53,6 +61,28 @@ pub(crate) enum Command {
         after_help = "Examples:\n  cargo jointlambda describe\n  cargo jointlambda describe --out deploy --cloud AWS --json"
     )]
     Describe(DescribeArgs),
+}
+
+/// `new`.
+#[derive(Debug, Args)]
+pub(crate) struct NewArgs {
+    /// The directory to create; its name is that of the package
+    #[arg(value_name = "NAME")]
+    pub(crate) directory: PathBuf,
+    /// Where the functions run: server, aws or aliyun; give it again for another cloud
+    #[arg(long, value_name = "PROVIDER", default_value = "server", value_parser = provider, value_delimiter = ',')]
+    pub(crate) on: Vec<Provider>,
+    /// Take jointlambda from this checkout; the one that this tool was compiled from, unless given
+    #[arg(long, value_name = "DIR", conflicts_with = "git")]
+    pub(crate) path: Option<PathBuf>,
+    /// Take jointlambda from this repository
+    #[arg(long, value_name = "URL")]
+    pub(crate) git: Option<String>,
+}
+
+fn provider(text: &str) -> Result<Provider, String> {
+    Provider::named(text)
+        .ok_or_else(|| format!("write one of {}", quoted(Provider::ALL.iter().map(|provider| provider.id()))))
 }
 
 /// `key`.

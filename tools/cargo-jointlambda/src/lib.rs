@@ -11,6 +11,7 @@ mod deployments;
 mod describe;
 mod described;
 mod elf;
+mod new;
 mod notes;
 mod output;
 mod package;
@@ -45,6 +46,7 @@ pub fn run() -> ExitCode {
     }
     let cli = Cli::parse_from(arguments);
     let done = match &cli.command {
+        Command::New(args) => new::run(args),
         Command::Key { command: KeyCommand::New } => new_key(),
         Command::Build(args) => build::run(args),
         Command::Describe(args) => describe::run(args),

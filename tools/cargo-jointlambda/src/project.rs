@@ -188,6 +188,7 @@ fn names_of(name: &str) -> String {
 fn how_to_serve(name: &str, workflow: &str) -> String {
     format!(
         "write the file src/bin/{name}-aws.rs with the line `jointlambda::serve!({workflow}, aws);`, and in \
-         Cargo.toml give jointlambda the feature `aws`"
+         Cargo.toml give jointlambda the feature `aws`; the workflow must be `pub`, and in src/lib.rs. \
+         `cargo jointlambda new` makes such a package"
     )
 }

@@ -4,6 +4,7 @@
 mod commands;
 mod harness;
 mod mistakes;
+mod new;
 mod schema;
 mod server;
 mod terraform;
