@@ -1,0 +1,1 @@
+jointlambda::main!(samples::polling::Export);

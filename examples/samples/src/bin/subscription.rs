@@ -1,0 +1,1 @@
+jointlambda::main!(samples::subscription::Subscribe);

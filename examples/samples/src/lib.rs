@@ -1,0 +1,8 @@
+//! Six workflows that services need. Each has its tests beside it.
+
+pub mod agent;
+pub mod expense;
+pub mod order;
+pub mod polling;
+pub mod saga;
+pub mod subscription;
