@@ -28,7 +28,7 @@ pub(crate) use module::module;
 /// Rust that the grammar does not write.
 pub(crate) const LEFT_OUT: &str = "\
 not written: generics and lifetimes of the program's own, trait objects, `unsafe`, threads, clocks, files, `cfg`;
-`first_ok` and `race!`, whose outcome is not one; batches, `retry`, `#[init]`, `call()` and other attributes;
+races whose winner depends on faults; batches, `retry`, `#[init]`, `call()` and other attributes;
 values that cannot travel, but for those in the list of mistakes; `async` blocks that are no branches; workflows of
 several parameters; variables that a macro declares in another syntax than `name = value`";
 

@@ -10,6 +10,7 @@
 //! must have been built there.
 
 mod batch;
+mod everyday;
 mod grammar;
 mod report;
 mod rustc;

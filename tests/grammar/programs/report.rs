@@ -91,14 +91,25 @@ impl Report {
 
 impl Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const CONSTRUCTS: [&str; 10] =
-            ["function", "block", "if", "if let", "match", "loop", "fan_out", "join", "condition", "closure"];
+        const CONSTRUCTS: [&str; 11] = [
+            "function",
+            "block",
+            "if",
+            "if let",
+            "match",
+            "loop",
+            "fan_out",
+            "join",
+            "condition",
+            "closure",
+            "subroutine",
+        ];
         write!(f, "{:36}", "accepted programs with …, inside of")?;
-        CONSTRUCTS.iter().try_for_each(|construct| write!(f, "{construct:>10}"))?;
+        CONSTRUCTS.iter().try_for_each(|construct| write!(f, "{construct:>11}"))?;
         for (production, places) in &self.covered {
             write!(f, "\n{production:36}")?;
             for construct in CONSTRUCTS {
-                write!(f, "{:>10}", places.get(construct).map_or("-".to_owned(), usize::to_string))?;
+                write!(f, "{:>11}", places.get(construct).map_or("-".to_owned(), usize::to_string))?;
             }
         }
         writeln!(f, "\n\n{LEFT_OUT}")?;

@@ -16,6 +16,8 @@ pub(crate) struct Refusal {
     /// The line in the file.
     pub(crate) line: usize,
     pub(crate) message: String,
+    /// All that the user reads.
+    pub(crate) shown: String,
 }
 
 /// The output of a program.
@@ -116,7 +118,7 @@ fn refusal(line: &str, file: &Path) -> Option<Refusal> {
     let at = said["spans"].as_array()?.iter().find_map(|span| place(span, file))?;
     let notes = said["children"].as_array()?.iter().filter_map(|note| note["message"].as_str());
     let message = [said["message"].as_str()?].into_iter().chain(notes).collect::<Vec<_>>().join("\n");
-    Some(Refusal { line: at, message })
+    Some(Refusal { line: at, message, shown: said["rendered"].as_str()?.to_owned() })
 }
 
 /// The line in the file, or the line that calls the macro.

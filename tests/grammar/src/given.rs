@@ -16,10 +16,12 @@ pub use std::{
     time::Duration,
 };
 
+pub use ::anyhow::{self, Context, anyhow, bail, ensure};
 pub use jointlambda::prelude::{
     Cloud, Deserialize, Serialize, Ticket, TimedOut, callback, callbacks, catch, fan_out, join, race, sleep,
     try_fan_out, try_join,
 };
+pub use jointlambda::{prelude::first_ok, select};
 pub use serde_json::{Value, json};
 
 pub use crate::{bump, declare, each, named, once, or_else, shapes::*, times, twice, with};
@@ -88,6 +90,18 @@ pub fn one_inside(x: Option<Option<u64>>) -> Option<Option<u64>> {
 /// The work of `shout`.
 pub fn shouted(text: String) -> String {
     called("shout", text).to_uppercase()
+}
+
+/// The work of `measure`.
+pub fn measured(text: &str, list: &[u64]) -> u64 {
+    called("measure", (text, list));
+    (text.len() + list.len()) as u64
+}
+
+/// The work of `risky`.
+pub fn unless_odd(x: u64) -> anyhow::Result<u64> {
+    ensure!(called("risky", x).is_multiple_of(2), "{x} is odd");
+    Ok(x / 2)
 }
 
 /// The work of `send`. The tickets differ in each run, so only their number counts.

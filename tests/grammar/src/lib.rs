@@ -9,3 +9,4 @@ mod shapes;
 pub use jointlambda;
 pub use run::{Program, instances, main};
 pub use serde;
+pub use tokio;

@@ -13,7 +13,7 @@ use std::{
 use futures_util::future::LocalBoxFuture;
 use jointlambda::{
     RunError, Workflow,
-    private::{Args, Code, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
+    private::{Args, Code, Copies, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
 };
 use jointlambda_testing::{Attempt, Conditions};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
@@ -138,7 +138,7 @@ pub fn main(programs: &'static [Program]) {
 fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), String> {
     take_calls();
     // Tickets for texts are never answered.
-    let still = Conditions::default().answer("1s", 7_u64);
+    let still = Conditions::default().answer("1s", 7_u64).answer("5h", true).deadline("9000 days");
     // Tests each program in one of two ways: as it is deployed, or with an event for each call.
     let still = if random.bool() { still } else { still.without_fusion() };
     let plain = catch_unwind(AssertUnwindSafe(|| still.plain::<Current<T>>(input))).ok();
@@ -201,11 +201,11 @@ fn attempt<T: Returned>(
 /// Makes rustc compile the code for common types here, once. All programs link to it.
 pub fn instances() {
     fn of<T: Travel>() {
-        type Kept<T> = fn(&mut Machine, &Var<T>, &T) -> Result<(), Fault>;
-        type Taken<T> = fn(&mut Machine, &Var<T>) -> Result<T, Fault>;
-        type Passed<T> = fn(&mut Machine, &Var<T>, T);
+        type Kept<T> = fn(&mut Machine, &Var<'_, T>, &T) -> Result<(), Fault>;
+        type Taken<T> = fn(&mut Machine, &Var<'_, T>) -> Result<T, Fault>;
+        type Passed<T> = fn(&mut Machine, &Var<'_, T>, T);
         type Had<T> = fn(&mut Machine) -> Result<T, Fault>;
-        black_box(var::<T>(0));
+        black_box(var::<T, _>(&Copies::default(), 0));
         black_box((Machine::keep::<T> as Kept<T>, Machine::take::<T> as Taken<T>));
         black_box((Machine::pass::<T> as Passed<T>, Machine::outcome::<T> as Had<T>));
     }

@@ -4,6 +4,21 @@
 use super::Form;
 
 pub(super) const MISTAKES: &[Form] = &[
+    (
+        1,
+        "mutable borrow across a call",
+        "{ let mut all = #L; let more = &mut all; let y = double(1).await; more.push(y); all.len() as u64 }",
+    ),
+    (
+        1,
+        "downcast",
+        "match risky(#N).await { Ok(half) => half, Err(error) => u64::from(error.is::<String>()) }",
+    ),
+    (
+        1,
+        "pinned call",
+        "{ let call = double(#N); let mut call = std::pin::pin!(call); select! { y = &mut call => y, () = sleep(\"1 day\") => 0 } }",
+    ),
     (2, "hidden function", "{ let double = async |x: u64| x + 1; double(#N).await }"),
     (2, "hidden function", "{ async fn double(x: u64) -> u64 { x + 1 } double(#N).await }"),
     (
@@ -90,26 +105,6 @@ pub(super) const MISTAKES: &[Form] = &[
         1,
         "hidden function beside a call",
         "({ fn tick(n: &mut u64) -> u64 { *n } double(tick(&mut 4)).await } + tick(&mut 5))",
-    ),
-    (
-        1,
-        "borrow across a call",
-        "{ let all = #L; let first = all.first(); let y = double(1).await; first.copied().unwrap_or(y) }",
-    ),
-    (
-        1,
-        "borrow across a call",
-        "{ let text = #T; let part = text.as_str(); let y = double(1).await; part.len() as u64 + y }",
-    ),
-    (
-        1,
-        "borrow across a call",
-        "{ let all = #L; let mut sum = 0_u64; for one in &all { sum += double(*one).await; } (sum % 1000) }",
-    ),
-    (
-        1,
-        "borrow across a call",
-        "{ let all = #L; let [first, ..] = &all[..] else { #r }; let y = double(1).await; first + y }",
     ),
     (
         1,

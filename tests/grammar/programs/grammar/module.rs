@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::{Returns, shapes::SHAPES};
 
 /// The functions that a workflow may call. Functions that it does not call are left out.
-pub(super) const FUNCTIONS: [(&str, &str); 10] = [
+pub(super) const FUNCTIONS: [(&str, &str); 12] = [
     ("double", "async fn double(x: u64) -> u64 { doubled(x) }"),
     ("add", "async fn add(x: u64, y: u64) -> u64 { added(x, y) }"),
     ("maybe", "async fn maybe(x: u64) -> Option<u64> { if_large(x) }"),
@@ -15,6 +15,8 @@ pub(super) const FUNCTIONS: [(&str, &str); 10] = [
     ("look", "async fn look(x: u64) -> Result<Option<u64>, String> { looked_for(x) }"),
     ("nested", "async fn nested(x: Option<Option<u64>>) -> Option<Option<u64>> { one_inside(x) }"),
     ("send", "async fn send(tickets: Vec<Ticket>) -> u64 { sent(&tickets) }"),
+    ("measure", "async fn measure(text: &str, list: &[u64]) -> u64 { measured(text, list) }"),
+    ("risky", "async fn risky(x: u64) -> anyhow::Result<u64> { unless_odd(x) }"),
     ("shout", "async fn shout(text: String) -> String { shouted(text) }"),
 ];
 
@@ -41,6 +43,21 @@ fn attributes(program: &str, place: usize) -> &'static str {
     }
 }
 
+/// Takes the subroutines out of a body: the functions whose names begin with `part`. Returns them, and the rest.
+fn hoisted(body: &str) -> (String, String) {
+    let (mut subroutines, mut body) = (String::new(), body.to_owned());
+    while let Some(start) = body.rfind("async fn part") {
+        let mut depth = 0;
+        let length = body[start..].find(|c| {
+            depth += i32::from(c == '{') - i32::from(c == '}');
+            c == '}' && depth == 0
+        });
+        subroutines
+            .extend(body.drain(start..length.map_or(body.len(), |length| start + length + 1)).chain(['\n']));
+    }
+    (subroutines, body)
+}
+
 /// The module of a program: as ordinary functions, or as a workflow.
 pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool) -> String {
     // A tokenizer may put a space between a name and its parenthesis.
@@ -58,6 +75,8 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
         }
         _ = writeln!(items, "{function}");
     }
+    let (subroutines, body) = hoisted(body);
+    items += &subroutines;
     let head = if is_workflow { "#[workflow] " } else { "" };
     let output = match returns {
         Returns::Text => "String",

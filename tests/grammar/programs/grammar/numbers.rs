@@ -489,4 +489,109 @@ pub(super) const NUMBERS: &[Form] = &[
         "value that travels",
         "{ let kept: #y = #k; let all = fan_out(0..2_u64, async |i| if double(i).await > 0 { Some(kept.clone()) } else { None }).await; seen(&all) }",
     ),
+    (
+        1,
+        "borrow across a call",
+        "{ let all = #L; let first = all.first(); let y = double(1).await; first.copied().unwrap_or(y) }",
+    ),
+    (
+        1,
+        "borrow across a call",
+        "{ let text = #T; let part = text.as_str(); let y = double(1).await; part.len() as u64 + y }",
+    ),
+    (
+        1,
+        "borrow across a call",
+        "{ let all = #L; let mut sum = 0_u64; for one in &all { sum += double(*one).await; } (sum % 1000) }",
+    ),
+    (
+        1,
+        "borrow across a call",
+        "{ let all = #L; let [first, ..] = &all[..] else { #r }; let y = double(1).await; first + y }",
+    ),
+    (1, "borrowed arguments", "measure(&#T, &#L).await"),
+    (
+        1,
+        "borrowed arguments",
+        "{ let (text, all) = (#T, #L); measure(&text, &all[..]).await + measure(\"ab\", &all).await }",
+    ),
+    (
+        1,
+        "loop over borrows",
+        "{ let (all, mut sum) = ([#T, #T], 0_u64); for (at, text) in all.iter().enumerate() \
+         { sum += measure(text, &[at as u64]).await; } sum }",
+    ),
+    (
+        1,
+        "error of any type",
+        "match risky(#n).await.context(\"halve\") { Ok(half) => half, Err(error) => seen(&format!(\"{error:#}\")) }",
+    ),
+    (
+        1,
+        "error of any type",
+        "{ let half = risky(#N).await; let y = double(#N).await; \
+         half.unwrap_or_else(|error| y + error.to_string().len() as u64) }",
+    ),
+    (
+        1,
+        "error of any type",
+        "{ async fn part@z(x: u64) -> anyhow::Result<u64> { ensure!(x != 4, \"four\"); \
+         if x > 90 { bail!(\"{x}\") } Ok(risky(x).await.context(\"first\")? + 1) } \
+         part@z(#N).await.unwrap_or_else(|error| seen(&format!(\"{error:?}\"))) }",
+    ),
+    (
+        3,
+        "subroutine",
+        "{ async fn part@z(@a: u64) -> u64 { ‹subroutine ~an let y = double(@a).await; #s (y + #n) % 1000› } part@z(#n).await }",
+    ),
+    (
+        1,
+        "subroutine",
+        "{ async fn part@z(mut @a: u64) -> Result<u64, String> { ‹fallible ~an+ @a = strict(@a).await?; #s Ok(#n)› } \
+         part@z(#n).await.unwrap_or(3) + part@z(#N).await.unwrap_or(4) }",
+    ),
+    (
+        1,
+        "subroutine that changes",
+        "{ async fn part@z(all: &mut Vec<u64>, text: &str) { all.push(measure(text, all).await); \
+         let (one, other) = join!(measure(\"c\", all), double(all[0])); all.push(seen(&format!(\"{:?}{one}\", all)) + other); } \
+         let mut all = #L; part@z(&mut all, &#T).await; part@z(&mut all, \"b\").await; seen(&all) }",
+    ),
+    // A fault delays a run by minutes, so branches that end hours apart have the same winner in every run. The sleep
+    // after a race gives its loser the time for a call that it must not make.
+    (
+        1,
+        "race",
+        "{ let at = #N; let y = race!(async { sleep(\"3h\").await; Ok::<u64, ()>(double(at).await) }, \
+         async { let y = add(at, 1).await; sleep(\"6h\").await; Ok(add(y, 2).await) }); sleep(\"4h\").await; y.unwrap_or(0) }",
+    ),
+    (
+        1,
+        "race",
+        "{ let at = #N; let y = first_ok(1, [3_u64, 6], async |hours| { sleep(Duration::from_hours(hours)).await; \
+         Ok::<u64, ()>(add(at, hours).await) }).await; sleep(\"4h\").await; y.map_or(0, |all| all[0]) }",
+    ),
+    (
+        1,
+        "race in a race",
+        "{ let at = #N; let y = select! { () = sleep(\"3h\") => 1, \
+         y = async { select! { () = sleep(\"5h\") => add(at, 5).await, () = sleep(\"6h\") => add(at, 6).await } } => y }; \
+         sleep(\"4h\").await; y }",
+    ),
+    (
+        2,
+        "select",
+        "{ let at = #N; select! { y = double(at) => { let @a = y; ‹match ~an #b› } () = sleep(\"3h\") => 0 } }",
+    ),
+    (
+        1,
+        "select",
+        "{ let at = #N; select! { Some(y) = maybe(at), if ‹condition #C› => y, () = sleep(\"3h\") => #n } }",
+    ),
+    (
+        1,
+        "select with a borrow",
+        "{ let ((ticket, mut stop), mut sum) = (callback::<bool>(), #N); send(vec![ticket]).await; \
+         loop { select! { _ = &mut stop => break, () = sleep(\"2h\") => sum = add(sum, 1).await } } sum }",
+    ),
 ];

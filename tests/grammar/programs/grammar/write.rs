@@ -100,7 +100,8 @@ impl Writer {
     /// Whether the form is allowed here.
     fn fits(&self, form: &str) -> bool {
         let is_hidden = |name: &str| self.scopes.iter().flatten().any(|variable| variable.name == name);
-        let has_calls = form.contains(".await") || form.contains("join!(");
+        let has_calls =
+            form.contains(".await") || ["join!(", "race!(", "select!"].iter().any(|name| form.contains(name));
         let exit = self.place.exit;
         (self.place.calls || !has_calls)
             && (exit != Exit::None || !form.contains("#r"))
@@ -362,6 +363,12 @@ impl Writer {
             "valued" => Place { construct: "loop", is_loop: false, ..same },
             "fan_out" => Place { construct: "fan_out", ..branch(Exit::Branch) },
             "try" => Place { construct: "fan_out", ..branch(Exit::FallibleBranch) },
+            "subroutine" => {
+                Place { construct: "subroutine", calls: true, assigns: true, ..branch(Exit::Branch) }
+            }
+            "fallible" => {
+                Place { construct: "subroutine", calls: true, assigns: true, ..branch(Exit::FallibleBranch) }
+            }
             "join" => Place { construct: "join", ..branch(Exit::Branch) },
             "condition" => {
                 Place { construct: "condition", calls: false, assigns: false, exit: Exit::None, ..same }
@@ -369,9 +376,12 @@ impl Writer {
             "closure" => Place { construct: "closure", calls: false, ..branch(Exit::None) },
             other => unreachable!("`{other}` is no construct"),
         };
+        // A subroutine sees no variable of its caller.
+        let hidden = matches!(construct, "subroutine" | "fallible").then(|| std::mem::take(&mut self.scopes));
         self.scopes.push(Vec::new());
         let written = write(self);
         self.scopes.pop();
+        self.scopes.extend(hidden.into_iter().flatten());
         self.place = around;
         written
     }
