@@ -144,6 +144,7 @@ impl<'a> Glue<'a> {
         let advanced =
             advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
         let downcasts = self.downcasts(&copies);
+        let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
             #[cfg(not(rust_analyzer))]
             #[allow(
@@ -168,6 +169,8 @@ impl<'a> Glue<'a> {
                     #(#states)*
                     __private::SHAPES => {
                         let #shapes = ::std::vec![#(#witnesses.shape()),*];
+                        // If the workflow function has errors, types are unknown, and the checks would guess them.
+                        #(let #checked = #typed.of(&#checked);)*
                         #(#marks.mark_texts(); #marks.mark();)*
                         #(#kinds)*
                         #downcasts

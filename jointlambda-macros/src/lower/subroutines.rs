@@ -8,7 +8,14 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use super::{VarId, constructs::is_join, format::macro_name, mentions::Names, path_ident};
+use super::{
+    VarId,
+    build::suspends,
+    constructs::is_join,
+    format::{borrows, macro_name},
+    mentions::Names,
+    path_ident,
+};
 use crate::{
     diagnostics::Diagnostics,
     model::{Model, Subroutine},
@@ -141,12 +148,26 @@ impl Substitution<'_> {
     }
 }
 
+/// Puts an expression into a block, after a `let`.
+fn bind(expr: &mut Expr, local: Stmt) {
+    let mut block: syn::ExprBlock = parse_quote_spanned!(expr.span()=> { #local });
+    block.block.stmts.push(Stmt::Expr(expr.clone(), None));
+    *expr = Expr::Block(block);
+}
+
 impl VisitMut for Substitution<'_> {
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
         let (span, place, name) = (expr.span(), self.place, self.param.1);
         if self.is_param(expr) {
             *expr = parse_quote_spanned!(span=> (&mut #place));
             return;
+        }
+        let is_read = |part: &Expr| self.names.of_expr(part).reads.contains(&self.param.0);
+        // An argument may borrow what the receiver borrows, but only through the same reference.
+        if matches!(expr, Expr::MethodCall(call) if is_read(&call.receiver) && call.args.iter().any(is_read))
+            && !suspends(expr)
+        {
+            return bind(expr, parse_quote_spanned!(span=> let #name = &mut #place;));
         }
         match expr {
             Expr::Unary(deref) if matches!(deref.op, syn::UnOp::Deref(_)) && self.is_param(&deref.expr) => {
@@ -167,16 +188,17 @@ impl VisitMut for Substitution<'_> {
         let is_macro =
             matches!(expr, Expr::Macro(_)) || matches!(expr, Expr::Call(call) if macro_name(call).is_some());
         if is_macro && self.is_named_in(expr) {
-            let mut block: syn::ExprBlock = parse_quote_spanned!(span=> { let #name = &#place; });
-            block.block.stmts.push(Stmt::Expr(expr.clone(), None));
-            *expr = Expr::Block(block);
+            bind(expr, parse_quote_spanned!(span=> let #name = &#place;));
         }
     }
 
     fn visit_expr_call_mut(&mut self, call: &mut ExprCall) {
-        let callee = path_ident(&call.func);
+        let (callee, is_formatted) =
+            (path_ident(&call.func), macro_name(call).is_some_and(|name| borrows(&name)));
         for (at, arg) in call.args.iter_mut().enumerate() {
-            if self.is_param(arg) && callee.is_some_and(|callee| (self.takes_shared)(callee, at)) {
+            if self.is_param(arg)
+                && (is_formatted || callee.is_some_and(|callee| (self.takes_shared)(callee, at)))
+            {
                 let place = self.place;
                 *arg = parse_quote_spanned!(arg.span()=> &#place);
             } else {

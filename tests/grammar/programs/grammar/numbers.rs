@@ -554,7 +554,8 @@ pub(super) const NUMBERS: &[Form] = &[
         1,
         "subroutine that changes",
         "{ async fn part@z(all: &mut Vec<u64>, text: &str) { all.push(measure(text, all).await); \
-         let (one, other) = join!(measure(\"c\", all), double(all[0])); all.push(seen(&format!(\"{:?}{one}\", all)) + other); } \
+         let (one, other) = join!(measure(\"c\", all), double(all[0])); all.push(seen(&format!(\"{:?}{one}\", all)) + other); \
+         all.push(measured(text, all)); } \
          let mut all = #L; part@z(&mut all, &#T).await; part@z(&mut all, \"b\").await; seen(&all) }",
     ),
     // A fault delays a run by minutes, so branches that end hours apart have the same winner in every run. The sleep
