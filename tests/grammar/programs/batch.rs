@@ -31,7 +31,8 @@ impl Fate {
 }
 
 /// How jointlambda's messages begin or end, if they have no `help:`.
-const OURS: [&str; 7] = [
+const OURS: [&str; 8] = [
+    "keeps only its messages",
     "cannot travel between functions",
     "while it is shared",
     "forgets across a call",
