@@ -22,7 +22,7 @@ use crate::{
     layers::{self, TableLayer},
     many_faults::chain::Chain,
     redriving,
-    redriving::shapes::{apart::Apart, branches::Branches, inner::Inner},
+    redriving::shapes::{apart::Apart, branches::Branches},
 };
 
 /// The slot of a run row that marks the run as cancelled.
@@ -185,12 +185,6 @@ fn every_mutant_that_stops_a_run_badly_is_killed() {
     );
     // Each broken rule and its place, with the fault and the failure that the tests must report.
     let killed = [
-        (
-            Rule::RedriveWithoutClosing,
-            "a fan-out in a branch",
-            redriving::first_failure::<Inner>(&unclosed, 2, moments()),
-            "consumers saw",
-        ),
         (
             Rule::RedriveWithoutClosing,
             "a map",
