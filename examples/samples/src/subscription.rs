@@ -32,7 +32,7 @@ mod workflow {
 
     #[function]
     async fn welcome(customer: &str, ticket: Ticket) {
-        // A service would send this in a mail: whoever has the ticket can cancel.
+        // A service would send this in a mail: anyone with the ticket can cancel.
         eprintln!("Welcome, {customer}. To cancel: signal {ticket} --value null");
     }
 

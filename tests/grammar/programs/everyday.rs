@@ -25,7 +25,7 @@ pub mod $NAME {
     #[function(on = AWS)] async fn find(x: u64) -> Option<u64> { None }
     #[function(on = AWS)] async fn greet(name: &str) {}
     #[function(on = AWS)] async fn shout(name: String) {}
-    #[function(on = AWS)] async fn look_up(x: u64) -> Item { todo!() }
+    #[function(on = AWS)] async fn look_up(x: u64) -> Item { Item { name: String::new(), cents: x } }
     #[function(on = AWS)] async fn store(item: Item) {}
     #[function(on = AWS)] async fn ask(ticket: Ticket) {}
     $ITEMS

@@ -86,7 +86,7 @@ impl Trouble {
         self
     }
 
-    /// Names the settings by their path. Whoever parses them knows only their text, and uses the usual name.
+    /// Names the settings by their path. The parser knows only their text, and uses the usual name.
     #[cfg(feature = "deployed")]
     pub(super) fn of_settings(error: &dyn StdError, path: &std::path::Path) -> Self {
         let trouble = Trouble::of(error);

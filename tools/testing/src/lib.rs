@@ -165,7 +165,7 @@ impl Conditions {
     }
 
     /// Lets functions use sockets and other asynchronous I/O, as reqwest does. Their own timers then take real time,
-    /// and the clock of the workflow stands still while they run.
+    /// and the clock of the workflow is paused while they run.
     #[must_use]
     pub fn real_io(self) -> Self {
         Conditions { has_real_io: true, ..self }
