@@ -10,6 +10,7 @@ use std::{
 };
 
 use jointlambda::Workflow;
+use jointlambda_runtime::definition::{NodeIndex, races::Races};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
 pub(crate) use crate::trial::{
@@ -68,6 +69,12 @@ impl<'p> Subject<'p> {
         }
         if definition.functions.iter().any(|function| function.retry.attempts > 1) {
             // A failed attempt may have a row beside that of its call.
+            rows *= 2;
+        }
+        let races = Races::of(definition);
+        let nodes = || (0..definition.nodes.len()).map(NodeIndex::from);
+        if nodes().any(|race| nodes().any(|node| races.is_later_step(node, race))) {
+            // If the winner is late, the losers take steps that they were spared.
             rows *= 2;
         }
         Subject { parts, runs, fault_free: fault_free.operations, rows, fused: fault_free.fused }
