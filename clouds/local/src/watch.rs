@@ -8,7 +8,10 @@
 
 use std::{
     hash::BuildHasher as _,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -23,6 +26,8 @@ pub const LEAST_WAIT: Duration = Duration::from_millis(200);
 const MOST_WAIT: Duration = Duration::from_secs(60);
 
 const CELLS: usize = 4096;
+/// Cells are made in blocks, on first use. Tests open clouds for each of many small runs.
+const BLOCK: usize = 16;
 
 #[derive(Default)]
 struct Cell {
@@ -34,13 +39,13 @@ struct Cell {
 }
 
 pub(super) struct Watch {
-    cells: Vec<Cell>,
+    blocks: Box<[OnceLock<Box<[Cell; BLOCK]>>]>,
     made: Instant,
 }
 
 impl Watch {
     pub(super) fn new() -> Self {
-        Watch { cells: (0..CELLS).map(|_| Cell::default()).collect(), made: Instant::now() }
+        Watch { blocks: Box::new([const { OnceLock::new() }; CELLS / BLOCK]), made: Instant::now() }
     }
 
     /// Call this after a write to the row has taken effect.
@@ -79,7 +84,8 @@ impl Watch {
     }
 
     fn cell(&self, key: &RowKey) -> &Cell {
-        &self.cells[hash(key) % CELLS]
+        let index = hash(key) % CELLS;
+        &self.blocks[index / BLOCK].get_or_init(Box::default)[index % BLOCK]
     }
 }
 
