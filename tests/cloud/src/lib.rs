@@ -80,6 +80,8 @@ impl Standin {
             let mut command = Command::new("java");
             command.current_dir(folder);
             command.arg(format!("-Djava.library.path={}", emulator.join("DynamoDBLocal_lib").display()));
+            // Each test starts its own, and ends before the optimising compiler would pay off.
+            command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
             command.arg("-jar").arg(emulator.join("DynamoDBLocal.jar"));
             command.args(["-inMemory", "-disableTelemetry", "-port", &port.to_string()]);
             command

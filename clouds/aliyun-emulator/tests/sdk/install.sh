@@ -21,7 +21,7 @@ python3 -m venv "$into/venv" || {
     echo "error: python3 cannot make a virtual environment; install its venv package" >&2
     exit 1
 }
-"$into/venv/bin/pip" install --quiet --disable-pip-version-check -r "$here/requirements.txt"
+"$into/venv/bin/pip" install --no-compile --quiet --disable-pip-version-check -r "$here/requirements.txt"
 cp "$here/package.json" "$here/package-lock.json" "$into/"
 npm ci --prefix "$into" --ignore-scripts --no-audit --no-fund --loglevel=error
 printf '%s' "$stamp" >"$into/installed"

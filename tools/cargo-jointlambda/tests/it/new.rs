@@ -42,7 +42,8 @@ fn a_new_package_runs_passes_its_tests_and_builds_without_an_edit() {
         .expect("it is there");
     let run = |program: &str, args: &[&str]| {
         let mut command = Command::new(program);
-        command.env("CARGO_TARGET_DIR", kept.join("target")).env("CARGO_PROFILE_DEV_DEBUG", "false");
+        // The program of tests/compat is built there too, and has many of the same dependencies.
+        command.env("CARGO_TARGET_DIR", kept.join("../../outside")).env("CARGO_PROFILE_DEV_DEBUG", "false");
         output(command.current_dir(&package).env_remove("RUST_LOG").args(args))
     };
     let ran = run("cargo", &["run", "--", "run"]);
