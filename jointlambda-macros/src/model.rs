@@ -95,6 +95,7 @@ pub(crate) struct Placement {
     /// The clouds that a deployment can choose from, `on` first; empty if there is no choice.
     pub(crate) choices: Vec<usize>,
     pub(crate) memory_mb: u32,
+    pub(crate) declares_memory: bool,
     pub(crate) timeout_ms: u64,
     /// 0 leaves the choice to the provider.
     pub(crate) cpu_milli: u32,

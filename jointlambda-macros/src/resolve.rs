@@ -148,6 +148,7 @@ fn placement(args: &FunctionArgs, clouds: &[Cloud]) -> Option<Placement> {
         choices: if choices.len() > 1 { choices } else { Vec::new() },
         failover: args.failover.iter().map(|name| index(name, clouds)).collect::<Option<_>>()?,
         memory_mb: value(args.memory_mb).unwrap_or(DEFAULT_MEMORY_MB),
+        declares_memory: args.memory_mb.is_some(),
         timeout_ms: value(args.timeout_ms).unwrap_or(DEFAULT_TIMEOUT_MS),
         cpu_milli: value(args.cpu_milli).unwrap_or(0),
         gpu_gb: value(args.gpu_gb).unwrap_or(0),

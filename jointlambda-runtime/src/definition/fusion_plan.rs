@@ -118,6 +118,19 @@ impl<'d> Processes<'d> {
         Some(Needs { memory_mb, delivery_ms: delivery_ms.min(longest_ms).max(def.delivery_ms()) })
     }
 
+    /// The most memory, in MB, that any function declares which the processes of `first` may run. 0 if none
+    /// declares any.
+    pub fn declared_mb(&self, first: FunctionIndex) -> u32 {
+        let (definition, behind) = (self.definition, self.behind(first));
+        let runs = |called: FunctionIndex| called == first || behind.contains(&called);
+        let calls = definition.nodes.iter().filter(|node| definition.function_index(node).is_some_and(runs));
+        let with_lines =
+            calls.flat_map(|node| node.line.iter().filter_map(|&at| definition.node(at)).chain([node]));
+        let functions =
+            with_lines.filter_map(|node| definition.function_index(node)).map(|at| self.function(at));
+        functions.filter(|def| def.declares_memory).map(|def| def.memory_mb).max().unwrap_or(0)
+    }
+
     /// The functions that the processes of `first` may run after it. The largest memory among them, `first`
     /// included, is at most twice the smallest. Otherwise the processes would pay for memory that most calls
     /// do not use.
@@ -251,6 +264,7 @@ mod tests {
             failover: &[],
             memory_mb,
             timeout_ms,
+            declares_memory: true,
             cpu_milli: 0,
             gpu_gb: 0,
             retry: RetryDef::NONE,

@@ -90,6 +90,9 @@ pub struct FunctionDef {
     pub choices: &'static [CloudIndex],
     /// Memory in MB.
     pub memory_mb: u32,
+    /// Whether the workflow or its placement names that memory. Otherwise it is the default.
+    #[serde(skip)]
+    pub declares_memory: bool,
     /// The timeout of one execution, in milliseconds.
     pub timeout_ms: u64,
     /// vCPUs in thousandths. 0 lets the provider choose.

@@ -104,7 +104,7 @@ impl Definition {
                 is_moved = true;
                 moved.update(format!("{name} has {memory_mb} MB;"));
             }
-            function.memory_mb = memory_mb;
+            (function.memory_mb, function.declares_memory) = (memory_mb, true);
             if let Some(why) = function.placements().find_map(|cloud| self.refusal(function, cloud)) {
                 return Err(Misplaced::Memory { function: name.clone(), memory_mb, why });
             }

@@ -98,6 +98,7 @@ mod tests {
             choices: &[],
             memory_mb: 128,
             timeout_ms,
+            declares_memory: true,
             cpu_milli: 0,
             gpu_gb: 0,
             retry: RetryDef::NONE,

@@ -27,6 +27,7 @@ const fn function(name: &'static str, memory_mb: u32) -> FunctionDef {
         failover: &[],
         memory_mb,
         timeout_ms: 60_000,
+        declares_memory: true,
         cpu_milli: 0,
         gpu_gb: 0,
         retry: RetryDef::NONE,

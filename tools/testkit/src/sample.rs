@@ -17,6 +17,7 @@ const fn function(name: &'static str, on: u16, doc: &'static str) -> FunctionDef
         choices: &[],
         memory_mb: 1024,
         timeout_ms: 60_000,
+        declares_memory: true,
         cpu_milli: 0,
         gpu_gb: 0,
         retry: RETRY,

@@ -44,6 +44,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         choices,
         memory_mb: 512,
         timeout_ms: 60_000,
+        declares_memory: true,
         cpu_milli: 0,
         gpu_gb: 0,
         retry: RetryDef::NONE,
