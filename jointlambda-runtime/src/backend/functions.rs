@@ -31,8 +31,44 @@ pub trait Functions: Send + Sync {
         Invoked::Denied("this cloud delays no events".to_owned())
     }
 
+    /// How long before its end every wait gets an event by [`wake_after`](Self::wake_after). `None` if such an
+    /// event costs more than a sweep: then only precise waits get one.
+    fn wakes_waits_within(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Whether events commonly wait in a backlog. Then a call's row is read before its function begins, so that
+    /// nothing begins for a run that was cancelled meanwhile.
+    fn has_backlog(&self) -> bool {
+        false
+    }
+
+    /// Counts something that this process did for a workflow, if the backend keeps metrics. It must not block.
+    fn record(&self, _workflow: &'static str, _measured: Measured) {}
+
     /// Opens connections and loads credentials for a later `invoke`, if the backend needs any.
     async fn warm(&self) {}
+}
+
+/// What [`Functions::record`] counts.
+#[derive(Clone, Copy, Debug)]
+pub enum Measured {
+    /// A run was started or redriven.
+    RunStarted,
+    /// A run has ended.
+    RunEnded {
+        /// `returned`, `err`, `failed` or `cancelled`.
+        status: &'static str,
+    },
+    /// A function has run once.
+    Attempt {
+        /// Its name in the workflow.
+        function: &'static str,
+        /// `returned`, `err`, or `failed` after a panic or a timeout.
+        status: &'static str,
+        /// How long it ran.
+        took: Duration,
+    },
 }
 
 /// The answer to [`Functions::invoke`].

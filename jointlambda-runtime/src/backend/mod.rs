@@ -16,7 +16,7 @@ use jointlambda_providers::Provider;
 pub use jointlambda_providers::deployed::SWEEPER;
 
 pub use self::{
-    functions::{Delivery, Functions, Handler, Invoked},
+    functions::{Delivery, Functions, Handler, Invoked, Measured},
     objects::Objects,
     table::{
         Arrival, ArrivalMode, Arrived, Band, Check, Created, IndexPart, Invocation, Look, NewRow, NewRun,

@@ -16,7 +16,7 @@ use futures_util::{
 use tokio::time::Instant;
 
 use crate::{
-    backend::Delivery,
+    backend::{Delivery, Measured},
     backoff,
     definition::{FunctionDef, FunctionIndex, NodeDef, StateIndex},
     error::{Fault, message_of},
@@ -89,6 +89,12 @@ impl<'r> Executor<'r> {
         }
     }
 
+    /// Counts an attempt that has just ended.
+    fn record(self, function: &FunctionDef, began: Instant, is_err: Result<bool, &Fault>) {
+        let status = is_err.map_or("failed", |is_err| if is_err { "err" } else { "returned" });
+        self.runtime.record(Measured::Attempt { function: function.name, status, took: began.elapsed() });
+    }
+
     /// Runs the user function, and retries it as its `retry(…)` says, while there is time. Before each retry
     /// it checks with `decided` whether another copy has decided the call, or the run was cancelled. `failed`
     /// records a failed attempt, and returns the number of failed attempts in all deliveries.
@@ -131,7 +137,9 @@ impl<'r> Executor<'r> {
             let began = Instant::now();
             let left = end.saturating_duration_since(began);
             let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
-            let fault = match attempt(function, limit, (about, made), || start(args)).await {
+            let attempted = attempt(function, limit, (about, made), || start(args)).await;
+            self.record(function, began, attempted.as_ref().map(|outcome| outcome.is_err));
+            let fault = match attempted {
                 Ok(outcome) if !outcome.is_err || outcome.is_final => {
                     return Ok(Answer::Returned(Outcome { times: made, ..outcome }));
                 }
@@ -194,7 +202,10 @@ impl<'r> Executor<'r> {
             };
             self.pace(def).await;
             let limit = Duration::from_millis(def.timeout_ms).min(remaining);
-            let outcomes = attempt(def, limit, (about, 1), || start(args)).await?;
+            let began = Instant::now();
+            let outcomes = attempt(def, limit, (about, 1), || start(args)).await;
+            self.record(def, began, outcomes.as_ref().map(|all| all.iter().any(|outcome| outcome.is_err)));
+            let outcomes = outcomes?;
             if outcomes.len() != args.len() {
                 return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
             }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use crate::{
-    backend::Row,
+    backend::{Measured, Row},
     codec,
     error::Fault,
     id::ObjectsOf,
@@ -84,6 +84,7 @@ impl<'r> Cleaner<'r> {
                 // The run has ended before, perhaps differently. That end decides what is deleted.
                 return self.is_over(actor, arrived.objects_left()).await.map(drop);
             }
+            self.record(&arrived.ended);
             self.values.delete(&actor.of, arrived.leaves(), arrived.objects_left()).await
         })
     }
@@ -99,11 +100,22 @@ impl<'r> Cleaner<'r> {
             let arrived = Arrived::of(Ended::Cancelled, objects, self.runtime.stamp(actor));
             let end = codec::pack_row(&arrived);
             if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
+                self.record(&arrived.ended);
                 return self.clear(actor, end).await;
             }
             let row = self.rows.run_of(actor).await?.unwrap_or_default();
             self.clear_ended(actor, &row).await
         })
+    }
+
+    fn record(self, ended: &Ended) {
+        let status = match ended {
+            Ended::Returned(_) => "returned",
+            Ended::Err(_) => "err",
+            Ended::Failed(_) => "failed",
+            Ended::Cancelled => "cancelled",
+        };
+        self.runtime.record(Measured::RunEnded { status });
     }
 
     /// Finishes the cleanup of a run that has ended, because the process that ended it may have crashed.

@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::{FaultAt, fail_around, go_on};
 use crate::{
-    backend::{Row, Sent},
+    backend::{Measured, Row, Sent},
     codec,
     commit::{Next, Settled, execute::glue, finish::Cleaner},
     definition::{NodeIndex, StateIndex},
@@ -169,7 +169,11 @@ pub(crate) fn create<'a>(
             first: stored.unwrap_or(Value::Inline(inline)),
         };
         let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
-        match runtime.home_rows().create_run(&actor.run, &record, &events).await? {
+        let created = runtime.home_rows().create_run(&actor.run, &record, &events).await?;
+        if created.0.is_none() {
+            runtime.record(Measured::RunStarted);
+        }
+        match created {
             (Some(row), _) => {
                 // Another start was first, so this start's objects are not needed. But if both starts have the
                 // same time, their objects have the same names: the run may use them, or may have ended.

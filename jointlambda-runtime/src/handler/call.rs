@@ -30,7 +30,7 @@ use crate::{
     store::instance::{Instance, Ran},
     timer::retry,
     timing,
-    wire::envelope::Call,
+    wire::envelope::{Call, Envelope},
 };
 
 /// The result of running a call.
@@ -52,8 +52,23 @@ pub(super) enum Found {
 pub(super) enum Order {
     /// While the user function runs.
     Beside,
+    /// Before the user function: the event may have waited in a backlog while its run was cancelled.
+    AfterBacklog,
     /// Before the user function: the call was sent before, and is probably done.
     ReadFirst,
+}
+
+impl Order {
+    /// The order for the calls of an event.
+    pub(super) fn of(runtime: &Runtime, envelope: &Envelope) -> Self {
+        if envelope.again {
+            Order::ReadFirst
+        } else if runtime.here().functions.has_backlog() {
+            Order::AfterBacklog
+        } else {
+            Order::Beside
+        }
+    }
 }
 
 /// The read of a call's home row.
@@ -204,7 +219,7 @@ impl<'r> Receiver<'r> {
                 Guard::LaterSteps
             };
             let is_guarded = self.decider.is_guarded(instance, guard);
-            if function.dedupe_before || function.at_most_once || order == Order::ReadFirst || is_guarded {
+            if function.dedupe_before || function.at_most_once || order != Order::Beside || is_guarded {
                 return match futures_util::join!(read, self.decider.if_lost(instance, guard)) {
                     (Ok(Some(settled)), _) | (Ok(None), Ok(Some(settled))) => Ok(Found::Settled(settled)),
                     (Err(fault), _) => Err(fault),

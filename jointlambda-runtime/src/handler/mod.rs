@@ -43,20 +43,17 @@ impl Handler for Runtime {
             return Ok(());
         }
         let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
+        let order = Order::of(self, &envelope);
         let done = match envelope.task.clone() {
             // A batch mixes runs, so the deadline of one run does not apply.
             Task::Batch(batch) => return Batches::of(self).flush(&actor, batch, delivery).await,
             // The run is past its deadline: drop the event. A sweep fails the run.
             _ if self.is_past(&envelope.term).await => return Ok(()),
             Task::Call(call) => {
-                let order = if envelope.again { Order::ReadFirst } else { Order::Beside };
                 let instance = Instance::of_call(&actor, &envelope, &call);
                 Receiver::of(self).call(instance, &call, order, delivery).await
             }
-            Task::Chunk(_) => {
-                let order = if envelope.again { Order::ReadFirst } else { Order::Beside };
-                Receiver::of(self).chunk(&actor, &envelope, order, delivery).await
-            }
+            Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
             Task::Relay(relay) => dispatch::relay(self, &actor, envelope, relay).await,
             Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
         };

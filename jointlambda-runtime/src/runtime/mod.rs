@@ -14,7 +14,7 @@ use std::{fmt, ops::Deref, sync::Arc, time::Duration};
 use tokio::sync::Mutex;
 
 use crate::{
-    backend::Backend,
+    backend::{Backend, Measured},
     definition::{
         BatchDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex,
         fusion_plan::{Fusion, Processes},
@@ -147,6 +147,11 @@ impl Runtime {
     /// The cloud where this code runs.
     pub fn here(&self) -> &Backend {
         &self.clouds[usize::from(self.here)]
+    }
+
+    /// Passes a measurement to the metrics of the cloud where this code runs.
+    pub(crate) fn record(&self, measured: Measured) {
+        self.here().functions.record(self.definition.name, measured);
     }
 
     /// The workflow.

@@ -26,11 +26,11 @@ const EARLY: Duration = Duration::from_secs(10);
 /// Returns the time at which a sweep first looks at a wait that ends at `ends_at`. Platforms delay events by an hour at
 /// most, so for a longer precise wait a sweep looks that much earlier, and sends the event.
 pub(crate) fn first_look(runtime: &Runtime, wait: &Wait, ends_at: Timestamp) -> Timestamp {
-    let is_far = wait.precise && delay(runtime, ends_at).is_none();
-    if is_far { ends_at.saturating_sub(longest(runtime).as_millis() as u64) } else { ends_at }
+    let far = horizon(runtime, wait).filter(|&horizon| delay(runtime, ends_at, horizon).is_none());
+    ends_at.saturating_sub(far.unwrap_or_default().as_millis() as u64)
 }
 
-/// Asks the platform for an event at the end of a wait, if the wait is precise and ends soon enough.
+/// Asks the platform for an event at the end of a wait, if the wait gets one and ends soon enough.
 pub(crate) fn send<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
@@ -38,8 +38,8 @@ pub(crate) fn send<'a>(
     wait: &'a Wait,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        let Some(until) = wait.until.filter(|_| wait.precise) else { return };
-        let Some(delay) = delay(runtime, until) else { return };
+        let Some((until, horizon)) = wait.until.zip(horizon(runtime, wait)) else { return };
+        let Some(delay) = delay(runtime, until, horizon) else { return };
         let task = Task::Wake(Wake { gate: gate.clone(), until });
         let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
         let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
@@ -75,11 +75,18 @@ pub(crate) async fn wait_until(runtime: &Runtime, until: Timestamp) -> Result<bo
     Ok(true)
 }
 
-/// Returns the delay of an event that must come at `until`, or `None` if the home cloud's platform has no delay that
-/// long.
-fn delay(runtime: &Runtime, until: Timestamp) -> Option<Duration> {
-    let (left, longest) = (left(runtime, until), longest(runtime));
-    (left <= longest + EARLY).then(|| left.min(longest))
+/// How long before its end a wait gets its event. `None` if it is left to sweeps.
+fn horizon(runtime: &Runtime, wait: &Wait) -> Option<Duration> {
+    if wait.precise {
+        return Some(longest(runtime));
+    }
+    wait.until.and(runtime.clouds[usize::from(runtime.definition.home)].functions.wakes_waits_within())
+}
+
+/// Returns the delay of an event that must come at `until`, or `None` if that is beyond the horizon.
+fn delay(runtime: &Runtime, until: Timestamp, horizon: Duration) -> Option<Duration> {
+    let left = left(runtime, until);
+    (left <= horizon + EARLY).then(|| left.min(longest(runtime)))
 }
 
 /// Returns the time left until `until`, by the table clock that is most behind.
