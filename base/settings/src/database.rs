@@ -1,5 +1,7 @@
 //! The address of the database that holds the rows, objects and events of a cloud. It has no password.
 
+use std::env;
+
 use jointlambda_providers::{Provider, Storage};
 
 use crate::Mistake;
@@ -20,33 +22,106 @@ pub fn variable(cloud: &str) -> String {
     format!("JOINTLAMBDA_DATABASE_{}", word.collect::<String>())
 }
 
+/// The variable that an address such as `$DATABASE_URL` names.
+pub fn variable_in(address: &str) -> Option<&str> {
+    let is_name = |name: &&str| {
+        !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    };
+    address.strip_prefix('$').filter(is_name)
+}
+
+/// The content of the variable that an address names, if it is set. It may have a password.
+pub fn from_variable(address: &str) -> Option<String> {
+    env::var(variable_in(address)?).ok().filter(|address| !address.is_empty())
+}
+
+/// The parts of a URL of PostgreSQL.
+#[derive(Clone, Copy)]
+pub struct Url<'a> {
+    /// The name of the database.
+    pub name: &'a str,
+    /// Whether it has a password.
+    pub has_password: bool,
+    has_host: bool,
+    parameters: &'a str,
+}
+
+impl<'a> Url<'a> {
+    /// Splits a URL. `None` if it has another scheme.
+    pub fn of(address: &'a str) -> Option<Self> {
+        let rest = SCHEMES.iter().find_map(|scheme| address.strip_prefix(scheme))?;
+        // A password may contain `?`, `/` and `@`.
+        let before_query = rest.split('?').next().unwrap_or_default();
+        let end_of_user =
+            before_query.rfind('@').or_else(|| rest.rfind('@').filter(|&at| rest[..at].contains(':')));
+        let (user, rest) = end_of_user.map_or(("", rest), |at| (&rest[..at], &rest[at + 1..]));
+        let (path, parameters) = rest.split_once('?').unwrap_or((rest, ""));
+        let (hosts, name) = path.rsplit_once('/').unwrap_or((path, ""));
+        let has = |key: &str| parameters.split('&').any(|one| one.to_lowercase().starts_with(key));
+        let (has_password, has_host) =
+            (user.contains(':') || has("password"), !hosts.is_empty() || has("host="));
+        Some(Url { name, has_password, has_host, parameters })
+    }
+
+    /// The schema that it names, if that is a valid name.
+    pub fn schema(self) -> Option<&'a str> {
+        self.parameters
+            .split('&')
+            .filter_map(|one| one.strip_prefix("schema="))
+            .next_back()
+            .filter(|name| is_schema(name))
+    }
+}
+
+/// The parameters of a URL that are for jointlambda, and that `psql` refuses.
+pub const OWN_PARAMETERS: [&str; 4] = ["schema", "connection_limit", "pgbouncer", "durable_storage"];
+
+/// What [`is_schema`] accepts, for messages.
+pub const SCHEMA_NAME: &str = "1 to 63 lower-case letters, digits and `_`";
+
+/// Whether a text can be the name of the schema.
+pub fn is_schema(name: &str) -> bool {
+    (1..=63).contains(&name.len())
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+}
+
+/// Rewrites jointlambda's SQL, which names the schema `jl`, for another schema.
+///
+/// # Panics
+/// If [`is_schema`] refuses the name.
+pub fn in_schema(sql: &str, schema: Option<&str>) -> String {
+    let Some(schema) = schema else { return sql.to_owned() };
+    assert!(is_schema(schema), "the name was checked when it was read");
+    [("", "."), (" ", " "), (" ", ";"), ("'", "'")].iter().fold(sql.to_owned(), |sql, (before, after)| {
+        sql.replace(&format!("{before}jl{after}"), &format!("{before}\"{schema}\"{after}"))
+    })
+}
+
 /// The name of the database in an address. `place` says where the address is written.
 ///
 /// # Errors
 /// The text is no address of PostgreSQL, or has a password. The message does not repeat it.
-pub(crate) fn name_at<'a>(
-    address: &'a str,
-    cloud: &str,
-    place: impl Fn() -> String,
-) -> Result<&'a str, Mistake> {
-    let rest = SCHEMES.iter().find_map(|scheme| address.strip_prefix(scheme));
+pub(crate) fn name_at(address: &str, cloud: &str, place: impl Fn() -> String) -> Result<String, Mistake> {
+    if variable_in(address).is_some() {
+        let wrong = |why: &str, hint: &str| Mistake::new(format!("{} is `{address}`, {why}", place()), hint);
+        let content = from_variable(address).ok_or_else(|| wrong("which is not set", "set that variable"))?;
+        let url = Url::of(&content).filter(|url| !url.name.is_empty());
+        return url
+            .map(|url| url.name.to_owned())
+            .ok_or_else(|| wrong("which holds no address of PostgreSQL", FORM));
+    }
     // Do not quote the text: it may contain a password.
-    let rest = rest.ok_or_else(|| Mistake::new(format!("{} is no address of PostgreSQL", place()), FORM))?;
-    let (path, parameters) = rest.split_once('?').unwrap_or((rest, ""));
-    // A password may contain a `?` too.
-    let user = path.rsplit_once('@').or_else(|| rest.rsplit_once('@')).map_or("", |(user, _)| user);
-    let has_password = |text: &str| text.split('&').any(|one| one.to_lowercase().starts_with("password"));
-    if user.contains(':') || has_password(parameters) {
+    let url = Url::of(address);
+    let url = url.ok_or_else(|| Mistake::new(format!("{} is no address of PostgreSQL", place()), FORM))?;
+    if url.has_password {
         let hint = format!(
-            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole address in {}",
+            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole address in {}; '$DATABASE_URL' reads that variable",
             variable(cloud)
         );
         return Err(Mistake::new(format!("{} has a password", place()), hint));
     }
-    let (servers, name) = path.rsplit_once('/').unwrap_or((path, ""));
-    let is_whole = !name.is_empty() && !servers.trim_end_matches('@').is_empty();
-    if !is_whole || !address.bytes().all(|byte| byte.is_ascii_graphic()) {
+    if url.name.is_empty() || !url.has_host || !address.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Mistake::new(format!("{} is `{}`", place(), address.escape_debug()), FORM));
     }
-    Ok(name)
+    Ok(url.name.to_owned())
 }

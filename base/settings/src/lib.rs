@@ -177,7 +177,7 @@ pub struct Section {
     /// The bucket with its objects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket: Option<String>,
-    /// The address of a PostgreSQL database, without a password. The database then holds the rows, objects
+    /// The address of a PostgreSQL database, without a password, or a variable such as `$DATABASE_URL` that holds one. The database then holds the rows, objects
     /// and events of the cloud. In this deployment the cloud is a server of your own, whatever its provider.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,

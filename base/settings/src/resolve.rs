@@ -182,9 +182,9 @@ fn server(
     }
     let name = database::name_at(address, def.name, || of("database"))?;
     let provider = database::provider().unwrap_or(def.provider);
-    check_table(provider, name, || format!("the name at the end of {}", of("database")))?;
+    check_table(provider, &name, || format!("the name at the end of {}", of("database")))?;
     Ok(CloudSettings {
-        table: name.to_owned(),
+        table: name,
         endpoints: Endpoints { tables: Some(address.to_owned()), ..Endpoints::default() },
         stage: section.stage.clone(),
         ..CloudSettings::new(def.name, provider, def.region)

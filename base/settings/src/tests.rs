@@ -232,13 +232,14 @@ fn a_password_is_no_setting_and_is_not_repeated() {
     for address in [
         "postgres://jl:hunter2@db/runs",
         "postgres://jl:hunter2/@@db/runs",
+        "postgres://jl:hunter2?@db/runs",
         "postgresql://jl@db/runs?sslmode=require&password=hunter2",
     ] {
         let said = at(address);
         assert_eq!(
             said,
             "`database` of `[clouds.HOME]` in jointlambda.toml has a password: remove it; it comes from PGPASSWORD, \
-             PGPASSFILE, or the whole address in JOINTLAMBDA_DATABASE_HOME"
+             PGPASSFILE, or the whole address in JOINTLAMBDA_DATABASE_HOME; '$DATABASE_URL' reads that variable"
         );
     }
     assert!(!at("jl:hunter2@db").contains("hunter2"));
@@ -246,6 +247,19 @@ fn a_password_is_no_setting_and_is_not_repeated() {
         assert!(at(address).ends_with("write `postgres://USER@HOST/DATABASE`"), "{}", at(address));
     }
     assert!(at("postgres://db/a%20b").contains("a server of your own takes 1 to 63 letters"));
+}
+
+#[test]
+fn an_address_may_name_a_socket_or_a_variable() {
+    let at = |address: &str| {
+        let text = format!("[clouds.HOME]\ndatabase = \"{address}\"\n[clouds.AWS]\nsame_as = \"HOME\"\n");
+        on_server(&text).map(|clouds| clouds[0].place()).map_err(|mistake| mistake.to_string())
+    };
+    assert_eq!(at("postgresql:///runs?host=/var/run/postgresql").unwrap(), "server/home/runs");
+    assert!(at("$JOINTLAMBDA_NOT_SET").unwrap_err().contains("`$JOINTLAMBDA_NOT_SET`, which is not set"));
+    // What a variable holds may be a secret.
+    let why = at("$CARGO_PKG_NAME").unwrap_err();
+    assert!(why.contains("holds no address") && !why.contains(env!("CARGO_PKG_NAME")), "{why}");
 }
 
 #[test]

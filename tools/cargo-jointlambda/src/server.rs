@@ -4,7 +4,7 @@
 use std::{fs, path::Path};
 
 use jointlambda_providers::deployed::KEYS;
-use jointlambda_settings::database;
+use jointlambda_settings::database::{self, Url};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -79,7 +79,7 @@ pub(crate) fn add(
         regions: Default::default(),
     };
     let name = name_of(described);
-    let workers = workers(described);
+    let workers = workers(described, settings);
     files.add_program(format!("{folder}/{}", program.bin), program.content.clone());
     files.add(format!("{folder}/{FILE}"), settings.text.clone());
     for one in &workers {
@@ -92,27 +92,42 @@ pub(crate) fn add(
     files.add(format!("{folder}/{KUBERNETES_FILE}"), kubernetes(&name, &workers));
     let entry = serde_json::to_value(&entry).expect("strings and maps serialise");
     files.add(format!("{folder}/{ENTRY_FILE}"), terraform::text(&entry));
-    files.add(format!("{top}/{SCHEMA_FILE}"), program.schema.clone().unwrap_or_default());
+    let address = first_address(described, settings);
+    let address = database::from_variable(address).unwrap_or_else(|| address.to_owned());
+    let schema = Url::of(&address).and_then(Url::schema);
+    files.add(
+        format!("{top}/{SCHEMA_FILE}"),
+        database::in_schema(program.schema.as_deref().unwrap_or_default(), schema),
+    );
     Ok(notes)
 }
 
 /// The commands that start a deployment on this machine.
 pub(crate) fn next(out: &Path, described: &Described, settings: &Settings, bin: &str) -> Vec<String> {
     let top = out.join(Provider::SERVER.id());
-    let address = described.clouds().next().and_then(|(cloud, _)| settings.cloud(cloud).database());
     let folder = top.join(described.short_deployment());
     let (program, file) = (shown(&folder.join(bin)), shown(&folder.join(FILE)));
     let schema = shown(&top.join(SCHEMA_FILE));
-    let database = jointlambda_text::shell_word(&without_user(address.unwrap_or_default()));
+    let database = for_psql(first_address(described, settings));
     vec![format!("psql -v ON_ERROR_STOP=1 -f {schema} {database}"), format!("{program} --settings {file}")]
 }
 
-/// An address without its user. An administrator creates the roles, and functions run with another role.
-fn without_user(address: &str) -> String {
-    let Some((scheme, rest)) = address.split_once("://") else { return address.to_owned() };
+fn first_address<'s>(described: &Described, settings: &'s Settings) -> &'s str {
+    described.clouds().next().and_then(|(cloud, _)| settings.cloud(cloud).database()).unwrap_or_default()
+}
+
+/// An address as an argument of `psql`. It has no user: an administrator creates the roles, and functions run with
+/// another role.
+fn for_psql(address: &str) -> String {
+    let Some((scheme, rest)) = address.split_once("://") else { return format!("\"{address}\"") };
     let (before, after) = rest.split_once('/').unwrap_or((rest, ""));
     let servers = before.rsplit_once('@').map_or(before, |(_, servers)| servers);
-    format!("{scheme}://{servers}/{after}")
+    let (name, parameters) = after.split_once('?').unwrap_or((after, ""));
+    let is_known =
+        |one: &&str| one.split_once('=').is_some_and(|(key, _)| !database::OWN_PARAMETERS.contains(&key));
+    let parameters: Vec<_> = parameters.split('&').filter(is_known).collect();
+    let address = format!("{scheme}://{servers}/{name}?{}", parameters.join("&"));
+    jointlambda_text::shell_word(address.trim_end_matches('?'))
 }
 
 /// Marks the files of an earlier deployment for removal. Files that somebody else has put there stay.
@@ -139,10 +154,11 @@ fn name_of(described: &Described) -> String {
     format!("{name}-{}", described.short_deployment())
 }
 
-fn workers(described: &Described) -> Vec<Workers<'_>> {
+fn workers<'d>(described: &'d Described, settings: &Settings) -> Vec<Workers<'d>> {
     let is_alone = described.clouds().count() == 1;
     let each = described.clouds().map(|(cloud, _)| {
         let functions = described.functions_on(cloud).map(|function| function.memory_mb);
+        let variable = settings.cloud(cloud).database().and_then(database::variable_in);
         let mut arguments = vec!["--settings", FILE];
         if !is_alone {
             arguments.extend(["--cloud", cloud]);
@@ -154,7 +170,7 @@ fn workers(described: &Described) -> Vec<Workers<'_>> {
                 format!("-{}", cloud.to_lowercase().replace('_', "-"))
             },
             arguments,
-            address: database::variable(cloud),
+            address: variable.map_or_else(|| database::variable(cloud), str::to_owned),
             memory_mb: functions.chain([described.sweeper.memory_mb, LEAST_MB]).max().unwrap_or(LEAST_MB),
         }
     });
@@ -318,10 +334,15 @@ mod tests {
 
     #[test]
     fn whoever_makes_the_tables_is_not_who_runs_functions() {
-        assert_eq!(
-            without_user("postgres://jl_run@db.example.org/runs?sslmode=require"),
-            "postgres://db.example.org/runs?sslmode=require"
-        );
-        assert_eq!(without_user("postgres://db/runs"), "postgres://db/runs");
+        for (address, argument) in [
+            (
+                "postgres://jl_run@db.example.org/runs?schema=a&sslmode=require",
+                "'postgres://db.example.org/runs?sslmode=require'",
+            ),
+            ("postgres://db/runs?pgbouncer=true", "postgres://db/runs"),
+            ("$DATABASE_URL", "\"$DATABASE_URL\""),
+        ] {
+            assert_eq!(for_psql(address), argument);
+        }
     }
 }

@@ -211,7 +211,7 @@ pub(super) mod deployed {
         #[arg(long, value_name = "FILE", requires = "target")]
         pub(crate) settings: Option<PathBuf>,
         /// With `--target server`, the PostgreSQL that all clouds of the workflow are, instead of such a file:
-        /// `postgres://USER@HOST/DATABASE`. `run`, `resume` and `redrive` then have workers of their own
+        /// `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read that variable. `run`, `resume` and `redrive` then have workers of their own
         #[arg(long, value_name = "ADDRESS", requires = "target", conflicts_with = "settings")]
         pub(crate) database: Option<String>,
     }
