@@ -18,9 +18,9 @@ pub fn program<W: Workflow>(show: Show<W::Output>) -> Program<W> {
 fn start_workers(workflow: AnyWorkflow, address: String) -> jointlambda_cli::workers::Starting {
     Box::pin(async move {
         use crate::server::{Ended, Settings, Workers};
-        // The run has ended by then, so nothing waits for the workers. No other workers exist for large
-        // functions.
-        let grace = std::time::Duration::from_secs(1);
+        // They may have taken calls of other runs, and must finish those: an interrupted call may fail its run.
+        // No other workers exist for large functions.
+        let grace = std::time::Duration::MAX;
         let workers = std::sync::Arc::new(
             Workers::start_any(workflow, Settings::database(address).grace(grace).memory_mb(u64::MAX))
                 .await?,

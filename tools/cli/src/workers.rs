@@ -1,16 +1,20 @@
 //! Workers in the process of a command that was given the database of a server. Then the command needs no
 //! other program.
 
-use std::error::Error as StdError;
+use std::{error::Error as StdError, time::Duration};
 
 use futures_util::future::BoxFuture;
 use jointlambda_runtime::untyped::AnyWorkflow;
+use tokio::time::timeout;
 
 use super::{
-    exit::{Trouble, one_line},
+    exit::{Trouble, one_line, say},
     place::deployed::Deployed,
 };
 use crate::App;
+
+/// How long the workers may take to stop before the command says why it waits.
+const QUIET_STOP: Duration = Duration::from_secs(1);
 
 /// Starts workers in this process that take all events of a workflow from the database at an address. Only
 /// programs with the feature `server` have this.
@@ -40,13 +44,16 @@ pub(super) async fn beside<I, T>(
         return what(input()?).await;
     };
     let started = start(app.workflow, address.to_owned()).await.map_err(|error| Trouble::of(&*error))?;
-    let Workers { ended, stop } = started;
+    let Workers { ended, mut stop } = started;
     let input = input()?;
     let done = tokio::select! {
         done = what(input) => done,
         why = ended => Err(Trouble::new(format!("the workers of this command have ended: {}", one_line(&why)))
             .hint("`resume` goes on with the run")),
     };
-    stop.await;
+    if timeout(QUIET_STOP, &mut stop).await.is_err() {
+        say("note: waiting for the calls that the workers of this command have begun");
+        stop.await;
+    }
     done
 }
