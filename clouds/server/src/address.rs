@@ -1,7 +1,7 @@
 //! The connection settings of a database: the address from the settings, and the password, which the settings
 //! never have.
 
-use std::{env, fs, net::IpAddr, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, env, fs, net::IpAddr, num::NonZeroU16, path::PathBuf, time::Duration};
 
 use percent_encoding::percent_decode_str;
 use tokio_postgres::{
@@ -9,8 +9,9 @@ use tokio_postgres::{
     config::{Host, SslMode, TargetSessionAttrs},
 };
 
+use crate::tls::Files;
 use jointlambda_deploy::{CloudSettings, Mistake};
-use jointlambda_settings::database::variable;
+use jointlambda_settings::database::{OWN_PARAMETERS, SCHEMA_NAME, is_schema, variable, variable_in};
 
 /// How long a connection may take to open.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -18,11 +19,18 @@ const CONNECT: Duration = Duration::from_secs(5);
 const SILENCE: Duration = Duration::from_secs(20);
 
 /// How to connect to a database.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Address {
     pub(crate) config: Config,
-    /// The file with the authorities that may vouch for the server, if the address names one.
-    pub(crate) authorities: Option<String>,
+    pub(crate) files: Files,
+    /// The schema, if it is not `jl`.
+    pub(crate) schema: Option<String>,
+    /// How many connections a process may have, beside those of the queue.
+    pub(crate) connection_limit: Option<usize>,
+    /// Whether the address says that a pooler is in between.
+    pub(crate) is_pooled: bool,
+    /// Whether the storage keeps confirmed writes without PostgreSQL's `fsync`.
+    pub(crate) has_durable_storage: bool,
 }
 
 /// How to connect, by the settings and the environment.
@@ -31,33 +39,43 @@ pub(crate) struct Address {
 /// The address cannot be read. Or it is from the settings, and allows connections to another machine without
 /// encryption.
 pub(crate) fn of(settings: &CloudSettings) -> Result<Address, Mistake> {
-    let given = env::var(variable(&settings.name)).ok().filter(|address| !address.is_empty());
-    with(settings, given)
+    let (own, written) = (variable(&settings.name), settings.database().unwrap_or_default());
+    for name in [Some(&*own), variable_in(written)].into_iter().flatten() {
+        if let Some(address) = env::var(name).ok().filter(|address| !address.is_empty()) {
+            return trusted(&address, &format!("{name} in the environment"));
+        }
+    }
+    of_settings(written, &settings.name)
 }
 
-/// Like [`of`]. `given` is the address in the environment.
-fn with(settings: &CloudSettings, given: Option<String>) -> Result<Address, Mistake> {
-    let name = variable(&settings.name);
-    let place = match &given {
-        Some(_) => format!("{name} in the environment"),
-        None => format!("`database` of the cloud `{}`", settings.name),
-    };
-    let address = given.as_deref().or(settings.database()).unwrap_or_default();
-    let Address { mut config, authorities } =
-        read(address).map_err(|why| Mistake::new(format!("{place} is no address of PostgreSQL"), why))?;
+/// The address of a cloud that is written in the settings.
+fn of_settings(address: &str, cloud: &str) -> Result<Address, Mistake> {
+    let place = format!("`database` of the cloud `{cloud}`");
+    let address = trusted(address, &place)?;
     // A pull request may change the settings. Check what the driver has read: a text can say it in many ways.
-    if given.is_none() && config.get_ssl_mode() != SslMode::Require && !stays_here(&config) {
+    if address.config.get_ssl_mode() != SslMode::Require && !stays_here(&address.config) {
         return Err(Mistake::new(
             format!("{place} allows connections to another machine without encryption"),
-            format!("remove `sslmode`; in a network of your own, {name} may have such an address"),
+            format!(
+                "remove `sslmode`; in a network of your own, {} may have such an address",
+                variable(cloud)
+            ),
         ));
     }
+    Ok(address)
+}
+
+/// An address that comes from where secrets are kept, and so may turn encryption off. `place` is for messages.
+pub(crate) fn trusted(address: &str, place: &str) -> Result<Address, Mistake> {
+    let mut address =
+        read(address).map_err(|why| Mistake::new(format!("{place} is no address of PostgreSQL"), why))?;
+    let config = &mut address.config;
     if config.get_user().is_none() {
         config
             .user(env::var("PGUSER").or_else(|_| env::var("USER")).unwrap_or_else(|_| "postgres".to_owned()));
     }
     if config.get_password().is_none()
-        && let Some(password) = password(&config)
+        && let Some(password) = password(config)
     {
         config.password(password);
     }
@@ -68,7 +86,7 @@ fn with(settings: &CloudSettings, given: Option<String>) -> Result<Address, Mist
     if config.get_application_name().is_none() {
         config.application_name("jointlambda");
     }
-    Ok(Address { config, authorities })
+    Ok(address)
 }
 
 /// Whether some bytes are the address of a database. For fuzzing.
@@ -84,30 +102,51 @@ pub fn is_password_file(bytes: &[u8]) -> bool {
 
 /// Reads an address, without the environment. The error does not repeat the text, which may have a password.
 fn read(address: &str) -> Result<Address, String> {
-    let Encryption { rest, has_mode, authorities } = Encryption::of(address);
+    let Parameters { rest, has_mode, mut taken } = Parameters::of(address);
     let mut config = rest.parse::<Config>().map_err(|error| jointlambda_runtime::error::chain(&error))?;
     if config.get_hosts().is_empty() || config.get_dbname().is_none() {
         return Err("write `postgres://USER@HOST/DATABASE`".to_owned());
     }
+    let files = Files {
+        authorities: taken.remove("sslrootcert"),
+        certificate: taken.remove("sslcert"),
+        key: taken.remove("sslkey"),
+    };
     if !has_mode {
-        let mode = if stays_here(&config) { SslMode::Disable } else { SslMode::Require };
-        config.ssl_mode(mode);
+        let is_plain = stays_here(&config) && files.certificate.is_none();
+        config.ssl_mode(if is_plain { SslMode::Disable } else { SslMode::Require });
     }
-    Ok(Address { config, authorities })
+    let schema = taken.remove("schema");
+    if schema.as_deref().is_some_and(|name| !is_schema(name)) {
+        return Err(format!("`schema` takes {SCHEMA_NAME}"));
+    }
+    let limit = taken.get("connection_limit").map(|number| number.parse::<NonZeroU16>()).transpose();
+    let limit = limit.map_err(|_| "`connection_limit` takes a number from 1 to 65535")?;
+    let flag = |key: &str| {
+        let value = taken.get(key).map_or(Ok(false), |value| value.parse());
+        value.map_err(|_| format!("`{key}` takes `true` or `false`"))
+    };
+    Ok(Address {
+        config,
+        files,
+        schema,
+        connection_limit: limit.map(|limit| limit.get().into()),
+        is_pooled: flag("pgbouncer")?,
+        has_durable_storage: flag("durable_storage")?,
+    })
 }
 
-/// What an address says about encryption in words of `libpq` that tokio-postgres does not know. Providers give out such
-/// addresses.
-#[derive(Debug, PartialEq)]
-struct Encryption {
-    /// The address without these words.
+/// The parameters of an address that tokio-postgres does not know: our own, and some of `libpq`, which providers put
+/// into their addresses.
+struct Parameters<'a> {
+    /// The address without them.
     rest: String,
     has_mode: bool,
-    authorities: Option<String>,
+    taken: BTreeMap<&'a str, String>,
 }
 
-impl Encryption {
-    fn of(address: &str) -> Self {
+impl<'a> Parameters<'a> {
+    fn of(address: &'a str) -> Self {
         let is_url = address.starts_with("postgres://") || address.starts_with("postgresql://");
         // A password may have a `?`, too.
         let host = address.find('@').unwrap_or(0);
@@ -116,8 +155,7 @@ impl Encryption {
             Some(at) => address.split_at(host + at + 1),
             None => (address, ""),
         };
-        let (mut has_mode, mut authorities) = (false, None);
-        let mut kept = Vec::new();
+        let (mut has_mode, mut taken, mut kept) = (false, BTreeMap::new(), Vec::new());
         for parameter in if is_url { parameters.split('&').collect() } else { words(parameters) } {
             match parameter.split_once('=') {
                 Some(("sslmode", mode)) => {
@@ -126,15 +164,22 @@ impl Encryption {
                     let is_checked = ["verify-ca", "verify-full"].contains(&mode.trim_matches('\''));
                     kept.push(if is_checked { "sslmode=require" } else { parameter });
                 }
-                Some(("sslrootcert", file)) if is_url => {
-                    authorities = Some(percent_decode_str(file).decode_utf8_lossy().into_owned());
+                Some((key, value))
+                    if OWN_PARAMETERS.contains(&key)
+                        || ["sslrootcert", "sslcert", "sslkey"].contains(&key) =>
+                {
+                    let value = if is_url {
+                        percent_decode_str(value).decode_utf8_lossy()
+                    } else {
+                        value.trim_matches('\'').into()
+                    };
+                    taken.insert(key, value.into_owned());
                 }
-                Some(("sslrootcert", file)) => authorities = Some(file.trim_matches('\'').to_owned()),
                 _ => kept.push(parameter),
             }
         }
         let rest = format!("{start}{}", kept.join(if is_url { "&" } else { " " }));
-        Encryption { rest, has_mode, authorities }
+        Parameters { rest, has_mode, taken }
     }
 }
 
@@ -209,15 +254,13 @@ fn password_in(line: &str, wanted: [&str; 4]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use jointlambda_providers::Provider;
-
     use super::*;
 
     /// The mode of an address in the settings, or of the one that the environment gives.
     fn mode(address: &str, given: Option<&str>) -> Result<SslMode, Mistake> {
-        let mut settings = CloudSettings::new("HOME", Provider::SERVER, "home");
-        settings.endpoints.tables = Some(address.to_owned());
-        with(&settings, given.map(str::to_owned)).map(|address| address.config.get_ssl_mode())
+        let address =
+            given.map_or_else(|| of_settings(address, "HOME"), |given| trusted(given, "the environment"));
+        address.map(|address| address.config.get_ssl_mode())
     }
 
     #[test]
@@ -255,9 +298,9 @@ mod tests {
     #[test]
     fn addresses_are_understood_as_providers_give_them_out() {
         let of = |address: &str| {
-            let Encryption { rest, has_mode, authorities } = Encryption::of(address);
+            let Parameters { rest, has_mode, mut taken } = Parameters::of(address);
             rest.parse::<Config>().unwrap_or_else(|error| panic!("{address}: {error}"));
-            (rest, has_mode, authorities)
+            (rest, has_mode, taken.remove("sslrootcert"))
         };
         let file = |name: &str| Some(name.to_owned());
         for (address, rest, has_mode, authorities) in [
@@ -278,6 +321,17 @@ mod tests {
             ),
         ] {
             assert_eq!(of(address), (rest.to_owned(), has_mode, authorities), "{address}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_parameter_is_named_without_the_address() {
+        for parameter in
+            ["schema=a;b", "schema=", "connection_limit=0", "connection_limit=many", "pgbouncer=yes"]
+        {
+            let why = read(&format!("postgres://jl:hunter2@db/runs?{parameter}")).unwrap_err();
+            let (key, _) = parameter.split_once('=').unwrap();
+            assert!(why.starts_with(&format!("`{key}` takes")) && !why.contains("hunter2"), "{why}");
         }
     }
 

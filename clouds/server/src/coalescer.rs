@@ -5,11 +5,13 @@ use std::{
     collections::HashMap,
     hash::Hash,
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
+
+use crate::lock;
 
 /// Sends one request with several items. Returns an answer for each item, in order.
 type Ask<K, I, A> = dyn Fn(K, Vec<I>) -> BoxFuture<'static, Vec<A>> + Send + Sync;
@@ -91,10 +93,6 @@ impl<K: Eq + Hash, I, A> Drop for Entry<K, I, A> {
             lock(&self.all).remove(&self.key);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -28,8 +28,7 @@ pub(crate) enum StatementError {
 
 const STANDBY: &str =
     "the server is a standby, which takes no writes: name the primary in `database`, or both";
-const NO_SCHEMA: &str =
-    "start a worker whose role may create the schema `jl`, or run `schema.sql` as its owner";
+const NO_SCHEMA: &str = "start a worker whose role may create the schema, or run `schema.sql` as its owner";
 
 const OTHER_AUTHORITY: &str = "get the file with the authorities of the database from its provider, and name it in the address, as \
                                `?sslrootcert=FILE`, or in PGSSLROOTCERT";

@@ -8,18 +8,22 @@ use tokio::sync::Notify;
 
 use crate::{
     coalescer::Coalescer,
-    error,
+    database::Database,
+    error, metrics,
     pool::{Blob, Pool, values},
 };
 use jointlambda_deploy::{Names, SWEEPER};
 use jointlambda_providers::Provider;
-use jointlambda_runtime::backend::{self, Invoked, StoreError};
+use jointlambda_runtime::backend::{self, Invoked, Measured, StoreError};
 
 const LIMIT: usize = Provider::SERVER.limits().async_payload_bytes;
 /// How many events one statement sends.
 const MOST: usize = 64;
 /// How many statements run at the same time. Commits of several connections share one disk write.
 const LANES: usize = 4;
+/// A wait gets its event this long before its end. Several sweeps come in that time, so one of them sends it. And a
+/// wait that is answered early leaves no event in the queue for days.
+const WAKES_WITHIN: Duration = Duration::from_secs(3 * 60);
 
 /// Returns the numbers of the events whose functions are registered. It does not use `notify`, which takes a
 /// lock of the whole server until the commit is on disk. Then commits could no longer share a disk write.
@@ -43,17 +47,17 @@ pub(crate) struct Functions {
     lanes: Coalescer<usize, Event, Invoked>,
     /// Notified when there is an event that this process can take.
     sent: Arc<Notify>,
-    pool: Arc<Pool>,
+    database: Arc<Database>,
 }
 
 impl Functions {
-    pub(crate) fn new(pool: Arc<Pool>, names: Names, sent: Arc<Notify>) -> Self {
-        let of_all = pool.clone();
+    pub(crate) fn new(database: Arc<Database>, names: Names) -> Self {
+        let of_all = database.pool.clone();
         let lanes = Coalescer::new(MOST, move |_, events| {
             let pool = of_all.clone();
             Box::pin(async move { send(&pool, events).await })
         });
-        Functions { names, lanes, sent, pool }
+        Functions { sent: database.sent(&names), names, lanes, database }
     }
 
     async fn send(&self, function: &str, envelope: Bytes, delay: Duration) -> Invoked {
@@ -81,9 +85,21 @@ impl backend::Functions for Functions {
         self.send(SWEEPER, envelope, delay).await
     }
 
+    fn wakes_waits_within(&self) -> Option<Duration> {
+        Some(WAKES_WITHIN)
+    }
+
+    fn has_backlog(&self) -> bool {
+        true
+    }
+
+    fn record(&self, workflow: &'static str, measured: Measured) {
+        metrics::record(workflow, measured);
+    }
+
     async fn warm(&self) {
         // Ignore an error: the next invocation reports it.
-        let _ = self.pool.warm().await;
+        let _ = self.database.pool.warm().await;
     }
 }
 

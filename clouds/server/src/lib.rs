@@ -10,8 +10,7 @@
 //! ```
 //!
 //! The password comes from `PGPASSWORD` or `PGPASSFILE`, or with the whole address from
-//! `JOINTLAMBDA_DATABASE_HOME`.
-//! Connections to other machines are encrypted. Where the server's certificate is of an authority of its own, the address has
+//! `JOINTLAMBDA_DATABASE_HOME`, or from the variable that `database = "$DATABASE_URL"` names. Connections to other machines are encrypted. Where the server's certificate is of an authority of its own, the address has
 //! `?sslrootcert=FILE`, or `PGSSLROOTCERT` names that file. Only the address in the environment can turn
 //! encryption off for another machine.
 //!
@@ -21,14 +20,18 @@
 //! - [`backend()`] is what clients need. The tables exist once a worker has started or you have run
 //!   [`SCHEMA`].
 //!
-//! PostgreSQL 13 and later work. A pooler in front of it must keep the prepared statements and options of a
-//! session, as PgBouncer does in session mode.
+//! PostgreSQL 13 and later work. So does PgBouncer, in session and in transaction mode. All clients and
+//! workers of a process share one pool of connections for each database.
 
 mod address;
+mod background;
 mod coalescer;
+mod connection;
+mod database;
 mod error;
 mod expiry;
 mod functions;
+mod metrics;
 mod objects;
 mod pool;
 mod queue;
@@ -38,18 +41,16 @@ mod table;
 mod tls;
 mod workers;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 
-use tokio::sync::Notify;
-
+use self::database::Database;
 #[doc(hidden)]
 pub use self::{
     address::{is_address, is_password_file},
     tls::is_certificate,
-};
-use self::{
-    pool::{Commits, Pool},
-    queue::Queue,
 };
 pub use self::{
     schema::{DatabaseError, Durability, SCHEMA},
@@ -58,17 +59,12 @@ pub use self::{
 use jointlambda_deploy::{
     CloudSettings, Names, Platform, SettingsError,
     logs::{Lines, Wanted},
-    table_clock::TableClock,
 };
 use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::Backend;
 
 /// The functions with which a program uses a server.
 pub const PLATFORM: Platform = Platform { provider: Provider::SERVER, backend, logs: no_logs };
-/// How many connections a client has at most.
-const CONNECTIONS: usize = 16;
-/// How many connections the queue of a process has at most.
-const OF_QUEUE: usize = 4;
 
 /// Reading logs is not supported: workers write to standard error, and each machine decides where that goes.
 fn no_logs(
@@ -85,7 +81,7 @@ fn no_logs(
 /// # Errors
 /// The address of its database cannot be read, or only the environment may have it.
 pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, SettingsError> {
-    Ok(Connected::with(settings, names, CONNECTIONS)?.backend)
+    Ok(Connected::to(Database::at(address::of(settings)?, None), settings, names).backend)
 }
 
 /// A server's backend, and the connections that workers need.
@@ -93,35 +89,32 @@ pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, Settin
 pub struct Connected {
     /// The backend for the runtime.
     pub backend: Backend,
-    pool: Arc<Pool>,
-    quick: Arc<Pool>,
-    /// Notified when this process has sent an event.
-    sent: Arc<Notify>,
+    database: Arc<Database>,
 }
 
 impl Connected {
-    /// Like [`backend()`], with at most `connections` connections. It does not connect yet.
+    /// Like [`backend()`], and sets the size of the process's pool as [`Settings::connections`] does.
     ///
     /// # Errors
     /// The address of its database cannot be read, or only the environment may have it.
     pub fn with(settings: &CloudSettings, names: Names, connections: usize) -> Result<Self, SettingsError> {
-        let address = address::of(settings)?;
-        let time = Arc::new(TableClock::default());
-        let pool = Arc::new(Pool::new(address.clone(), connections, Commits::Safe, time.clone()));
-        let quick = Arc::new(Pool::new(address, OF_QUEUE, Commits::Quick, time.clone()));
-        let sent = Arc::new(Notify::new());
+        Ok(Connected::to(Database::at(address::of(settings)?, Some(connections)), settings, names))
+    }
+
+    fn to(database: Arc<Database>, settings: &CloudSettings, names: Names) -> Self {
         let backend = Backend {
             name: settings.name.as_str().into(),
             provider: Provider::SERVER,
-            functions: Arc::new(functions::Functions::new(pool.clone(), names.clone(), sent.clone())),
-            table: Arc::new(table::Table::new(pool.clone(), time, names, sent.clone())),
-            objects: Arc::new(objects::Objects(pool.clone())),
+            functions: Arc::new(functions::Functions::new(database.clone(), names.clone())),
+            table: Arc::new(table::Table::new(database.pool.clone(), database.sent(&names), names)),
+            objects: Arc::new(objects::Objects(database.pool.clone())),
             place: settings.place().into(),
         };
-        Ok(Connected { backend, pool, quick, sent })
+        Connected { backend, database }
     }
+}
 
-    fn queue(&self, lease: Duration) -> Queue {
-        Queue { pool: self.quick.clone(), lease }
-    }
+/// Locks a mutex, even after a panic: no code here leaves a value half changed.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,27 +1,29 @@
-//! Connections to one database. A connection runs one statement at a time, because a statement that waits for
-//! a row would block all statements behind it.
+//! Connections to one database. A connection runs one statement at a time, because a statement that waits for a
+//! row would block all statements behind it.
 //!
-//! A statement runs to its end even if its caller has stopped waiting, so that its connection can be used
-//! again.
+//! A statement runs to its end even if its caller has stopped waiting, so that its connection can be used again.
 
 use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
-    time::Duration,
+    sync::{Arc, Mutex, Weak},
+    time::{Duration, Instant},
 };
 
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::{sleep, timeout},
+};
 use tokio_postgres::{
-    Client, Config, NoTls, Row, Statement,
-    config::SslMode,
+    Row,
     types::{IsNull, ToSql, Type, to_sql_checked},
 };
 
-use crate::{address::Address, error::StatementError, tls::Tls};
-use jointlambda_deploy::{
-    detached,
-    table_clock::{Precision, Sent, TableClock},
+use crate::{
+    background,
+    connection::{Commits, Connection, Connector, HELLO},
+    error::StatementError,
+    lock,
 };
+use jointlambda_deploy::table_clock::Sent;
 
 /// How long a statement waits for a connection.
 const FREE: Duration = Duration::from_secs(5);
@@ -29,18 +31,8 @@ const FREE: Duration = Duration::from_secs(5);
 const ANSWER: Duration = Duration::from_secs(10);
 /// The slowest transfer to allow for.
 const BYTES_PER_SECOND: usize = 1024 * 1024;
-/// The first statement of each connection.
-const HELLO: &str = "select (extract(epoch from clock_timestamp()) * 1000)::int8, pg_is_in_recovery()";
-
-/// What a commit waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Commits {
-    /// For the disk, and for synchronous standbys if there are any.
-    Safe,
-    /// For nothing. A crash of the server may lose the last commits, so this is only for writes that may be
-    /// lost.
-    Quick,
-}
+/// A connection that is idle for this long is closed, unless it is the last one.
+const IDLE: Duration = Duration::from_secs(5);
 
 /// The values of a statement.
 pub(crate) type Values = Vec<Box<dyn ToSql + Sync + Send>>;
@@ -76,43 +68,38 @@ impl ToSql for Blob {
 
 /// A pool of connections to a database, which opens them on demand.
 pub(crate) struct Pool {
-    config: Config,
-    authorities: Option<String>,
-    tls: OnceLock<Result<Tls, String>>,
-    idle: Mutex<Vec<Connection>>,
-    permits: Semaphore,
-    time: Arc<TableClock>,
-}
-
-struct Connection {
-    client: Client,
-    /// The prepared statements, by their text.
-    prepared: HashMap<&'static str, Statement>,
+    pub(crate) connector: Arc<Connector>,
+    commits: Commits,
+    /// With the time since when each is idle. The last one is used first, so that the others can be closed.
+    idle: Mutex<Vec<(Connection, Instant)>>,
+    permits: Arc<Semaphore>,
+    size: Mutex<usize>,
 }
 
 impl Pool {
-    /// A pool of at most `connections` connections. It opens them on demand.
-    pub(crate) fn new(
-        Address { mut config, authorities }: Address,
-        connections: usize,
-        commits: Commits,
-        time: Arc<TableClock>,
-    ) -> Self {
-        let commit = match commits {
-            Commits::Safe => "on",
-            Commits::Quick => "off",
-        };
-        // With a stricter isolation level, arrivals at the same row would make each other fail. The lock
-        // timeout ends a statement whose caller has already left.
-        let own = format!(
-            "-c default_transaction_isolation=read\\ committed -c synchronous_commit={commit} -c lock_timeout=9s -c client_min_messages=warning"
-        );
-        config.options(match config.get_options() {
-            Some(given) => format!("{given} {own}"),
-            None => own,
-        });
-        let (idle, tls, permits) = (Mutex::default(), OnceLock::new(), Semaphore::new(connections.max(1)));
-        Pool { config, authorities, tls, idle, permits, time }
+    /// A pool of at most `size` connections.
+    pub(crate) fn new(connector: Arc<Connector>, commits: Commits, size: usize) -> Arc<Self> {
+        let (idle, permits) = (Mutex::default(), Arc::new(Semaphore::new(size)));
+        let pool = Arc::new(Pool { connector, commits, idle, permits, size: Mutex::new(size) });
+        background::spawn(close_idle(Arc::downgrade(&pool)));
+        pool
+    }
+
+    /// Changes how many connections it may have.
+    pub(crate) fn resize(&self, size: usize) {
+        let before = std::mem::replace(&mut *lock(&self.size), size);
+        self.permits.add_permits(size.saturating_sub(before));
+        let excess = before.saturating_sub(size);
+        let in_use = excess - self.permits.forget_permits(excess);
+        if in_use > 0 {
+            let returned = self.permits.clone().acquire_many_owned(in_use as u32);
+            background::spawn(async { returned.await.map(|permits| permits.forget()) });
+        }
+    }
+
+    /// How many connections are in use, and how many are idle.
+    pub(crate) fn connections(&self) -> (usize, usize) {
+        (lock(&self.size).saturating_sub(self.permits.available_permits()), lock(&self.idle).len())
     }
 
     /// Runs one statement, and returns its rows.
@@ -133,125 +120,80 @@ impl Pool {
     ) -> Result<Vec<Row>, StatementError> {
         let pool = self.clone();
         let longest = ANSWER + Duration::from_secs((bytes / BYTES_PER_SECOND) as u64);
-        detached::to_its_end(async move {
-            let permit = timeout(FREE, pool.permits.acquire()).await;
-            let Ok(Ok(_permit)) = permit else { return Err(StatementError::Busy) };
-            let mut connection = pool.connection().await?;
-            match timeout(longest, connection.run(text, &values)).await {
-                Ok(Ok(rows)) => {
-                    pool.lock().push(connection);
-                    Ok(rows)
-                }
-                Ok(Err(error)) => {
-                    let trouble = StatementError::Failed(error);
-                    if trouble.keeps_connection() {
-                        pool.lock().push(connection);
-                    }
-                    Err(trouble)
-                }
-                Err(_) => Err(StatementError::Silent),
+        background::run(async move {
+            let (_permit, mut connection) = pool.connection().await?;
+            let rows =
+                timeout(longest, connection.run(text, &values)).await.map_err(|_| StatementError::Silent)?;
+            let rows = rows.map_err(StatementError::Failed);
+            if rows.as_ref().err().is_none_or(StatementError::keeps_connection) {
+                pool.put_back(connection);
             }
+            rows
         })
         .await
     }
 
     /// Runs several statements without values, as one transaction unless they say otherwise.
-    pub(crate) async fn run_script(&self, script: &str) -> Result<(), StatementError> {
-        let connection = self.connection().await?;
-        connection.client.batch_execute(script).await.map_err(StatementError::Failed)
+    pub(crate) async fn run_script(self: &Arc<Self>, script: String) -> Result<(), StatementError> {
+        let pool = self.clone();
+        background::run(async move {
+            let (_permit, connection) = pool.connection().await?;
+            connection.run_script(&script).await.map_err(StatementError::Failed)
+        })
+        .await
     }
 
     /// Learns the time of the database.
     pub(crate) async fn hear_time(self: &Arc<Self>) -> Result<(), StatementError> {
         let sent = Sent::now();
-        let hello = self.ask(HELLO, Vec::new()).await?;
-        if let Some(hello) = hello.first() {
-            self.hear(hello, sent);
+        if let Some(hello) = self.ask(HELLO, Vec::new()).await?.first() {
+            self.connector.hear(hello, sent);
         }
         Ok(())
     }
 
-    fn hear(&self, hello: &Row, sent: Sent) {
-        self.time.hear(hello.get::<_, i64>(0).max(0) as u64, Precision::Milliseconds, sent);
-    }
-
-    /// Opens a connection, unless one is idle.
-    pub(crate) async fn warm(&self) -> Result<(), StatementError> {
-        if self.lock().is_empty() {
-            let connection = self.open().await?;
-            self.lock().push(connection);
+    /// Opens a connection, unless there is one.
+    pub(crate) async fn warm(self: &Arc<Self>) -> Result<(), StatementError> {
+        if self.connections() != (0, 0) {
+            return Ok(());
         }
-        Ok(())
+        let pool = self.clone();
+        background::run(async move {
+            pool.connection().await.map(|(_permit, connection)| pool.put_back(connection))
+        })
+        .await
     }
 
-    /// An idle connection, or a new one.
-    async fn connection(&self) -> Result<Connection, StatementError> {
+    /// An idle connection, or a new one, with the right to use it.
+    async fn connection(&self) -> Result<(SemaphorePermit<'_>, Connection), StatementError> {
+        let Ok(Ok(permit)) = timeout(FREE, self.permits.acquire()).await else {
+            return Err(StatementError::Busy);
+        };
         loop {
-            let Some(idle) = self.lock().pop() else { return self.open().await };
-            // The server may have closed the connection meanwhile.
-            if !idle.client.is_closed() {
-                return Ok(idle);
+            let idle = lock(&self.idle).pop();
+            match idle {
+                Some((connection, _)) if connection.is_closed() => {}
+                Some((connection, _)) => return Ok((permit, connection)),
+                None => break,
             }
         }
+        // The timeout is for an address that accepts connections but never answers.
+        let opened = timeout(ANSWER, self.connector.connect(self.commits)).await;
+        Ok((permit, opened.map_err(|_| StatementError::Busy)??))
     }
 
-    /// Opens a connection. The timeout is for an address that accepts connections but never answers.
-    async fn open(&self) -> Result<Connection, StatementError> {
-        timeout(ANSWER, self.connect()).await.map_err(|_| StatementError::Busy)?
-    }
-
-    async fn connect(&self) -> Result<Connection, StatementError> {
-        let client = match self.config.get_ssl_mode() {
-            SslMode::Disable => {
-                let (client, connection) =
-                    self.config.connect(NoTls).await.map_err(StatementError::NotConnected)?;
-                tokio::spawn(ended(connection));
-                client
-            }
-            _ => {
-                let tls = self.tls.get_or_init(|| Tls::with(self.authorities.as_deref()));
-                let tls = tls.clone().map_err(StatementError::NoTls)?;
-                let (client, connection) =
-                    self.config.connect(tls).await.map_err(StatementError::NotConnected)?;
-                tokio::spawn(ended(connection));
-                client
-            }
-        };
-        let sent = Sent::now();
-        let hello = client.query_typed(HELLO, &[]).await.map_err(StatementError::NotConnected)?;
-        if let Some(hello) = hello.first() {
-            self.hear(hello, sent);
-            if hello.get(1) {
-                return Err(StatementError::Standby);
-            }
-        }
-        Ok(Connection { client, prepared: HashMap::new() })
-    }
-
-    /// Locks the list, even after a panic: no code leaves it half changed.
-    fn lock(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    fn put_back(&self, connection: Connection) {
+        lock(&self.idle).push((connection, Instant::now()));
     }
 }
 
-/// Drives a connection until it is closed.
-async fn ended(connection: impl Future<Output = Result<(), tokio_postgres::Error>>) {
-    if let Err(error) = connection.await {
-        tracing::debug!(why = jointlambda_runtime::error::chain(&error), "a connection to PostgreSQL ended");
-    }
-}
-
-impl Connection {
-    async fn run(&mut self, text: &'static str, values: &Values) -> Result<Vec<Row>, tokio_postgres::Error> {
-        let statement = match self.prepared.get(text) {
-            Some(statement) => statement.clone(),
-            None => {
-                let statement = self.client.prepare(text).await?;
-                self.prepared.insert(text, statement.clone());
-                statement
-            }
-        };
-        let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|value| &**value as _).collect();
-        self.client.query(&statement, &values).await
+async fn close_idle(pool: Weak<Pool>) {
+    loop {
+        sleep(IDLE / 5).await;
+        let Some(pool) = pool.upgrade() else { return };
+        let mut idle = lock(&pool.idle);
+        let unused =
+            idle.partition_point(|(_, since)| since.elapsed() > IDLE).min(idle.len().saturating_sub(1));
+        idle.drain(..unused);
     }
 }

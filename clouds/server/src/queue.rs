@@ -28,8 +28,9 @@ from free where e.id = free.id
 returning e.id, e.function, e.envelope, e.attempt, e.lost, e.cause, e.why,
   greatest(extract(epoch from now() - e.due_at) * 1000, 0)::int8 as age_ms";
 
-const WAITS: &str =
-    "select function from jl.events where function = any($1::text[]) and visible_at <= now() limit 1";
+const WAITS: &str = "\
+select name as function from unnest($1::text[]) with ordinality f(name, n)
+where exists (select from jl.events where function = f.name and visible_at <= now()) order by n limit 1";
 const RENEW: &str = "\
 update jl.events set visible_at = now() + $2::int8 * interval '1 ms' where id = any($1::int8[]) and leased";
 const DONE: &str = "delete from jl.events where id = any($1::int8[])";
@@ -107,7 +108,7 @@ impl Queue {
         Ok(events.collect())
     }
 
-    /// One of these functions that has an event to take.
+    /// The first of these functions that has an event to take.
     pub(crate) async fn waits(&self, functions: Vec<String>) -> Result<Option<String>, StoreError> {
         Ok(self.pool.ask(WAITS, values![functions]).await?.first().map(|row| row.get("function")))
     }
@@ -129,7 +130,7 @@ impl Queue {
         given_up: Option<&GivenUp>,
     ) -> Result<(), StoreError> {
         let cause = given_up.map(|given_up| word_of(given_up.cause));
-        let why = given_up.map(|given_up| given_up.why.clone());
+        let why = given_up.map(|given_up| self.pool.connector.storable(&given_up.why));
         let values = values![event.id, attempt as i32, cause, why, ms(after), event.lost as i32];
         Ok(self.pool.ask(AGAIN, values).await.map(drop)?)
     }

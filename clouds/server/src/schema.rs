@@ -4,9 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use thiserror::Error;
+use tokio::time::{Instant, sleep};
 
-use crate::pool::{Pool, values};
-use jointlambda_runtime::backend::StoreError;
+use crate::pool::{Pool, Values, values};
+use jointlambda_runtime::{backend::StoreError, backoff::Backoff};
 
 /// The SQL that creates the tables. It can be run again.
 pub const SCHEMA: &str = include_str!("schema.sql");
@@ -16,6 +17,8 @@ const VERSION: i32 = 1;
 /// A lock, so that only one program creates the tables at a time. The number is arbitrary.
 const LOCK: &str = "select pg_advisory_xact_lock(7451806223518);";
 
+const CREATE_SCHEMA: &str = "create schema if not exists jl;";
+const HAS_SCHEMA: &str = "select to_regnamespace('jl') is not null";
 const IS_THERE: &str = "select to_regclass('jl.version') is not null";
 const IS_MADE: &str = "select exists (select from jl.version where version >= $1::int4)";
 const REGISTER: &str = "\
@@ -23,6 +26,10 @@ insert into jl.functions as f select unnest($1::text[]), $2::int8
 on conflict (name) do update set objects_ms = greatest(f.objects_ms, excluded.objects_ms)";
 const SETTINGS: &str = "\
 select name, setting from pg_settings where name in ('fsync', 'full_page_writes', 'synchronous_standby_names')";
+
+/// The waits for a database that is not up yet.
+const NOT_UP: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(5), jitter_percent: 20 };
 
 /// The reason why a database cannot be used.
 #[derive(Debug, Error)]
@@ -33,8 +40,8 @@ pub enum DatabaseError {
     Store(#[from] StoreError),
     /// The database may lose confirmed writes in a crash.
     #[error(
-        "the setting `{0}` of PostgreSQL is off: after a crash, outcomes that were decided would be lost; turn it on, or allow \
-         that with `--unsafe-database` for tests"
+        "the setting `{0}` of PostgreSQL is off: after a crash, outcomes that were decided would be lost; turn it on; add \
+         `durable_storage=true` to the address if the provider keeps the data in another way; or pass `--unsafe-database` in tests"
     )]
     Forgets(String),
 }
@@ -50,15 +57,52 @@ pub enum Durability {
     Ignored,
 }
 
+impl DatabaseError {
+    /// Whether the database may just not be up yet.
+    fn may_pass(&self) -> bool {
+        matches!(
+            self,
+            DatabaseError::Store(StoreError::Unavailable(_) | StoreError::Throttled | StoreError::Unknown(_))
+        )
+    }
+}
+
+/// Like [`prepare`], and tries again for up to `wait` while the database does not answer.
+pub(crate) async fn prepare_within(
+    pool: &Arc<Pool>,
+    durability: Durability,
+    wait: Duration,
+) -> Result<(), DatabaseError> {
+    let (began, mut tries) = (Instant::now(), 0);
+    loop {
+        match prepare(pool, durability).await {
+            Err(error) if error.may_pass() && began.elapsed() < wait => {
+                tracing::warn!(why = %error, "waiting for the database");
+                tries += 1;
+                sleep(NOT_UP.after(tries).min(wait.saturating_sub(began.elapsed()))).await;
+            }
+            prepared => return prepared,
+        }
+    }
+}
+
 /// Creates the tables if they are missing, and checks the server's settings.
-pub(crate) async fn prepare(pool: &Arc<Pool>, durability: Durability) -> Result<(), DatabaseError> {
+async fn prepare(pool: &Arc<Pool>, durability: Durability) -> Result<(), DatabaseError> {
     if !is_made(pool).await? {
-        let script = format!("begin; {LOCK} {SCHEMA} commit;");
-        pool.run_script(&script).await.map_err(StoreError::from)?;
+        // Even `if not exists` needs the permission to create schemas, which the owner of one may lack.
+        let tables = if is_true(pool, HAS_SCHEMA, Vec::new()).await? {
+            SCHEMA.replace(CREATE_SCHEMA, "")
+        } else {
+            SCHEMA.to_owned()
+        };
+        pool.run_script(format!("begin; {LOCK} {tables} commit;")).await.map_err(StoreError::from)?;
     }
     for row in pool.ask(SETTINGS, Vec::new()).await.map_err(StoreError::from)? {
         let (name, setting): (String, String) = (row.get("name"), row.get("setting"));
-        if setting == "off" && durability == Durability::Required {
+        if setting == "off"
+            && durability == Durability::Required
+            && !pool.connector.address.has_durable_storage
+        {
             return Err(DatabaseError::Forgets(name));
         }
     }
@@ -76,9 +120,9 @@ pub(crate) async fn register(
 }
 
 async fn is_made(pool: &Arc<Pool>) -> Result<bool, StoreError> {
-    let is_true = |rows: Vec<tokio_postgres::Row>| rows.first().is_some_and(|row| row.get(0));
-    if !is_true(pool.ask(IS_THERE, Vec::new()).await?) {
-        return Ok(false);
-    }
-    Ok(is_true(pool.ask(IS_MADE, values![VERSION]).await?))
+    Ok(is_true(pool, IS_THERE, Vec::new()).await? && is_true(pool, IS_MADE, values![VERSION]).await?)
+}
+
+async fn is_true(pool: &Arc<Pool>, text: &'static str, values: Values) -> Result<bool, StoreError> {
+    Ok(pool.ask(text, values).await?.first().is_some_and(|row| row.get(0)))
 }

@@ -1,7 +1,13 @@
 //! The program of a server: all functions of a workflow and its sweeper, in one process. You can run any
 //! number of these processes, anywhere.
 
-use std::{fs, net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
 
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
@@ -13,6 +19,7 @@ use crate::{
 use jointlambda_deploy::{self as deployment, FILE, Platform};
 use jointlambda_providers::{Provider, span};
 use jointlambda_runtime::{machine::Workflow, untyped::AnyWorkflow};
+use jointlambda_settings::database::{SCHEMA_NAME, from_variable, in_schema, is_schema};
 
 /// Runs the functions of a workflow on a server of your own.
 #[derive(Debug, Parser)]
@@ -21,7 +28,8 @@ struct Arguments {
     /// The file that says where the workflow is deployed
     #[arg(long, value_name = "FILE", default_value = FILE)]
     settings: PathBuf,
-    /// The database of all clouds of the workflow, instead of that file: `postgres://USER@HOST/DATABASE`
+    /// The database of all clouds of the workflow, instead of that file: `postgres://USER@HOST/DATABASE`.
+    /// `$DATABASE_URL` if there is no such file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "settings")]
     database: Option<String>,
     /// The cloud that this is, where several of the workflow are servers
@@ -36,12 +44,19 @@ struct Arguments {
     /// The memory that functions may have together, in MB: all of the process's, unless given
     #[arg(long, value_name = "MB")]
     memory: Option<u64>,
-    /// How many connections to the database there are, at most, beside four of the queue
-    #[arg(long, value_name = "NUMBER", default_value_t = 16)]
-    connections: usize,
-    /// Answer `GET /health` here, and take answers for runs if the workflow has a public address
+    /// How many connections to the database there are, at most, beside two of the queue: 12 unless given
+    #[arg(long, value_name = "NUMBER")]
+    connections: Option<usize>,
+    /// Answer `GET /health` here, and `GET /metrics`; or take signals instead of the latter, if the workflow has a public
+    /// address
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
+    /// Answer `GET /metrics` and `GET /health` here, and nothing else
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    metrics: Option<SocketAddr>,
+    /// How long to wait at the start for a database that does not answer yet
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = time)]
+    wait_for_database: Duration,
     /// How long to wait for functions when the process is to end
     #[arg(long, value_name = "TIME", default_value = "25s", value_parser = time)]
     grace: Duration,
@@ -51,13 +66,20 @@ struct Arguments {
     /// Use a database that forgets what it has confirmed when it crashes: for tests
     #[arg(long)]
     unsafe_database: bool,
-    /// Print the SQL that makes the tables and two roles, of which `jl_run` may run workflows, and end
-    #[arg(long)]
-    schema: bool,
+    /// Print the SQL that makes the tables and two roles, of which `jl_run` may run workflows, and end. The tables
+    /// are in the schema `jl`, or in this one
+    #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "jl", value_parser = schema_name)]
+    schema: Option<String>,
 }
+
+const DATABASE_URL: &str = "$DATABASE_URL";
 
 /// Creates the roles, and makes the role that will own the tables run the SQL after this.
 const ROLES: &str = include_str!("roles.sql");
+
+fn schema_name(text: &str) -> Result<String, String> {
+    if is_schema(text) { Ok(text.to_owned()) } else { Err(format!("write {SCHEMA_NAME}")) }
+}
 
 fn time(text: &str) -> Result<Duration, String> {
     let ms = span::milliseconds(text);
@@ -76,21 +98,17 @@ fn start(workflow: AnyWorkflow, platforms: &[Platform]) -> ExitCode {
         return code;
     }
     let arguments = Arguments::parse();
-    if arguments.schema {
-        print!("{ROLES}{SCHEMA}");
+    if let Some(name) = arguments.schema.as_deref() {
+        print!("{}", in_schema(&format!("{ROLES}{SCHEMA}"), Some(name).filter(|name| *name != "jl")));
         return ExitCode::SUCCESS;
     }
     deployment::log(workflow);
-    let settings = match &arguments.database {
-        Some(address) => Settings::database(address),
-        None => match fs::read_to_string(&arguments.settings) {
-            Ok(text) => Settings::toml(text),
-            Err(error) => {
-                let file = arguments.settings.display();
-                eprintln!("error: failed to read {file}: {error}; name it with --settings, or a --database");
-                return ExitCode::from(2);
-            }
-        },
+    let settings = match arguments.source(workflow) {
+        Ok(settings) => settings,
+        Err(why) => {
+            eprintln!("error: {why}");
+            return ExitCode::from(2);
+        }
     };
     let file = arguments.settings.display().to_string();
     let settings = arguments.applied(settings).platforms(platforms);
@@ -109,13 +127,36 @@ fn start(workflow: AnyWorkflow, platforms: &[Platform]) -> ExitCode {
 }
 
 impl Arguments {
+    /// The settings that say where the database is.
+    fn source(&self, workflow: AnyWorkflow) -> Result<Settings, String> {
+        if let Some(address) = &self.database {
+            // This refuses a password, which everybody on the machine could read in the arguments.
+            deployment::on_database(workflow.definition, address).map_err(|error| error.to_string())?;
+            return Ok(Settings::database(address));
+        }
+        let has_no_file = self.settings == Path::new(FILE) && !self.settings.exists();
+        if has_no_file && from_variable(DATABASE_URL).is_some() {
+            return Ok(Settings::database(DATABASE_URL));
+        }
+        fs::read_to_string(&self.settings).map(Settings::toml).map_err(|error| {
+            let file = self.settings.display();
+            format!("failed to read {file}: {error}; name it with --settings, or a --database, or set DATABASE_URL")
+        })
+    }
+
     fn applied(self, mut settings: Settings) -> Settings {
         settings = settings
             .only(self.only)
             .concurrency(self.concurrency)
-            .connections(self.connections)
+            .wait_for_database(self.wait_for_database)
             .grace(self.grace)
             .lease(self.lease);
+        if let Some(connections) = self.connections {
+            settings = settings.connections(connections);
+        }
+        if let Some(address) = self.metrics {
+            settings = settings.metrics(address);
+        }
         if let Some(cloud) = self.cloud {
             settings = settings.cloud(cloud);
         }

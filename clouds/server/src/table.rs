@@ -14,7 +14,7 @@ use tokio_postgres::Row as Stored;
 
 use crate::pool::{Blob, Pool, values};
 use arrivals::Arrivals;
-use jointlambda_deploy::{Names, batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
+use jointlambda_deploy::{Names, batch_get, detached, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
@@ -24,15 +24,14 @@ use jointlambda_runtime::{
     id::{Incarnation, RowKey, RunId},
 };
 
-/// Sorts after every key with a given prefix.
-pub(crate) const LAST: char = char::MAX;
+/// Sorts after every key with a given prefix. Keys are ASCII, and so is this: every encoding has it.
+pub(crate) const LAST: char = '\x7f';
 const LIMIT: usize = Provider::SERVER.limits().row_bytes;
 const LARGEST_EVENT: usize = Provider::SERVER.limits().async_payload_bytes;
 
 /// The rows of a database.
 pub(crate) struct Table {
     pool: Arc<Pool>,
-    time: Arc<TableClock>,
     arrivals: Arrivals,
     polls: PollBackoff,
     /// The functions' names in the database, for events that are sent together with a row.
@@ -42,15 +41,8 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    pub(crate) fn new(pool: Arc<Pool>, time: Arc<TableClock>, names: Names, sent: Arc<Notify>) -> Self {
-        Table {
-            arrivals: Arrivals::new(pool.clone()),
-            pool,
-            time,
-            polls: PollBackoff::default(),
-            names,
-            sent,
-        }
+    pub(crate) fn new(pool: Arc<Pool>, sent: Arc<Notify>, names: Names) -> Self {
+        Table { arrivals: Arrivals::new(pool.clone()), pool, polls: PollBackoff::default(), names, sent }
     }
 }
 
@@ -134,15 +126,15 @@ impl backend::Table for Table {
     }
 
     fn now(&self) -> Timestamp {
-        self.time.now()
+        self.pool.connector.time.now()
     }
 
     fn known_time(&self) -> Option<Timestamp> {
-        self.time.known_time()
+        self.pool.connector.time.known_time()
     }
 
     fn ahead_ms(&self) -> i64 {
-        self.time.ahead_ms()
+        self.pool.connector.time.ahead_ms()
     }
 
     async fn ask_time(&self) -> Result<(), StoreError> {

@@ -2,41 +2,37 @@
 
 mod capacity;
 mod delivery;
+mod deployment;
+mod endpoint;
 mod health;
 mod isolated;
 mod queue_worker;
 mod settings;
 
-use std::{
-    collections::BTreeMap,
-    fmt, io,
-    sync::{Arc, Mutex, PoisonError},
-    thread,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use thiserror::Error;
 use tokio::{runtime::Handle, sync::watch};
 
-pub(crate) use self::isolated::is_child;
 pub use self::settings::Settings;
-use self::{capacity::Capacity, queue_worker::QueueWorker, settings::Source};
+pub(crate) use self::{capacity::Capacity, isolated::is_child};
+use self::{
+    capacity::{Room, Share},
+    deployment::Deployment,
+    endpoint::{Listening, Member},
+    health::Health,
+    queue_worker::QueueWorker,
+};
 use crate::{
-    Connected,
+    Connected, background, metrics,
+    queue::Queue,
     schema::{self, DatabaseError},
 };
-use jointlambda_deploy::{
-    self as deployment, CloudSettings, Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks, exporter,
-};
-use jointlambda_providers::{
-    Provider,
-    deployed::{SWEEPER_MEMORY_MB, objects_kept},
-};
+use jointlambda_deploy::{Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks};
+use jointlambda_providers::deployed::objects_kept;
 use jointlambda_runtime::{
-    Fusion,
-    backend::{Backend, Handler, StoreError},
-    definition::{Definition, fusion_plan::Processes},
+    backend::{Handler, StoreError},
     machine::Workflow,
     runtime::Runtime,
     untyped::AnyWorkflow,
@@ -52,7 +48,7 @@ pub enum StartError {
     /// The database cannot be used, or not now.
     #[error(transparent)]
     Database(#[from] DatabaseError),
-    /// The address to listen on is taken, or no thread can be started.
+    /// The address to listen on is taken.
     #[error("failed to start workers: {0}")]
     Io(#[from] io::Error),
 }
@@ -74,7 +70,7 @@ impl From<StoreError> for StartError {
 pub struct Served {
     /// Its name in the workflow.
     pub name: String,
-    /// The memory that one event needs, in MB.
+    /// The memory to reserve for one event, in MB.
     pub memory_mb: u64,
     /// How long one delivery may take.
     pub time: Duration,
@@ -86,7 +82,8 @@ pub struct Served {
 pub enum Ended {
     /// They were stopped.
     Stopped,
-    /// A function has exceeded its time and never awaits, so only the end of the process ends it. Other
+    /// A function still blocks its thread [long](Settings::stuck_after) after its timeout, so only the end of the process
+    /// ends it. Other
     /// workers take all other events.
     Stuck,
 }
@@ -96,7 +93,7 @@ pub struct Workers {
     stop: watch::Sender<Option<Duration>>,
     ended: watch::Receiver<Option<Ended>>,
     grace: Duration,
-    thread: Mutex<Option<thread::JoinHandle<()>>>,
+    health: Arc<Health>,
 }
 
 /// The other tasks of workers, beside events.
@@ -118,8 +115,9 @@ impl Workers {
     /// needs several threads if functions do long computations. The queue has a separate thread.
     ///
     /// Call this before you open anything that only one process can have, such as a port. If a function has
-    /// killed its process twice, the workers start the same program once more for it. In that child process,
-    /// this call runs the function and then ends the process.
+    /// killed its process twice, the workers start the same program once more for it. In that
+    /// child process, the call for the function's workflow runs it and then ends the process. Calls for other workflows
+    /// start nothing there.
     ///
     /// # Errors
     /// The settings do not fit the workflow, or the database cannot be reached, or it may lose confirmed
@@ -135,54 +133,18 @@ impl Workers {
         settings: Settings,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
-            let (definition, clouds, mut options) = match &settings.source {
-                Source::Toml(text) => {
-                    let definition = deployment::placed(text, workflow.definition)?;
-                    let clouds = deployment::from_toml(text, definition)?;
-                    (definition, clouds, deployment::options(text)?.placed(definition))
+            let deployment = Deployment::of(workflow, &settings)?;
+            if is_child() {
+                if isolated::is_child_of(&isolated::identity(&deployment.names, &deployment.own.backend)) {
+                    isolated::be_child(&deployment.runtime).await;
                 }
-                Source::Database(address) => {
-                    let clouds = deployment::on_database(workflow.definition, address)?;
-                    (workflow.definition, clouds, deployment::options("")?)
-                }
-            };
-            options = options.keys(deployment::keys_of_environment()?);
-            // Otherwise a process could go on with a function that it must not take.
-            if !settings.only.is_empty() {
-                options = options.fusion(Fusion::Off);
+                // The program goes on to start the workers that the event is for.
+                return Ok(Workers::new(Duration::ZERO, Arc::default(), |mut stopped| async move {
+                    queue_worker::stop_requested(&mut stopped).await;
+                    Ended::Stopped
+                }));
             }
-            if let Some(check_after) = settings.check_after {
-                options = options.check_after(check_after);
-            }
-            let here = which(&clouds, settings.cloud.as_deref())?;
-            let names = Names::of_deployment(definition, &clouds);
-            let connections = if isolated::is_child() { 2 } else { settings.connections };
-            let own = Connected::with(&clouds[here], names.clone(), connections)?;
-            let backends = all_backends(&settings, definition, &clouds, here, &own)?;
-            let kept = objects_kept(options.deadline_of(definition), options.retention);
-            let exporter = match &settings.source {
-                Source::Toml(text) => exporter::of_settings(definition, text)?,
-                Source::Database(_) => None,
-            };
-            let (fusion, callbacks) =
-                (options.fusion, definition.public_callbacks && !options.keys.is_empty());
-            let callbacks = callbacks.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
-            let runtime = Runtime::of(workflow, backends.into(), options).on(here);
-            if isolated::is_child() {
-                isolated::be_child(&runtime).await;
-            }
-            schema::prepare(&own.pool, settings.durability).await?;
-            let functions = functions(&runtime, definition, &clouds, here, fusion);
-            if let Some(unknown) =
-                settings.only.iter().find(|name| !functions.iter().any(|one| one.name == **name))
-            {
-                let all: Vec<_> = functions.iter().map(|one| format!("`{}`", one.name)).collect();
-                let what = format!("the workflow has no function `{unknown}` on this server");
-                return Err(Mistake::new(what, format!("name some of {}", all.join(", "))).into());
-            }
-            let sweeps =
-                queue_worker::Sweeps { runtime: runtime.clone(), exporter, every: settings.sweep_every };
-            let upkeep = Upkeep { sweeps: Some(sweeps), callbacks, kept };
+            let Deployment { own, names, functions, runtime, upkeep } = deployment;
             Workers::begin(&settings, own, names, functions, Arc::new(runtime), upkeep).await
         })
     }
@@ -196,7 +158,6 @@ impl Workers {
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
     ) -> Result<Self, StartError> {
-        schema::prepare(&own.pool, settings.durability).await?;
         let upkeep =
             Upkeep { sweeps: None, callbacks: None, kept: objects_kept(Duration::ZERO, Duration::ZERO) };
         Workers::begin(settings, own, names, functions, handler, upkeep).await
@@ -204,147 +165,97 @@ impl Workers {
 
     async fn begin(
         settings: &Settings,
-        own: Connected,
+        Connected { backend, database }: Connected,
         names: Names,
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
         Upkeep { sweeps, callbacks, kept }: Upkeep,
     ) -> Result<Self, StartError> {
-        let stored = |one: &Served| names.of(&one.name);
-        schema::register(&own.pool, functions.iter().map(stored).collect(), kept).await?;
-        let is_taken = |one: &Served| {
+        schema::prepare_within(&database.pool, settings.durability, settings.wait_for_database).await?;
+        let mut functions: BTreeMap<_, _> =
+            functions.into_iter().map(|one| (names.of(&one.name), one)).collect();
+        schema::register(&database.pool, functions.keys().cloned().collect(), kept).await?;
+        let runtime = sweeps.as_ref().map(|sweeps| &sweeps.runtime);
+        let subject = Arc::new(metrics::Subject {
+            database: database.clone(),
+            workflow: runtime.map_or("", |runtime| runtime.definition().name),
+            deployment: runtime.map(Runtime::deployment).unwrap_or_default(),
+            functions: functions.iter().map(|(stored, one)| (stored.clone(), one.name.clone())).collect(),
+        });
+        functions.retain(|_, one| {
             settings.only.is_empty() || one.name == SWEEPER || settings.only.contains(&one.name)
-        };
-        let memory_mb = settings.memory_mb.or_else(capacity::memory_mb).unwrap_or(u64::MAX);
-        let taken: BTreeMap<_, _> =
-            functions.into_iter().filter(is_taken).map(|one| (names.of(&one.name), one)).collect();
-        for one in taken.values().filter(|one| one.memory_mb > memory_mb) {
-            tracing::warn!(
-                function = one.name,
-                needs_mb = one.memory_mb,
-                has_mb = memory_mb,
-                "these workers have too little memory for a function: others have to take it"
-            );
+        });
+        let (limit, main) = (limit(settings, &functions), Handle::current());
+        let (health, mut listening) = (Arc::<Health>::default(), Vec::new());
+        for (address, callbacks) in [(settings.listen, callbacks), (settings.metrics, None)] {
+            let callbacks = callbacks.map(|callbacks| (callbacks, main.clone()));
+            let member = Member { health: health.clone(), subject: subject.clone(), callbacks };
+            listening.extend(address.map(|address| Listening::on(address, member)).transpose()?);
         }
-        let listener = match settings.listen {
-            Some(address) => Some(std::net::TcpListener::bind(address)?),
-            None => None,
-        };
-        let (stop, stopped) = watch::channel(None);
-        let (end, ended) = watch::channel(None);
-        let queue_worker = QueueWorker {
-            queue: own.queue(settings.lease),
-            pool: own.pool.clone(),
-            sent: own.sent.clone(),
-            functions: taken,
-            capacity: Capacity::new(settings.concurrency, memory_mb),
-            handler,
-            main: Handle::current(),
-            stopped,
-        };
-        // Use a separate thread: functions may keep all others busy, and the leases still need renewal.
-        let own_runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let thread = thread::Builder::new().name("jointlambda".to_owned()).spawn(move || {
-            let how = own_runtime.block_on(Arc::new(queue_worker).run(sweeps, listener, callbacks));
-            // The program may not be interested in how the workers ended.
-            let _ = end.send(Some(how));
-        })?;
-        Ok(Workers { stop, ended, grace: settings.grace, thread: Mutex::new(Some(thread)) })
+        let stuck_after = settings.stuck_after;
+        Ok(Workers::new(settings.grace, health.clone(), |stopped| {
+            let worker = Arc::new(QueueWorker {
+                queue: Queue { pool: database.quick.clone(), lease: settings.lease },
+                pool: database.pool.clone(),
+                sent: database.sent(&names),
+                functions,
+                share: Share::of(database.capacity.clone(), limit),
+                health,
+                identity: isolated::identity(&names, &backend).into(),
+                handler,
+                main,
+                stopped,
+            });
+            async move {
+                let how = worker.run(sweeps, stuck_after).await;
+                join_all(listening.into_iter().map(Listening::leave)).await;
+                how
+            }
+        }))
     }
 
-    /// Waits until the workers have ended: after [`stop`](Workers::stop), or because a function cannot be
-    /// ended. In the second case, end the process and start it again.
+    /// Runs `work` in the background. It gets the grace when it is to stop.
+    fn new<F>(
+        grace: Duration,
+        health: Arc<Health>,
+        work: impl FnOnce(watch::Receiver<Option<Duration>>) -> F,
+    ) -> Self
+    where
+        F: Future<Output = Ended> + Send + 'static,
+    {
+        let ((stop, stopped), (end, ended)) = (watch::channel(None), watch::channel(None));
+        let work = work(stopped);
+        background::spawn(async move { end.send_replace(Some(work.await)) });
+        Workers { stop, ended, grace, health }
+    }
+
+    /// Waits until the workers have ended: after [`stop`](Workers::stop), or because they are [stuck](Ended::Stuck). In
+    /// the second case, end the process and start it again. Workers end that way only while a task waits here.
     pub async fn ended(&self) -> Ended {
+        let _supervised = self.health.supervised();
         let mut ended = self.ended.clone();
         let how = ended.wait_for(Option::is_some).await;
         how.ok().and_then(|how| how.clone()).unwrap_or(Ended::Stopped)
     }
 
-    /// Stops the workers. They take no more events, and wait for running ones for as long as the settings
-    /// say. Other workers take the rest.
+    /// Stops the workers. They take no more events, and wait for running ones for as long as the settings say. Other
+    /// workers take the rest.
     pub async fn stop(&self) {
-        // The workers may have ended by themselves.
-        let _ = self.stop.send(Some(self.grace));
-        self.ended().await;
-        let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(thread) = thread {
-            // The thread has already reported its end.
-            let _ = tokio::task::spawn_blocking(move || thread.join()).await;
-        }
+        self.stop.send_replace(Some(self.grace));
+        _ = self.ended.clone().wait_for(Option::is_some).await;
     }
 }
 
-/// The cloud that these workers serve: the named one, or the only server.
-fn which(clouds: &[CloudSettings], named: Option<&str>) -> Result<usize, Mistake> {
-    let is_server = |cloud: &CloudSettings| cloud.provider == Provider::SERVER;
-    let mut servers: Vec<usize> = (0..clouds.len()).filter(|&at| is_server(&clouds[at])).collect();
-    servers.dedup_by(|one, other| clouds[*one] == clouds[*other]);
-    let names: Vec<_> = servers.iter().map(|&at| format!("`{}`", clouds[at].name)).collect();
-    let found = match named {
-        Some(name) => servers.iter().copied().find(|&at| clouds[at].name == name),
-        None => servers.first().copied().filter(|_| servers.len() == 1),
-    };
-    found.ok_or_else(|| match (&names[..], named) {
-        ([], _) => Mistake::new(
-            "no cloud of the workflow is a server",
-            "add `database = \"postgres://…\"` to one in jointlambda.toml",
-        ),
-        (_, Some(name)) => {
-            Mistake::new(format!("no server is called `{name}`"), format!("name one of {}", names.join(", ")))
-        }
-        _ => Mistake::new(
-            "several clouds of the workflow are servers",
-            format!("say which one this is, of {}", names.join(", ")),
-        ),
-    })
-}
-
-/// The backends of all clouds. Clouds that are this server share its connections.
-fn all_backends(
-    settings: &Settings,
-    definition: &Definition,
-    clouds: &[CloudSettings],
-    here: usize,
-    own: &Connected,
-) -> Result<Vec<Backend>, SettingsError> {
-    let mut backends = deployment::backends(&settings.platforms, definition, clouds)?;
-    for (backend, cloud) in backends.iter_mut().zip(clouds) {
-        if *cloud == clouds[here] {
-            *backend = own.backend.clone();
-        }
+/// The limits of workers that run these functions. Warns of functions that never fit.
+fn limit(settings: &Settings, functions: &BTreeMap<String, Served>) -> Room {
+    let memory_mb = settings.memory_mb.or_else(capacity::memory_mb).unwrap_or(u64::MAX);
+    for one in functions.values().filter(|one| one.memory_mb > memory_mb) {
+        tracing::warn!(
+            function = one.name,
+            needs_mb = one.memory_mb,
+            has_mb = memory_mb,
+            "these workers have too little memory for a function: others have to take it"
+        );
     }
-    Ok(backends)
-}
-
-/// The functions that can run on this server, and its sweeper.
-fn functions(
-    runtime: &Runtime,
-    definition: &'static Definition,
-    clouds: &[CloudSettings],
-    here: usize,
-    fusion: Fusion,
-) -> Vec<Served> {
-    let canonical_cloud =
-        |cloud: usize| clouds.iter().position(|other| *other == clouds[cloud]).unwrap_or(cloud);
-    let processes = Processes::of(definition, |cloud| canonical_cloud(cloud.into()).into());
-    let longest_ms = match fusion {
-        Fusion::Off => 0,
-        _ => u64::from(Provider::SERVER.limits().timeout_s) * 1_000,
-    };
-    let mut served = Vec::new();
-    for (index, function) in definition.functions.iter().enumerate() {
-        if !function.placements().any(|cloud| clouds[usize::from(cloud)] == clouds[here]) {
-            continue;
-        }
-        let needs = processes.needs(index.into(), longest_ms);
-        let time = runtime.delivery_time(function.name);
-        served.push(Served {
-            name: function.name.to_owned(),
-            memory_mb: needs.map_or(function.delivery_mb(), |needs| needs.memory_mb).into(),
-            time: time.unwrap_or_else(|| deployment::timeout(definition, function.name)),
-        });
-    }
-    let time = deployment::timeout(definition, SWEEPER);
-    served.push(Served { name: SWEEPER.to_owned(), memory_mb: SWEEPER_MEMORY_MB.into(), time });
-    served
+    Room { events: settings.concurrency.max(1), memory_mb }
 }

@@ -47,7 +47,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let app = Router::new().route("/orders/{key}", post(order)).with_state(client);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:8080").await?;
     let stopped = async { drop(tokio::signal::ctrl_c().await) };
-    axum::serve(listener, app).with_graceful_shutdown(stopped).await?;
+    tokio::select! {
+        served = axum::serve(listener, app).with_graceful_shutdown(stopped) => served?,
+        // A function has blocked its thread for a minute. Only a restart frees it.
+        _ = workers.ended() => std::process::exit(1),
+    }
     workers.stop().await; // waits for what runs; other workers take the rest
     Ok(())
 }

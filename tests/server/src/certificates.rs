@@ -6,10 +6,11 @@ use tempfile::TempDir;
 
 use crate::postgres::owner;
 
-/// Who may connect: the role `app` has a password, and only over TLS.
-const RULES: &str = "hostssl all app all scram-sha-256\nhost all postgres all trust\n";
+/// Who may connect over TLS only: the role `app` with a password, and `client` with a certificate.
+const RULES: &str =
+    "hostssl all app all scram-sha-256\nhostssl all client all cert\nhost all postgres all trust\n";
 
-/// An authority, and the certificate that it has signed for a server.
+/// An authority, and the certificates that it has signed for a server and a client.
 pub struct Authority(TempDir);
 
 impl Authority {
@@ -28,10 +29,14 @@ impl Authority {
         let own =
             ["authority.key", "-x509", "-days", "2", "-subj", "/CN=an authority", "-out", "authority.pem"];
         run(&[&["req"], &key[..], &own].concat());
-        run(&[&["req"], &key[..], &["server.key", "-subj", "/CN=a server", "-out", "request"]].concat());
         let signed = ["-CA", "authority.pem", "-CAkey", "authority.key", "-CAcreateserial", "-days", "2"];
-        let of_server = ["-in", "request", "-extfile", "names", "-out", "server.pem"];
-        run(&[&["x509", "-req"], &signed[..], &of_server].concat());
+        for name in ["server", "client"] {
+            let (key_file, subject, file) =
+                (format!("{name}.key"), format!("/CN={name}"), format!("{name}.pem"));
+            run(&[&["req"], &key[..], &[&key_file, "-subj", &subject, "-out", "request"]].concat());
+            run(&[&["x509", "-req"], &signed[..], &["-in", "request", "-extfile", "names", "-out", &file]]
+                .concat());
+        }
         // PostgreSQL refuses a key that others may read.
         if let Some((user, group)) = owner() {
             for path in ["", "hba", "server.key", "server.pem"] {
@@ -47,17 +52,19 @@ impl Authority {
     }
 
     /// The settings of a server that has its certificate.
-    pub fn settings(&self) -> [String; 5] {
+    pub fn settings(&self) -> [String; 6] {
         [
             "ssl=on".to_owned(),
             "password_encryption=scram-sha-256".to_owned(),
             format!("ssl_cert_file={}", self.path("server.pem")),
             format!("ssl_key_file={}", self.path("server.key")),
+            format!("ssl_ca_file={}", self.file()),
             format!("hba_file={}", self.path("hba")),
         ]
     }
 
-    fn path(&self, name: &str) -> String {
+    /// The path of a file, such as `client.pem` or `client.key`.
+    pub fn path(&self, name: &str) -> String {
         self.0.path().join(name).display().to_string()
     }
 }

@@ -1,12 +1,15 @@
 //! A workflow on one database: its clients, and the workers of a test.
 
-use std::time::Duration;
+use std::{
+    net::{SocketAddr, TcpListener},
+    time::Duration,
+};
 
 use jointlambda::{Client, RunId, Workflow};
 use jointlambda_deploy::{CloudSettings, Names, on_database};
 use jointlambda_runtime::runtime::Options;
-use jointlambda_server::{Connected, Durability, Settings};
-use tokio::time::sleep;
+use jointlambda_server::{Connected, Durability, Settings, backend};
+use tokio::time::{sleep, timeout};
 
 /// How long a run may take on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(300);
@@ -28,7 +31,8 @@ pub fn connected<W: Workflow>(address: &str) -> Connected {
 
 /// A client of a workflow whose clouds are all one database.
 pub fn client<W: Workflow>(address: &str) -> Client<W> {
-    let backend = connected::<W>(address).backend;
+    let (settings, names) = deployed::<W>(address);
+    let backend = backend(&settings, names).expect("it is an address");
     Client::new(vec![backend; W::definition().clouds.len()], Options::default())
 }
 
@@ -43,6 +47,20 @@ where
             Err(_) => sleep(AGAIN).await,
         }
     }
+}
+
+/// Starts a run, and returns its result.
+pub async fn run<W: Workflow>(client: &Client<W>, key: &str, input: W::Input) -> W::Output
+where
+    W::Input: Clone,
+{
+    let result = timeout(TIMEOUT, async { client.result(&start(client, key, input).await).await });
+    result.await.expect("it ends").expect("it returns")
+}
+
+/// An address on loopback where nobody listens.
+pub fn free_address() -> SocketAddr {
+    TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("loopback has free ports")
 }
 
 /// Workers of a test: what is lost is found soon, and the disk may forget.

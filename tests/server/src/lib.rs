@@ -2,6 +2,7 @@
 
 pub mod certificates;
 pub mod deployment;
+pub mod pgbouncer;
 pub mod postgres;
 pub mod program;
 pub mod proxy;

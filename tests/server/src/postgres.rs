@@ -3,7 +3,6 @@
 
 use std::{
     env, fs,
-    net::TcpListener,
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -12,6 +11,8 @@ use std::{
 };
 
 use tempfile::TempDir;
+
+use crate::deployment::free_address;
 
 /// How long the server may take to start or to recover.
 const READY: Duration = Duration::from_secs(120);
@@ -58,8 +59,7 @@ impl Postgres {
         if let Some((user, group)) = owner {
             chown(folder.path(), Some(user), Some(group)).expect("root may do so");
         }
-        let free = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
-        let port = free.local_addr().expect("it is bound").port();
+        let port = free_address().port();
         let mut settings: Vec<_> = settings.iter().map(|one| one.as_ref().to_owned()).collect();
         if disk == Disk::IsQuick {
             settings.push("fsync=off".to_owned());

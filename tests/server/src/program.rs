@@ -21,9 +21,13 @@ impl Program {
 
     /// The same with variables in its environment.
     pub fn start_where(program: &str, address: &str, more: &[&str], variables: &[(&str, &str)]) -> Self {
+        Program::with(program, &[&["--unsafe-database", "--database", address], more].concat(), variables)
+    }
+
+    /// Starts a program with just these arguments.
+    pub fn with(program: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         let mut command = Command::new(Path::new(program));
-        command.envs(variables.iter().copied());
-        command.args(["--unsafe-database", "--database", address]).args(more).stdin(Stdio::null());
+        command.envs(variables.iter().copied()).args(arguments).stdin(Stdio::null());
         Program(command.spawn().expect("it was built"))
     }
 

@@ -99,6 +99,73 @@ pub mod sizes {
     }
 }
 
+pub mod mailing {
+    //! Many calls with an effect, whose function declares no memory.
+
+    use std::{fs::File, io::Write as _, path::Path, time::Duration};
+
+    use jointlambda::prelude::*;
+
+    jointlambda::workflow! {
+        const HOME: Cloud = Cloud::server("home");
+
+        /// Each call appends a byte to the file `sent`, and then takes until there is the file `file`.
+        #[workflow]
+        pub async fn mailing(count: u64, sent: String, file: String) -> usize {
+            fan_out(0..count, async |_| hold(sent.clone(), file.clone()).await).await.len()
+        }
+
+        #[function(timeout = "5m")]
+        async fn hold(sent: String, file: String) {
+            let sent = File::options().create(true).append(true).open(sent);
+            sent.and_then(|mut sent| sent.write_all(b".")).expect("it can be written");
+            while !Path::new(&file).exists() {
+                super::pause(Duration::from_millis(20)).await;
+            }
+        }
+    }
+}
+
+pub mod odd {
+    //! A workflow that sleeps, blocks a thread or panics.
+
+    use std::{path::Path, thread, time::Duration};
+
+    use jointlambda::prelude::*;
+
+    jointlambda::workflow! {
+        const HOME: Cloud = Cloud::server("home");
+
+        /// Does what `kind` says. If that is a path, it blocks a thread until there is a file.
+        #[workflow]
+        pub async fn odd(kind: String) -> usize {
+            if kind == "sleep" {
+                sleep("3s").await;
+            }
+            if kind.starts_with('/') { block(kind).await } else { measure(make(kind).await).await }
+        }
+
+        #[function(timeout = "1s")]
+        async fn block(file: String) -> usize {
+            while !Path::new(&file).exists() {
+                thread::sleep(Duration::from_millis(20));
+            }
+            0
+        }
+
+        #[function(isolate)]
+        async fn make(kind: String) -> String {
+            assert!(kind != "panic", "no luck \u{1f340}");
+            kind
+        }
+
+        #[function(isolate)]
+        async fn measure(text: String) -> usize {
+            text.len()
+        }
+    }
+}
+
 /// Waits.
 async fn pause(time: std::time::Duration) {
     tokio::time::sleep(time).await;

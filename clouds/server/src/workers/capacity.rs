@@ -1,56 +1,157 @@
-//! Tracks the running events of a process, and how much room is left for others.
+//! The room for events in a process. The workers of each workflow have limits of their own. Together they keep to the
+//! largest of those, and take turns when it is reached.
 
 use std::{
     collections::HashMap,
     fs,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
-use tokio::sync::Notify;
+use tokio::sync::{self, Notify, futures::Notified};
 
-/// The running events of a process.
-pub(crate) struct Capacity {
-    /// The limits: how many events may run, and how much memory their functions may use together, in MB.
-    most: usize,
-    memory_mb: u64,
-    /// The memory of each event, by the event's id.
-    running: Mutex<HashMap<i64, u64>>,
-    /// Notified when an event has ended.
-    pub(crate) ended: Notify,
+use crate::lock;
+
+/// A number of events, and the memory that their functions declare, in MB.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Room {
+    pub(super) events: usize,
+    pub(super) memory_mb: u64,
 }
 
-impl Capacity {
-    pub(crate) fn new(most: usize, memory_mb: u64) -> Self {
-        Capacity { most: most.max(1), memory_mb, running: Mutex::default(), ended: Notify::new() }
+/// The running events of one database in this process.
+#[derive(Default)]
+pub(crate) struct Capacity {
+    loads: Mutex<HashMap<u64, Load>>,
+    /// Held while workers fill the room. It is fair, so a long queue of one workflow does not block the others.
+    turn: sync::Mutex<()>,
+    /// Notified when there may be more room.
+    freed: Notify,
+}
+
+#[derive(Default)]
+struct Load {
+    limit: Room,
+    /// The memory of each running event, by the event's id.
+    running: HashMap<i64, u64>,
+    /// Memory that others must leave free, for an event that waits for it.
+    reserved_mb: u64,
+}
+
+impl Load {
+    fn used_mb(&self) -> u64 {
+        self.running.values().sum()
+    }
+}
+
+/// The part of the capacity that the workers of one workflow use.
+pub(super) struct Share {
+    capacity: Arc<Capacity>,
+    id: u64,
+    pub(super) limit: Room,
+}
+
+impl Share {
+    pub(super) fn of(capacity: Arc<Capacity>, limit: Room) -> Self {
+        let id = fastrand::u64(..);
+        lock(&capacity.loads).insert(id, Load { limit, ..Load::default() });
+        Share { capacity, id, limit }
     }
 
-    pub(crate) fn memory_mb(&self) -> u64 {
-        self.memory_mb
+    /// Waits for the turn to take events, and until there is room for one that needs `least_mb`. Nobody else takes any
+    /// while the guard lives.
+    pub(super) async fn turn(&self, least_mb: u64) -> (sync::MutexGuard<'_, ()>, Room) {
+        loop {
+            // Do not hold up the others for room that only these workers lack.
+            self.until(|| self.running() < self.limit.events && self.room().memory_mb >= least_mb).await;
+            let turn = self.capacity.turn.lock().await;
+            self.until(|| self.room().events > 0).await;
+            let room = self.room();
+            if room.memory_mb >= least_mb {
+                return (turn, room);
+            }
+        }
     }
 
-    /// How many more events may run, and how much memory is free, in MB.
-    pub(crate) fn free(&self) -> (usize, u64) {
-        let running = self.lock();
-        let used: u64 = running.values().sum();
-        (self.most.saturating_sub(running.len()), self.memory_mb.saturating_sub(used))
+    /// What these workers may take now.
+    pub(super) fn room(&self) -> Room {
+        let loads = lock(&self.capacity.loads);
+        let Some(own) = loads.get(&self.id) else { return Room::default() };
+        let (mut limit, mut used, mut reserved_mb) = (Room::default(), Room::default(), 0);
+        for load in loads.values() {
+            limit = Room {
+                events: limit.events.max(load.limit.events),
+                memory_mb: limit.memory_mb.max(load.limit.memory_mb),
+            };
+            used =
+                Room { events: used.events + load.running.len(), memory_mb: used.memory_mb + load.used_mb() };
+            reserved_mb = reserved_mb.max(load.reserved_mb);
+        }
+        // Two reservations must not wait for each other.
+        let used_mb = used.memory_mb + if own.reserved_mb == 0 { reserved_mb } else { 0 };
+        Room {
+            events: limit
+                .events
+                .saturating_sub(used.events)
+                .min(own.limit.events.saturating_sub(own.running.len())),
+            memory_mb: limit
+                .memory_mb
+                .saturating_sub(used_mb)
+                .min(own.limit.memory_mb.saturating_sub(own.used_mb())),
+        }
     }
 
-    pub(crate) fn begin(&self, event: i64, memory_mb: u64) {
-        self.lock().insert(event, memory_mb);
+    pub(super) fn reserve(&self, memory_mb: u64) {
+        if self.load(|load| std::mem::replace(&mut load.reserved_mb, memory_mb)) > memory_mb {
+            self.capacity.freed.notify_waiters();
+        }
     }
 
-    pub(crate) fn end(&self, event: i64) {
-        self.lock().remove(&event);
-        self.ended.notify_one();
+    pub(super) fn begin(&self, event: i64, memory_mb: u64) {
+        self.load(|load| load.running.insert(event, memory_mb));
     }
 
-    /// The ids of all running events.
-    pub(crate) fn running(&self) -> Vec<i64> {
-        self.lock().keys().copied().collect()
+    pub(super) fn end(&self, event: i64) {
+        self.load(|load| load.running.remove(&event));
+        self.capacity.freed.notify_waiters();
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<i64, u64>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The ids of the running events.
+    pub(super) fn events(&self) -> Vec<i64> {
+        self.load(|load| load.running.keys().copied().collect())
+    }
+
+    /// Waits until there may be more room.
+    pub(super) fn freed(&self) -> Notified<'_> {
+        self.capacity.freed.notified()
+    }
+
+    /// Waits until no event runs.
+    pub(super) async fn idle(&self) {
+        self.until(|| self.running() == 0).await;
+    }
+
+    /// Gives up the share, although events may still run.
+    pub(super) fn leave(&self) {
+        lock(&self.capacity.loads).remove(&self.id);
+        self.capacity.freed.notify_waiters();
+    }
+
+    fn running(&self) -> usize {
+        self.load(|load| load.running.len())
+    }
+
+    fn load<T>(&self, with: impl FnOnce(&mut Load) -> T) -> T {
+        with(lock(&self.capacity.loads).get_mut(&self.id).unwrap_or(&mut Load::default()))
+    }
+
+    async fn until(&self, is_true: impl Fn() -> bool) {
+        loop {
+            let freed = self.freed();
+            if is_true() {
+                return;
+            }
+            freed.await;
+        }
     }
 }
 
@@ -69,14 +170,32 @@ pub(crate) fn memory_mb() -> Option<u64> {
 mod tests {
     use super::*;
 
+    fn room(share: &Share) -> (usize, u64) {
+        (share.room().events, share.room().memory_mb)
+    }
+
     #[test]
-    fn room_is_bounded_by_number_and_memory() {
-        let capacity = Capacity::new(3, 1_000);
-        capacity.begin(1, 400);
-        capacity.begin(2, 500);
-        assert_eq!(capacity.free(), (1, 100));
-        capacity.end(1);
-        assert_eq!(capacity.free(), (2, 500));
-        assert_eq!(capacity.running(), [2]);
+    fn workers_keep_to_their_own_limits_and_together_to_the_largest() {
+        let capacity = Arc::<Capacity>::default();
+        let small = Share::of(capacity.clone(), Room { events: 1, memory_mb: 100 });
+        let large = Share::of(capacity, Room { events: 3, memory_mb: 1_000 });
+        small.begin(1, 100);
+        assert_eq!((room(&small), room(&large)), ((0, 0), (2, 900)));
+        small.end(1);
+        (2..5).for_each(|event| large.begin(event, 320));
+        assert_eq!((room(&small), room(&large)), ((0, 40), (0, 40)));
+        large.leave();
+        assert_eq!(room(&small), (1, 100));
+    }
+
+    #[test]
+    fn reserved_memory_is_kept_from_others_unless_they_wait_for_memory_too() {
+        let capacity = Arc::<Capacity>::default();
+        let [one, other] =
+            [(); 2].map(|()| Share::of(capacity.clone(), Room { events: 9, memory_mb: 1_000 }));
+        one.reserve(800);
+        assert_eq!((room(&one), room(&other)), ((9, 1_000), (9, 200)));
+        other.reserve(700);
+        assert_eq!(room(&other), (9, 1_000));
     }
 }

@@ -1,82 +1,77 @@
-//! Answers HTTP requests to workers: health checks and, if the workflow has a public address, answers for its
-//! runs.
+//! Whether workers can do their work: the database answers, and no function keeps a thread for good.
 
-use std::{convert::Infallible, net::TcpListener, sync::Arc, time::Duration};
-
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Collected, Full, Limited};
-use hyper::{
-    Method, Request, Response, StatusCode,
-    body::Incoming,
-    header::{HeaderName, HeaderValue},
-    server::conn::http1,
-    service::service_fn,
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
 };
-use hyper_util::rt::{TokioIo, TokioTimer};
 
-use super::queue_worker::Pulse;
-use jointlambda_deploy::callbacks::{Callbacks, HEADERS, LONGEST};
+use tokio::{runtime::Handle, time::sleep};
+
+use crate::lock;
+use jointlambda_runtime::current::functions_left;
 
 /// Workers count as healthy for this long after the queue last answered.
 const WELL_FOR: Duration = Duration::from_secs(10);
-/// How long the head of a request may take to arrive.
-const HEAD: Duration = Duration::from_secs(10);
-/// How long to wait when no connection can be accepted, for example because too many files are open.
-const PAUSE: Duration = Duration::from_millis(50);
+/// How often to look for functions that block their thread.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-pub(super) async fn serve(listener: TcpListener, pulse: Pulse, callbacks: Option<Arc<Callbacks>>) {
-    let listener = listener.set_nonblocking(true).and_then(|()| tokio::net::TcpListener::from_std(listener));
-    let listener = match listener {
-        Ok(listener) => listener,
-        Err(error) => return tracing::error!(why = %error, "nothing is answered over HTTP"),
-    };
-    loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            tokio::time::sleep(PAUSE).await;
-            continue;
-        };
-        let (pulse, callbacks) = (pulse.clone(), callbacks.clone());
-        let service = service_fn(move |request| {
-            let (pulse, callbacks) = (pulse.clone(), callbacks.clone());
-            async move { Ok::<_, Infallible>(answer(request, &pulse, callbacks.as_deref()).await) }
-        });
-        let connection = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(HEAD)
-            .serve_connection(TokioIo::new(stream), service);
-        tokio::spawn(connection);
+#[derive(Default)]
+pub(super) struct Health {
+    answered_at: Mutex<Option<Instant>>,
+    is_stuck: AtomicBool,
+    /// How many tasks wait for the end of the workers, and so can end the process.
+    supervisors: AtomicUsize,
+}
+
+/// Counts a supervisor while it lives.
+pub(super) struct Supervised<'h>(&'h Health);
+
+impl Drop for Supervised<'_> {
+    fn drop(&mut self) {
+        self.0.supervisors.fetch_sub(1, Relaxed);
     }
 }
 
-async fn answer(
-    request: Request<Incoming>,
-    pulse: &Pulse,
-    callbacks: Option<&Callbacks>,
-) -> Response<Full<Bytes>> {
-    if request.method() == Method::GET && request.uri().path() == "/health" {
-        let age = pulse.age();
-        return if age <= WELL_FOR {
-            plain(StatusCode::OK, "well\n")
-        } else {
-            plain(StatusCode::SERVICE_UNAVAILABLE, "the database has not answered for a while\n")
-        };
+impl Health {
+    /// Notes that the queue has answered.
+    pub(super) fn beat(&self) {
+        *lock(&self.answered_at) = Some(Instant::now());
     }
-    let Some(callbacks) = callbacks else {
-        return plain(StatusCode::NOT_FOUND, "there is only /health here\n");
-    };
-    let (head, body) = request.into_parts();
-    let body = Limited::new(body, LONGEST).collect().await.ok().map(Collected::to_bytes);
-    let said = callbacks.answer(head.method.as_str(), head.uri.path(), body.as_deref()).await;
-    let status = StatusCode::from_u16(said.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut response = plain(status, &said.line);
-    for (name, value) in HEADERS {
-        response.headers_mut().insert(HeaderName::from_static(name), HeaderValue::from_static(value));
-    }
-    response
-}
 
-fn plain(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(Bytes::copy_from_slice(text.as_bytes())));
-    *response.status_mut() = status;
-    response
+    pub(super) fn problem(&self) -> Option<&'static str> {
+        if lock(&self.answered_at).is_none_or(|at| at.elapsed() > WELL_FOR) {
+            return Some("the database has not answered for a while");
+        }
+        self.is_stuck.load(Relaxed).then_some("a function blocks its thread long after its timeout")
+    }
+
+    pub(super) fn supervised(&self) -> Supervised<'_> {
+        self.supervisors.fetch_add(1, Relaxed);
+        Supervised(self)
+    }
+
+    /// Waits until functions have blocked a thread for `patience` after their timeouts, and a supervisor is there to end
+    /// the process. Without one it is better to work on with the other threads.
+    pub(super) async fn stuck(&self, main: &Handle, patience: Duration) {
+        let mut since = None;
+        loop {
+            sleep(CHECK_EVERY).await;
+            // If the thread that drove tokio's timers is stuck while the others are parked, no timeout fires. A new task
+            // wakes a thread, which then takes the timers over.
+            main.spawn(async {});
+            since = (functions_left() > 0).then(|| since.unwrap_or_else(Instant::now));
+            let is_stuck = since.is_some_and(|since| since.elapsed() >= patience);
+            if !self.is_stuck.swap(is_stuck, Relaxed) && is_stuck {
+                tracing::error!(
+                    "a function still blocks its thread after its timeout: only a restart of the process stops it"
+                );
+            }
+            if is_stuck && self.supervisors.load(Relaxed) > 0 {
+                return;
+            }
+        }
+    }
 }

@@ -23,12 +23,13 @@ use tokio::{
 
 use super::delivery;
 use crate::queue::{Event, Verdict, cause_of, word_of};
+use jointlambda_deploy::{Names, SWEEPER};
 use jointlambda_runtime::{
-    backend::Handler,
+    backend::{Backend, Handler},
     error::{Cause, GivenUp},
 };
 
-/// Set in the environment of a child.
+/// Set in the environment of a child, to the [`identity`] of the workers that have started it.
 const CHILD_VARIABLE: &str = "JOINTLAMBDA_ALONE";
 /// How much longer than its function a child may run: it also has to start and to commit.
 const AROUND: Duration = Duration::from_secs(30);
@@ -44,7 +45,7 @@ const MOST_LOST: u32 = 32;
 
 /// The signals with which people and supervisors end processes: SIGHUP, SIGINT, SIGTERM.
 const FROM_OUTSIDE: [i32; 3] = [1, 2, 15];
-/// How many children run at once. Each has its own connections.
+/// How many children run at once. Each has a connection of its own.
 static PERMITS: Semaphore = Semaphore::const_new(16);
 
 /// The message to a child.
@@ -67,7 +68,13 @@ enum Reply {
 }
 
 /// Runs an event in a child.
-pub(crate) async fn deliver(handler: &dyn Handler, function: &str, event: &Event, time: Duration) -> Verdict {
+pub(crate) async fn deliver(
+    handler: &dyn Handler,
+    identity: &str,
+    function: &str,
+    event: &Event,
+    time: Duration,
+) -> Verdict {
     if event.lost > MOST_LOST {
         let why = format!("{} processes died with it, and all that saw how", event.lost);
         let given_up = GivenUp { cause: Cause::Surroundings, why, attempts: event.attempt };
@@ -76,7 +83,7 @@ pub(crate) async fn deliver(handler: &dyn Handler, function: &str, event: &Event
     tracing::warn!(function, lost = event.lost, "its processes have died: it runs in one of its own");
     let _permit = PERMITS.acquire().await;
     let mut began = false;
-    let asked = tokio::time::timeout(time + AROUND, ask(function, event, time, &mut began)).await;
+    let asked = tokio::time::timeout(time + AROUND, ask(identity, function, event, time, &mut began)).await;
     let why = match asked {
         Ok(Ok(Ended::Verdict(verdict))) => return verdict,
         // The signal came from outside, so it says nothing about the function.
@@ -114,11 +121,17 @@ enum Ended {
     Process(ExitStatus),
 }
 
-async fn ask(function: &str, event: &Event, time: Duration, began: &mut bool) -> io::Result<Ended> {
+async fn ask(
+    identity: &str,
+    function: &str,
+    event: &Event,
+    time: Duration,
+    began: &mut bool,
+) -> io::Result<Ended> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     let mut child = Command::new(program()?)
         .args(env::args_os().skip(1))
-        .env(CHILD_VARIABLE, "1")
+        .env(CHILD_VARIABLE, identity)
         .stdin(Stdio::from(std::os::fd::OwnedFd::from(theirs)))
         // Use a separate process group. A signal from the terminal then goes only to the parent.
         .process_group(0)
@@ -162,6 +175,16 @@ async fn ask(function: &str, event: &Event, time: Duration, began: &mut bool) ->
 /// Whether this process is such a child.
 pub(crate) fn is_child() -> bool {
     env::var_os(CHILD_VARIABLE).is_some()
+}
+
+/// Names the workers of one deployment on one cloud, among all that a program starts.
+pub(super) fn identity(names: &Names, backend: &Backend) -> String {
+    format!("{}@{}", names.of(SWEEPER), backend.name)
+}
+
+/// Whether this process is a child of the workers with this identity.
+pub(super) fn is_child_of(identity: &str) -> bool {
+    env::var_os(CHILD_VARIABLE).is_some_and(|parent| parent == identity)
 }
 
 /// Handles the parent's event, and then ends the process.

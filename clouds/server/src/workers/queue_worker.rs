@@ -1,33 +1,35 @@
-//! The thread that keeps the queue: it takes events, renews their leases, and reports their results. It runs
-//! no functions.
+//! Keeps the queue of one workflow: takes events, renews their leases, and reports their results. This runs on the
+//! background thread, and functions do not.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     future::pending,
-    net::TcpListener,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    sync::Arc,
+    time::{Duration, Instant},
 };
 
 use tokio::{
     runtime::Handle,
     sync::{Notify, mpsc, watch},
+    task::JoinHandle,
     time::{sleep, timeout},
 };
 
-use super::{Ended, Served, capacity::Capacity, delivery, health, isolated};
+use super::{
+    Ended, Served,
+    capacity::{Room, Share},
+    delivery,
+    health::Health,
+    isolated,
+};
 use crate::{
     expiry,
     pool::Pool,
     queue::{Event, Queue, Verdict},
 };
-use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S, callbacks::Callbacks};
-use jointlambda_runtime::{
-    Exporter, backend::Handler, backoff::Backoff, current::functions_left, error::chain, runtime::Runtime,
-};
+use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
+use jointlambda_runtime::{Exporter, backend::Handler, backoff::Backoff, error::chain, runtime::Runtime};
 
 /// How many events are taken at once.
 const TAKEN: usize = 64;
@@ -45,10 +47,8 @@ const REPORT_TRIES: u32 = 5;
 const LAST_REPORTS: Duration = Duration::from_secs(2);
 /// After this many dead processes, an event gets a process of its own.
 const ISOLATED_AFTER: u32 = 2;
-/// How often to look for functions that cannot be ended, and how many looks in a row must find one. Some
-/// functions only compute for long.
+/// How often to look for an event that waits for memory.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-const STUCK_CHECKS: u32 = 5;
 
 pub(super) struct QueueWorker {
     pub(super) queue: Queue,
@@ -56,7 +56,10 @@ pub(super) struct QueueWorker {
     pub(super) sent: Arc<Notify>,
     /// The functions whose events to take, by their names in the database.
     pub(super) functions: BTreeMap<String, Served>,
-    pub(super) capacity: Capacity,
+    pub(super) share: Share,
+    pub(super) health: Arc<Health>,
+    /// Tells a child process which workers of the program its event is for.
+    pub(super) identity: Arc<str>,
     pub(super) handler: Arc<dyn Handler>,
     /// The runtime that functions run on.
     pub(super) main: Handle,
@@ -72,55 +75,30 @@ pub(super) struct Sweeps {
     pub(super) every: Duration,
 }
 
-/// When the queue last answered, in seconds since the epoch.
-#[derive(Clone, Default)]
-pub(super) struct Pulse(Arc<AtomicU64>);
-
-impl Pulse {
-    fn beat(&self) {
-        self.0.store(seconds(), Ordering::Relaxed);
-    }
-
-    pub(super) fn age(&self) -> Duration {
-        Duration::from_secs(seconds().saturating_sub(self.0.load(Ordering::Relaxed)))
-    }
-}
-
-fn seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
 type Ends = mpsc::UnboundedSender<(Event, Verdict)>;
 
 impl QueueWorker {
     /// Runs until the workers are stopped, or a function cannot be ended.
-    pub(super) async fn run(
-        self: Arc<Self>,
-        sweeps: Option<Sweeps>,
-        listener: Option<TcpListener>,
-        callbacks: Option<Callbacks>,
-    ) -> Ended {
+    pub(super) async fn run(self: Arc<Self>, sweeps: Option<Sweeps>, stuck_after: Duration) -> Ended {
         let (ends, ended) = mpsc::unbounded_channel();
-        let pulse = Pulse::default();
-        if let Some(listener) = listener {
-            tokio::spawn(health::serve(listener, pulse.clone(), callbacks.map(Arc::new)));
-        }
         let sweeping = sweeps.map(|sweeps| self.main.spawn(sweep(sweeps, self.pool.clone())));
         let renewing = tokio::spawn(self.clone().renew());
         let reporting = tokio::spawn(self.clone().report_results(ended));
-        let how = tokio::select! {
-            () = self.take(ends, &pulse) => Ended::Stopped,
-            () = self.look_for_stuck() => Ended::Stuck,
-        };
-        if let Some(sweeping) = sweeping {
-            sweeping.abort();
-        }
-        if how == Ended::Stopped {
+        let work = async {
+            self.take(ends).await;
+            self.share.reserve(0);
+            sweeping.iter().for_each(JoinHandle::abort);
             let grace = self.stopped.borrow().unwrap_or_default();
-            let _ = timeout(grace, self.idle()).await;
-        }
+            _ = timeout(grace, self.share.idle()).await;
+        };
+        let how = tokio::select! {
+            () = work => Ended::Stopped,
+            () = self.health.stuck(&self.main, stuck_after) => Ended::Stuck,
+        };
+        sweeping.iter().for_each(JoinHandle::abort);
         renewing.abort();
-        let left = self.capacity.running();
+        let left = self.share.events();
+        self.share.leave();
         if !left.is_empty() {
             tracing::warn!(events = left.len(), "events are left to other workers");
             if let Err(error) = self.queue.let_go(left).await {
@@ -131,42 +109,40 @@ impl QueueWorker {
             }
         }
         // Wait for the last reports. This ends by itself once all events have ended.
-        let _ = timeout(LAST_REPORTS, reporting).await;
+        let aborts = reporting.abort_handle();
+        _ = timeout(LAST_REPORTS, reporting).await;
+        aborts.abort();
         how
     }
 
     /// Takes events while there is room, and starts their functions.
-    async fn take(&self, ends: Ends, pulse: &Pulse) {
+    async fn take(&self, ends: Ends) {
         let mut stopped = self.stopped.clone();
-        let (mut turn, mut failures, mut last, mut idle) = (0, 0, Instant::now(), 1);
-        // When `next` is set, take only events of that function, until there is room for one.
-        let (mut next, mut looked) = (None, Instant::now());
+        let (mut round, mut failures, mut last, mut idle) = (0, 0, Instant::now(), 1);
+        // Memory is kept free for this function, until there is enough for one of its events.
+        let (mut starved, mut looked) = (None, Instant::now());
         while stopped.borrow().is_none() {
-            if next.is_none() && looked.elapsed() > CHECK_EVERY {
-                looked = Instant::now();
-                next = self.starved_function().await;
+            if starved.is_none() && looked.elapsed() > CHECK_EVERY {
+                (starved, looked) = (self.starved_function().await, Instant::now());
             }
-            let (most, functions) = self.wanted(turn, next.as_ref());
-            turn += 1;
-            if most == 0 {
-                tokio::select! {
-                    () = self.capacity.ended.notified() => {}
-                    () = stop_requested(&mut stopped) => {}
-                    () = sleep(CHECK_EVERY) => {
-                        // Other workers may have taken the event that the room is kept for. This also checks
-                        // that the database answers.
-                        (looked, next) = (Instant::now(), self.starved_function().await);
-                        if self.queue.waits(Vec::new()).await.is_ok() {
-                            pulse.beat();
-                        }
-                    }
+            self.share.reserve(starved.as_ref().map_or(0, |name| self.functions[name].memory_mb));
+            let least_mb = self.eligible(starved.as_ref()).map(|(_, one)| one.memory_mb).min();
+            let (turn, room) = tokio::select! {
+                turn = self.share.turn(least_mb.unwrap_or(0)) => turn,
+                changed = self.watch_queue(starved.clone()) => {
+                    starved = changed;
+                    continue;
                 }
-                continue;
-            }
+                () = stop_requested(&mut stopped) => return,
+            };
+            let (most, functions) = self.wanted(room, round, starved.as_ref());
+            round += 1;
+            let (freed, lacks_memory) = (self.share.freed(), functions.len() < self.functions.len());
+            starved = starved.filter(|name| !functions.contains(name));
             let wait = match self.queue.take(functions, most).await {
                 Ok(events) => {
-                    pulse.beat();
-                    (failures, next) = (0, None);
+                    self.health.beat();
+                    failures = 0;
                     let count = events.len();
                     for event in events {
                         self.begin(event, &ends);
@@ -180,67 +156,82 @@ impl QueueWorker {
                 }
                 Err(error) => {
                     failures += 1;
-                    tracing::warn!(why = chain(&error), "no events can be taken");
+                    tracing::warn!(why = chain(&error), "failed to poll the queue");
                     DOWN.after(failures)
                 }
             };
+            drop(turn);
             if !wait.is_zero() {
                 tokio::select! {
                     () = sleep(wait) => {}
                     () = self.sent.notified() => {}
+                    () = freed, if lacks_memory => {}
                     () = stop_requested(&mut stopped) => {}
                 }
             }
         }
     }
 
-    /// How many events there is room for, and the functions to take them from. Each call puts another
-    /// function first, so that a long queue of one function does not block the others.
-    fn wanted(&self, turn: usize, next: Option<&String>) -> (usize, Vec<String>) {
-        let (events, memory_mb) = self.capacity.free();
-        let fits = self
-            .functions
-            .iter()
-            .filter(|(name, one)| one.memory_mb <= memory_mb && next.is_none_or(|next| next == *name));
-        let (mut names, mut largest) = (Vec::with_capacity(self.functions.len()), 1);
-        for (name, one) in fits {
-            names.push(name.clone());
-            largest = largest.max(one.memory_mb);
+    /// While there is no room: checks that the database answers. Returns when another function is starved, or none.
+    async fn watch_queue(&self, starved: Option<String>) -> Option<String> {
+        loop {
+            sleep(CHECK_EVERY).await;
+            if self.queue.waits(Vec::new()).await.is_ok() {
+                self.health.beat();
+            }
+            let now = self.starved_function().await;
+            if now != starved {
+                return now;
+            }
         }
-        if names.is_empty() {
-            return (0, names);
-        }
-        let first = turn % names.len();
-        names.rotate_left(first);
-        let by_memory = usize::try_from(memory_mb / largest).unwrap_or(usize::MAX);
-        (events.min(by_memory).min(TAKEN), names)
     }
 
-    /// A function with a waiting event that needs more memory than is free. Without this check, smaller
+    /// The functions whose events may be taken. Beside a starved function, only those that need no memory.
+    fn eligible(&self, starved: Option<&String>) -> impl Iterator<Item = (&String, &Served)> {
+        self.functions
+            .iter()
+            .filter(move |(name, one)| one.memory_mb == 0 || starved.is_none_or(|starved| starved == *name))
+    }
+
+    /// How many events fit into the room, and the functions to take them from. Each round puts another function first,
+    /// so that a long queue of one function does not block the others.
+    fn wanted(&self, room: Room, round: usize, starved: Option<&String>) -> (usize, Vec<String>) {
+        let fitting: Vec<_> =
+            self.eligible(starved).filter(|(_, one)| one.memory_mb <= room.memory_mb).collect();
+        let largest_mb = fitting.iter().map(|(_, one)| one.memory_mb).max().unwrap_or(0);
+        let by_memory =
+            room.memory_mb.checked_div(largest_mb).and_then(|events| usize::try_from(events).ok());
+        let mut names: Vec<_> = fitting.into_iter().map(|(name, _)| name.clone()).collect();
+        let first = round % names.len().max(1);
+        names.rotate_left(first);
+        (room.events.min(by_memory.unwrap_or(TAKEN)).min(TAKEN), names)
+    }
+
+    /// The largest function with a waiting event that needs more memory than is free. Without this check, smaller
     /// functions could take all memory that becomes free, for ever.
     async fn starved_function(&self) -> Option<String> {
-        let (_, free_mb) = self.capacity.free();
-        let least_mb = self.functions.values().map(|one| one.memory_mb).min()?;
-        let too_large = |one: &Served| {
-            one.memory_mb > free_mb.max(least_mb) && one.memory_mb <= self.capacity.memory_mb()
-        };
-        let waiting: Vec<_> =
-            self.functions.iter().filter(|(_, one)| too_large(one)).map(|(name, _)| name.clone()).collect();
-        if waiting.is_empty() {
+        let (free_mb, limit_mb) = (self.share.room().memory_mb, self.share.limit.memory_mb);
+        let mut large: Vec<_> = self
+            .functions
+            .iter()
+            .filter(|(_, one)| one.memory_mb > free_mb && one.memory_mb <= limit_mb)
+            .collect();
+        if large.is_empty() {
             return None;
         }
+        large.sort_by_key(|(_, one)| Reverse(one.memory_mb));
         // If the queue cannot be read, no event can be taken either.
-        self.queue.waits(waiting).await.ok()?
+        self.queue.waits(large.into_iter().map(|(name, _)| name.clone()).collect()).await.ok()?
     }
 
     fn begin(&self, event: Event, ends: &Ends) {
         let Some(function) = self.functions.get(&event.function) else { return };
         let (name, time) = (function.name.clone(), function.time);
-        self.capacity.begin(event.id, function.memory_mb);
-        let (handler, ends) = (self.handler.clone(), ends.clone());
+        self.share.begin(event.id, function.memory_mb);
+        let (handler, ends, identity) = (self.handler.clone(), ends.clone(), self.identity.clone());
         self.main.spawn(async move {
             let verdict = if event.lost >= ISOLATED_AFTER && event.given_up.is_none() {
-                isolated::deliver(&*handler, &name, &event, time).await
+                isolated::deliver(&*handler, &identity, &name, &event, time).await
             } else {
                 delivery::deliver(&*handler, &name, &event, time).await
             };
@@ -255,7 +246,7 @@ impl QueueWorker {
         while ended.recv_many(&mut some, TAKEN).await > 0 {
             let (mut done, mut again) = (Vec::new(), Vec::new());
             for (event, verdict) in some.drain(..) {
-                self.capacity.end(event.id);
+                self.share.end(event.id);
                 match verdict {
                     Verdict::Done => done.push(event.id),
                     Verdict::Again { attempt, after, given_up } => {
@@ -286,7 +277,7 @@ impl QueueWorker {
     async fn renew(self: Arc<Self>) {
         loop {
             sleep(self.queue.lease / 3).await;
-            let events = self.capacity.running();
+            let events = self.share.events();
             if events.is_empty() {
                 continue;
             }
@@ -295,29 +286,10 @@ impl QueueWorker {
             }
         }
     }
-
-    /// Waits until a function that cannot be ended blocks a thread. Its delivery has already failed.
-    async fn look_for_stuck(&self) {
-        let mut seen = 0;
-        while seen < STUCK_CHECKS {
-            sleep(CHECK_EVERY).await;
-            // If the thread that drove tokio's timers is stuck while the others are parked, no timeout fires.
-            // A new task wakes a thread, which then takes the timers over.
-            self.main.spawn(async {});
-            seen = if functions_left() == 0 { 0 } else { seen + 1 };
-        }
-        tracing::error!("a function does not await, and cannot be ended but with its process");
-    }
-
-    async fn idle(&self) {
-        while !self.capacity.running().is_empty() {
-            self.capacity.ended.notified().await;
-        }
-    }
 }
 
 /// Waits until the workers are told to stop. Never returns if the handle that stops them was dropped.
-async fn stop_requested(stopped: &mut watch::Receiver<Option<Duration>>) {
+pub(super) async fn stop_requested(stopped: &mut watch::Receiver<Option<Duration>>) {
     if stopped.changed().await.is_err() {
         pending().await
     }

@@ -1,6 +1,6 @@
 //! The options of workers.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{fmt, net::SocketAddr, time::Duration};
 
 use jointlambda_deploy::Platform;
 
@@ -24,9 +24,12 @@ pub struct Settings {
     pub(crate) cloud: Option<String>,
     pub(crate) only: Vec<String>,
     pub(crate) concurrency: usize,
-    pub(crate) connections: usize,
+    pub(crate) connections: Option<usize>,
     pub(crate) memory_mb: Option<u64>,
     pub(crate) listen: Option<SocketAddr>,
+    pub(crate) metrics: Option<SocketAddr>,
+    pub(crate) wait_for_database: Duration,
+    pub(crate) stuck_after: Duration,
     pub(crate) grace: Duration,
     pub(crate) lease: Duration,
     pub(crate) sweep_every: Duration,
@@ -35,12 +38,22 @@ pub struct Settings {
 }
 
 /// The source of the clouds' settings.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) enum Source {
     /// The content of a `jointlambda.toml`.
     Toml(String),
     /// All clouds are one server, with the database at this address.
     Database(String),
+}
+
+impl fmt::Debug for Source {
+    /// Leaves out the address, which may have a password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Source::Toml(text) => f.debug_tuple("Toml").field(text).finish(),
+            Source::Database(_) => f.debug_tuple("Database").finish_non_exhaustive(),
+        }
+    }
 }
 
 impl Settings {
@@ -50,7 +63,7 @@ impl Settings {
     }
 
     /// Puts all clouds of the workflow on one server with this database, whatever the workflow declares. The
-    /// address must have no password.
+    /// address may have a password, or be `$DATABASE_URL` to read that variable.
     pub fn database(address: impl Into<String>) -> Self {
         Settings::of(Source::Database(address.into()))
     }
@@ -62,9 +75,12 @@ impl Settings {
             cloud: None,
             only: Vec::new(),
             concurrency: 64,
-            connections: 16,
+            connections: None,
             memory_mb: None,
             listen: None,
+            metrics: None,
+            wait_for_database: Duration::ZERO,
+            stuck_after: Duration::from_secs(60),
             grace: Duration::from_secs(25),
             lease: Duration::from_secs(30),
             sweep_every: Duration::from_secs(30),
@@ -93,31 +109,53 @@ impl Settings {
         Settings { only: functions.into_iter().map(Into::into).collect(), ..self }
     }
 
-    /// How many events run at once, at most. The default is 64.
+    /// How many events run at once, at most. The default is 64. If a process starts workers for several workflows
+    /// on one database, together they keep to the largest of their numbers.
     #[must_use]
     pub fn concurrency(self, events: usize) -> Self {
         Settings { concurrency: events, ..self }
     }
 
-    /// How many connections to the database there are, at most. The default is 16; the queue has up to four
-    /// more.
+    /// How many connections to the database the process has at most, for all its clients and workers. The default is 12,
+    /// and the queue has two more. If several workers set this, the largest number counts. `connection_limit` in the
+    /// address overrides it.
     #[must_use]
     pub fn connections(self, connections: usize) -> Self {
-        Settings { connections, ..self }
+        Settings { connections: Some(connections), ..self }
     }
 
-    /// How much memory the running functions may use together, in MB. The workflow declares how much each
-    /// function needs. The default is all memory that the process may use.
+    /// How much memory the running functions may use together, in MB. Only functions
+    /// that declare their `memory` count. The default is all memory that the process may use.
     #[must_use]
     pub fn memory_mb(self, memory_mb: u64) -> Self {
         Settings { memory_mb: Some(memory_mb), ..self }
     }
 
-    /// Answers `GET /health` at this address. If the workflow has a public address, this also accepts answers
-    /// for runs (`POST /TICKET`).
+    /// Answers `GET /health` and `GET /metrics` at this address. Workers of several workflows can share it. If a workflow
+    /// has a public address, this accepts signals (`POST /TICKET`) and has no metrics: see [`metrics`](Self::metrics).
     #[must_use]
     pub fn listen(self, address: SocketAddr) -> Self {
         Settings { listen: Some(address), ..self }
+    }
+
+    /// Answers `GET /metrics` and `GET /health` at this address too, and never accepts signals there.
+    #[must_use]
+    pub fn metrics(self, address: SocketAddr) -> Self {
+        Settings { metrics: Some(address), ..self }
+    }
+
+    /// How long [`Workers::start`](crate::Workers::start) waits for a database that does not answer yet. By default it
+    /// returns the error at once.
+    #[must_use]
+    pub fn wait_for_database(self, time: Duration) -> Self {
+        Settings { wait_for_database: time, ..self }
+    }
+
+    /// How long a function may block its thread after its timeout before the workers count as
+    /// [stuck](crate::Ended::Stuck). The default is a minute.
+    #[must_use]
+    pub fn stuck_after(self, time: Duration) -> Self {
+        Settings { stuck_after: time, ..self }
     }
 
     /// How long [`Workers::stop`](crate::Workers::stop) waits for running functions. The default is 25 s.

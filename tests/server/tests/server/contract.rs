@@ -48,12 +48,17 @@ impl Handler for Switch {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgresql_keeps_all_contracts() {
     let server = Arc::new(Postgres::start(Disk::IsQuick));
-    let own = connected::<Sums>(&server.address());
+    keeps_all_contracts(server.clone(), &server.address()).await;
+}
+
+/// Tests a server that is reached at `address`.
+pub(crate) async fn keeps_all_contracts(server: Arc<Postgres>, address: &str) {
+    let own = connected::<Sums>(address);
     let switch = Arc::new(Switch::default());
     let served = |name: &str| Served { name: name.to_owned(), memory_mb: 1, time: Duration::from_secs(60) };
     let functions = ["echo", "fails", "sweeper"].map(served).to_vec();
-    let names = deployed::<Sums>(&server.address()).1;
-    let settings = settings(&server.address());
+    let names = deployed::<Sums>(address).1;
+    let settings = settings(address);
     let workers = Workers::receive(&settings, own.clone(), names.clone(), functions, switch.clone());
     let workers = workers.await.expect("they start");
     // The time is known once the table has answered.

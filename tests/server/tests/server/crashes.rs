@@ -94,12 +94,6 @@ async fn a_thousand_runs_end_once_while_workers_and_the_database_are_killed() {
                 kills += 1;
             }
         }
-        // A worker that found no database has ended, so start it again.
-        for worker in &mut workers {
-            if !worker.runs() {
-                *worker = start();
-            }
-        }
     }
     are_right(runs.await.expect("all ended well"), RUNS, 3).await;
     assert!(kills > 0 && crashes > 0, "{kills} kills and {crashes} crashes are too few");

@@ -2,9 +2,10 @@
 
 use jointlambda::RunId;
 use jointlambda_runtime::{backend::StoreError, id::RowKey};
+use jointlambda_server::Workers;
 use jointlambda_server_tests::{
     certificates::Authority,
-    deployment::{client, connected, start},
+    deployment::{client, connected, run, settings, start},
     postgres::{Disk, Postgres},
     program::Program,
     workflows::sums::Sums,
@@ -51,4 +52,27 @@ async fn a_server_that_cannot_show_who_it_is_is_refused() {
     let server = Postgres::start(Disk::IsQuick);
     let why = refused(&format!("{}?sslmode=require", server.address())).await;
     assert!(why.contains("does not support TLS") && why.contains("?sslmode=disable"), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_certificate_logs_in() {
+    let authority = Authority::new();
+    let server = Postgres::start_with(Disk::IsQuick, &authority.settings());
+    server.ask("create role client login; grant create on database postgres to client");
+    let with = |key: &str| {
+        let (authorities, certificate, key) =
+            (authority.file(), authority.path("client.pem"), authority.path(key));
+        format!(
+            "{}?sslrootcert={authorities}&sslcert={certificate}&sslkey={key}",
+            server.address_for("client")
+        )
+    };
+    let workers = Workers::start::<Sums>(settings(&with("client.key"))).await.expect("they start");
+    assert_eq!(run(&client::<Sums>(&with("client.key")), "one", (1, 3)).await, 9);
+    workers.stop().await;
+    for wrong in ["server.key", "client.pem", "missing"] {
+        let why =
+            Workers::start::<Sums>(settings(&with(wrong))).await.expect_err("it is not the key").to_string();
+        assert!(why.contains("key of the client's certificate") && why.contains(wrong), "{why}");
+    }
 }

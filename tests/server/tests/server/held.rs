@@ -35,10 +35,15 @@ impl Held {
 
 /// Waits until SQL says that something is true.
 pub(crate) async fn until(server: &Postgres, sql: &str) {
+    eventually(sql, || server.ask(sql) == "t").await;
+}
+
+/// Waits until something is true. `what` names it in the failure.
+pub(crate) async fn eventually(what: &str, is_true: impl Fn() -> bool) {
     let becomes_true = async {
-        while server.ask(sql) != "t" {
+        while !is_true() {
             sleep(AGAIN).await;
         }
     };
-    timeout(TIMEOUT, becomes_true).await.unwrap_or_else(|_| panic!("it is never true: {sql}"));
+    timeout(TIMEOUT, becomes_true).await.unwrap_or_else(|_| panic!("it is never true: {what}"));
 }

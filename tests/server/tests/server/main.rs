@@ -1,14 +1,18 @@
 //! Tests of workflows on a server of your own, with a real PostgreSQL. `tests/install` installs it if
 //! it is missing.
 
+mod backlog;
 mod contract;
 mod crashes;
+mod databases;
 mod draining;
 mod encrypted;
 mod faults;
 mod held;
 mod leases;
 mod poison;
+mod pooled;
 mod refusals;
 mod started;
+mod together;
 mod versions;

@@ -16,10 +16,10 @@ use crate::held::{HELD, Held, until};
 pub(crate) const HAZARD: &str = env!("CARGO_BIN_EXE_hazard-server");
 
 /// Restarts a worker whenever it ends, like systemd does, until a future ends.
-async fn with_worker<T>(address: &str, more: &[&str], until: impl Future<Output = T>) -> T {
+async fn with_worker<T>(start: impl Fn() -> Program, until: impl Future<Output = T>) -> T {
     let restart = async {
         loop {
-            let mut worker = Program::start(HAZARD, address, more);
+            let mut worker = start();
             while worker.runs() {
                 sleep(Duration::from_millis(50)).await;
             }
@@ -37,7 +37,7 @@ async fn one_event_that_kills_its_process_fails_its_own_run_alone() {
     let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
     let address = server.address();
     let client = client::<Hazard>(&address);
-    with_worker(&address, &["--lease", "3s"], async {
+    with_worker(|| Program::start(HAZARD, &address, &["--lease", "3s"]), async {
         let mut others = Vec::new();
         for x in 1..=OTHERS {
             others.push((x, start(&client, &format!("other {x}"), (x, 0, held.file())).await));
@@ -61,14 +61,13 @@ async fn one_event_that_kills_its_process_fails_its_own_run_alone() {
     .await;
 }
 
-/// The function keeps a thread, so only the end of the process can stop it. The other events of that process
-/// are delivered again.
+/// The function keeps a thread, so only the end of the process can stop it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_function_that_never_awaits_fails_its_own_run_alone() {
     let server = Postgres::start(Disk::IsQuick);
     let address = server.address();
     let client = client::<Hazard>(&address);
-    with_worker(&address, &["--lease", "3s"], async {
+    with_worker(|| Program::start(HAZARD, &address, &["--lease", "3s"]), async {
         let spins = start(&client, "spins", (0, 200, "spin".to_owned())).await;
         let other = start(&client, "other", (7, 1_000, "sleep".to_owned())).await;
         assert_eq!(client.result(&other).await.expect("it returns"), 7);
@@ -76,4 +75,22 @@ async fn a_function_that_never_awaits_fails_its_own_run_alone() {
         assert!(matches!(failed, Err(RunError::Failed(_))), "{failed:?}");
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_child_of_a_program_with_two_workflows_serves_that_of_its_event() {
+    let server = Postgres::start(Disk::IsQuick);
+    let address = server.address();
+    let client = client::<Hazard>(&address);
+    let program = || Program::with(env!("CARGO_BIN_EXE_two-workflows"), &[], &[("DATABASE_URL", &address)]);
+    let failed = with_worker(program, async {
+        until(&server, "select to_regclass('jl.version') is not null").await;
+        until(&server, "select exists (select from jl.functions where name like '%risk')").await;
+        client.result(&start(&client, "poison", (0, 0, "abort".to_owned())).await).await
+    });
+    let failed = failed.await;
+    assert!(
+        matches!(&failed, Err(RunError::Failed(why)) if why.cause.contains("ended its process")),
+        "{failed:?}"
+    );
 }

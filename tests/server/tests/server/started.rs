@@ -2,19 +2,19 @@
 
 use std::{
     io::{Read as _, Write as _},
-    net::{SocketAddr, TcpListener, TcpStream},
+    net::{SocketAddr, TcpStream},
     time::Duration,
 };
 
 use jointlambda_server::Workers;
 use jointlambda_server_tests::{
-    deployment::{AGAIN, TIMEOUT, client, settings},
+    deployment::{TIMEOUT, client, free_address, settings},
     postgres::{Disk, Postgres},
     workflows::{sizes::Sizes, sums::Sums},
 };
 use tokio::time::{sleep, timeout};
 
-use crate::held::{HELD, Held, until};
+use crate::held::{HELD, Held, eventually, until};
 
 /// How long a run is watched that is not to end.
 const A_WHILE: Duration = Duration::from_millis(500);
@@ -97,35 +97,30 @@ async fn small_functions_do_not_starve_a_large_one() {
     workers.stop().await;
 }
 
-/// The status of `GET /health`.
-fn health(address: SocketAddr) -> String {
+/// The whole response to a `GET`.
+pub(crate) fn get(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("they listen");
-    stream.write_all(b"GET /health HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n").expect("they read");
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n").expect("they read");
     let mut answer = String::new();
     stream.read_to_string(&mut answer).expect("they answer");
-    answer.split(' ').nth(1).unwrap_or_default().to_owned()
+    answer
+}
+
+/// Waits until `GET /health` has this status.
+pub(crate) async fn health_becomes(address: SocketAddr, status: &str) {
+    eventually(status, || get(address, "/health").split(' ').nth(1) == Some(status)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workers_are_well_while_the_database_answers() {
-    let mut server = Postgres::start(Disk::IsQuick);
-    let free = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
-    let address = free.local_addr().expect("it is bound");
-    drop(free);
-    let workers = Workers::start::<Sums>(settings(&server.address()).listen(address)).await;
-    let workers = workers.expect("they start");
-    let becomes = async |status: &str| {
-        let becomes = async {
-            while health(address) != status {
-                sleep(AGAIN).await;
-            }
-        };
-        timeout(TIMEOUT, becomes).await.unwrap_or_else(|_| panic!("it never answers {status}"));
-    };
-    becomes("200").await;
+    let (mut server, address) = (Postgres::start(Disk::IsQuick), free_address());
+    let workers =
+        Workers::start::<Sums>(settings(&server.address()).listen(address)).await.expect("they start");
+    health_becomes(address, "200").await;
     server.crash();
-    becomes("503").await;
+    health_becomes(address, "503").await;
+    assert!(get(address, "/metrics").ends_with("# EOF\n"));
     server.begin();
-    becomes("200").await;
+    health_becomes(address, "200").await;
     workers.stop().await;
 }

@@ -1,0 +1,154 @@
+//! Metrics for Prometheus. Counters say what this process did. Gauges are read from the database at each scrape.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
+
+use prometheus_client::{
+    encoding::text::encode,
+    metrics::{
+        counter::Counter,
+        family::Family,
+        gauge::Gauge,
+        histogram::{Histogram, exponential_buckets},
+    },
+    registry::{Registry, Unit},
+};
+
+use crate::{database::Database, pool::values};
+use jointlambda_runtime::{
+    backend::{Measured, StoreError},
+    id::DeploymentId,
+};
+
+pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+const QUEUES: &str = "\
+select name, count(e.id) as depth, coalesce(extract(epoch from now() - min(e.visible_at)), 0)::int8 as age_s
+from unnest($1::text[]) f(name) left join jl.events e on e.function = f.name and e.visible_at <= now() group by name";
+
+/// A part of the run index begins with the id of its deployment. Slot 0 holds the end of a run.
+const OPEN_RUNS: &str = "\
+select left(shard, 16) as deployment, count(*) as runs from jl.rows
+where check_at is not null and strpos(key, '/') = 0 and not 0 = any(slot_ids) group by 1";
+
+type Labels<const N: usize> = [(&'static str, &'static str); N];
+type Gauges = Family<Vec<(&'static str, String)>, Gauge>;
+
+struct Counted {
+    started: Family<Labels<1>, Counter>,
+    ended: Family<Labels<2>, Counter>,
+    attempts: Family<Labels<3>, Counter>,
+    durations: Family<Labels<2>, Histogram>,
+}
+
+static COUNTED: LazyLock<Counted> = LazyLock::new(|| Counted {
+    started: Family::default(),
+    ended: Family::default(),
+    attempts: Family::default(),
+    // From 1 ms to 70 minutes.
+    durations: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.001, 4.0, 12))),
+});
+
+pub(crate) fn record(workflow: &'static str, measured: Measured) {
+    let workflow = ("workflow", workflow);
+    match measured {
+        Measured::RunStarted => _ = COUNTED.started.get_or_create(&[workflow]).inc(),
+        Measured::RunEnded { status } => {
+            _ = COUNTED.ended.get_or_create(&[workflow, ("status", status)]).inc()
+        }
+        Measured::Attempt { function, status, took } => {
+            COUNTED.attempts.get_or_create(&[workflow, ("function", function), ("status", status)]).inc();
+            COUNTED.durations.get_or_create(&[workflow, ("function", function)]).observe(took.as_secs_f64());
+        }
+    }
+}
+
+/// A deployment whose queue is measured.
+pub(crate) struct Subject {
+    pub(crate) database: Arc<Database>,
+    pub(crate) workflow: &'static str,
+    pub(crate) deployment: DeploymentId,
+    /// The names of its functions in the workflow, by their names in the database.
+    pub(crate) functions: BTreeMap<String, String>,
+}
+
+/// All metrics, as text. If a database does not answer, its gauges are left out.
+pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
+    let mut registry = Registry::with_prefix("jointlambda");
+    registry.register("runs_started", "Runs that this process started or redrove", COUNTED.started.clone());
+    registry.register("runs_ended", "Runs that this process ended", COUNTED.ended.clone());
+    registry.register("call_attempts", "Attempts of functions in this process", COUNTED.attempts.clone());
+    registry.register_with_unit(
+        "call_duration",
+        "How long an attempt ran",
+        Unit::Seconds,
+        COUNTED.durations.clone(),
+    );
+    let mut read = Read::default();
+    for (at, Subject { database, .. }) in subjects.iter().enumerate() {
+        let is_there = |subject: &&Subject| Arc::ptr_eq(&subject.database, database);
+        if !subjects[..at].iter().any(is_there) {
+            let there: Vec<_> = subjects.iter().copied().filter(is_there).collect();
+            if let Err(error) = read.add(database, &there).await {
+                tracing::warn!(why = %error, "failed to read metrics from the database");
+            }
+        }
+    }
+    registry.register("queue_depth", "Events that are due, and that no worker has taken", read.depth);
+    registry.register_with_unit(
+        "queue_age",
+        "How long the oldest of them has waited",
+        Unit::Seconds,
+        read.age,
+    );
+    registry.register("open_runs", "Runs in the database that have not ended", read.open_runs);
+    registry.register("connections", "Connections of this process to PostgreSQL", read.connections);
+    let mut text = String::new();
+    encode(&mut text, &registry).expect("a String takes all writes");
+    text
+}
+
+#[derive(Default)]
+struct Read {
+    depth: Gauges,
+    age: Gauges,
+    open_runs: Gauges,
+    connections: Gauges,
+}
+
+impl Read {
+    async fn add(&mut self, database: &Database, subjects: &[&Subject]) -> Result<(), StoreError> {
+        for (busy, idle) in [database.pool.connections(), database.quick.connections()] {
+            for (state, count) in [("busy", busy), ("idle", idle)] {
+                self.connections.get_or_create(&vec![("state", state.to_owned())]).inc_by(count as i64);
+            }
+        }
+        let functions = subjects.iter().flat_map(|subject| {
+            subject.functions.iter().map(|(stored, name)| (stored.clone(), (subject.workflow, name)))
+        });
+        let functions: BTreeMap<_, _> = functions.collect();
+        for row in database.pool.ask(QUEUES, values![functions.keys().cloned().collect::<Vec<_>>()]).await? {
+            let (workflow, function) = functions[row.get::<_, &str>("name")];
+            let labels = vec![("workflow", workflow.to_owned()), ("function", function.clone())];
+            // Two versions of a workflow have the same labels.
+            self.depth.get_or_create(&labels).inc_by(row.get("depth"));
+            let age = self.age.get_or_create(&labels);
+            age.set(age.get().max(row.get("age_s")));
+        }
+        let open_runs = |workflow: &str, deployment: String| {
+            self.open_runs
+                .get_or_create_owned(&vec![("workflow", workflow.to_owned()), ("deployment", deployment)])
+        };
+        for subject in subjects {
+            open_runs(subject.workflow, subject.deployment.to_string());
+        }
+        for row in database.pool.ask(OPEN_RUNS, Vec::new()).await? {
+            let deployment: String = row.get("deployment");
+            let served = subjects.iter().find(|subject| subject.deployment.to_string() == deployment);
+            open_runs(served.map_or("", |subject| subject.workflow), deployment).inc_by(row.get("runs"));
+        }
+        Ok(())
+    }
+}

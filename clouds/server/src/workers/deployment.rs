@@ -1,0 +1,143 @@
+//! Turns the settings of workers into the deployment that they serve. It does not connect yet.
+
+use super::{
+    Served, Upkeep,
+    queue_worker::Sweeps,
+    settings::{Settings, Source},
+};
+use crate::{Connected, address, database::Database};
+use jointlambda_deploy::{
+    self as deployment, CloudSettings, Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks, exporter,
+};
+use jointlambda_providers::{Provider, deployed::objects_kept};
+use jointlambda_runtime::{
+    Fusion,
+    backend::Backend,
+    definition::{Definition, fusion_plan::Processes},
+    runtime::Runtime,
+    untyped::AnyWorkflow,
+};
+use jointlambda_settings::database::Url;
+
+pub(super) struct Deployment {
+    pub(super) own: Connected,
+    pub(super) names: Names,
+    pub(super) functions: Vec<Served>,
+    pub(super) runtime: Runtime,
+    pub(super) upkeep: Upkeep,
+}
+
+impl Deployment {
+    pub(super) fn of(workflow: AnyWorkflow, settings: &Settings) -> Result<Self, SettingsError> {
+        let (text, definition, clouds, secret) = match &settings.source {
+            Source::Toml(text) => {
+                let definition = deployment::placed(text, workflow.definition)?;
+                (&**text, definition, deployment::from_toml(text, definition)?, None)
+            }
+            Source::Database(address) => {
+                // The settings of clouds are printed and passed on, so they get only the name of the database.
+                let secret = Url::of(address).filter(|url| url.has_password);
+                let public = secret
+                    .map_or_else(|| address.clone(), |url| format!("postgres://localhost/{}", url.name));
+                (
+                    "",
+                    workflow.definition,
+                    deployment::on_database(workflow.definition, &public)?,
+                    secret.and(Some(address)),
+                )
+            }
+        };
+        let mut options =
+            deployment::options(text)?.placed(definition).keys(deployment::keys_of_environment()?);
+        // Otherwise a process could go on with a function that it must not take.
+        if !settings.only.is_empty() {
+            options = options.fusion(Fusion::Off);
+        }
+        if let Some(check_after) = settings.check_after {
+            options = options.check_after(check_after);
+        }
+        let here = which(&clouds, settings.cloud.as_deref())?;
+        let address = match secret {
+            Some(address) => address::trusted(address, "the argument of `Settings::database`")?,
+            None => address::of(&clouds[here])?,
+        };
+        let names = Names::of_deployment(definition, &clouds);
+        let own = Connected::to(Database::at(address, settings.connections), &clouds[here], names.clone());
+        let backends = all_backends(settings, definition, &clouds, here, &own)?;
+        let kept = objects_kept(options.deadline_of(definition), options.retention);
+        let is_public = definition.public_callbacks && !options.keys.is_empty();
+        let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        let runtime = Runtime::of(workflow, backends.into(), options).on(here);
+        let functions = functions(&runtime, &clouds, here);
+        if let Some(unknown) =
+            settings.only.iter().find(|name| !functions.iter().any(|one| one.name == **name))
+        {
+            let all: Vec<_> = functions.iter().map(|one| format!("`{}`", one.name)).collect();
+            let what = format!("the workflow has no function `{unknown}` on this server");
+            return Err(Mistake::new(what, format!("name some of {}", all.join(", "))).into());
+        }
+        let exporter = exporter::of_settings(definition, text)?;
+        let sweeps = Some(Sweeps { runtime: runtime.clone(), exporter, every: settings.sweep_every });
+        Ok(Deployment { own, names, functions, runtime, upkeep: Upkeep { sweeps, callbacks, kept } })
+    }
+}
+
+/// The cloud that these workers serve: the named one, or the only server.
+fn which(clouds: &[CloudSettings], named: Option<&str>) -> Result<usize, Mistake> {
+    let is_server = |cloud: &CloudSettings| cloud.provider == Provider::SERVER;
+    let mut servers: Vec<usize> = (0..clouds.len()).filter(|&at| is_server(&clouds[at])).collect();
+    servers.dedup_by(|one, other| clouds[*one] == clouds[*other]);
+    let names: Vec<_> = servers.iter().map(|&at| format!("`{}`", clouds[at].name)).collect();
+    let found = match named {
+        Some(name) => servers.iter().copied().find(|&at| clouds[at].name == name),
+        None => servers.first().copied().filter(|_| servers.len() == 1),
+    };
+    found.ok_or_else(|| match (&names[..], named) {
+        ([], _) => Mistake::new(
+            "no cloud of the workflow is a server",
+            "add `database = \"postgres://…\"` to one in jointlambda.toml",
+        ),
+        (_, Some(name)) => {
+            Mistake::new(format!("no server is called `{name}`"), format!("name one of {}", names.join(", ")))
+        }
+        _ => Mistake::new(
+            "several clouds of the workflow are servers",
+            format!("say which one this is, of {}", names.join(", ")),
+        ),
+    })
+}
+
+/// The backends of all clouds. Clouds that are this server share its connections.
+fn all_backends(
+    settings: &Settings,
+    definition: &Definition,
+    clouds: &[CloudSettings],
+    here: usize,
+    own: &Connected,
+) -> Result<Vec<Backend>, SettingsError> {
+    let mut backends = deployment::backends(&settings.platforms, definition, clouds)?;
+    for (backend, cloud) in backends.iter_mut().zip(clouds) {
+        if *cloud == clouds[here] {
+            *backend = own.backend.clone();
+        }
+    }
+    Ok(backends)
+}
+
+/// The functions that can run on this server, and its sweeper.
+fn functions(runtime: &Runtime, clouds: &[CloudSettings], here: usize) -> Vec<Served> {
+    let definition = runtime.definition();
+    let canonical_cloud =
+        |cloud: usize| clouds.iter().position(|other| *other == clouds[cloud]).unwrap_or(cloud);
+    let processes = Processes::of(definition, |cloud| canonical_cloud(cloud.into()).into());
+    let served = |name: &str, memory_mb: u32| Served {
+        name: name.to_owned(),
+        memory_mb: memory_mb.into(),
+        time: runtime.delivery_time(name).unwrap_or_else(|| deployment::timeout(definition, name)),
+    };
+    let all = definition.functions.iter().enumerate();
+    all.filter(|(_, function)| function.placements().any(|cloud| clouds[usize::from(cloud)] == clouds[here]))
+        .map(|(index, function)| served(function.name, processes.declared_mb(index.into())))
+        .chain([served(SWEEPER, 0)])
+        .collect()
+}

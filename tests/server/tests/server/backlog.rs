@@ -1,0 +1,54 @@
+//! Events that wait in the queue: for room, or for their time.
+
+use std::{fs, time::Duration};
+
+use jointlambda::Status;
+use jointlambda_server::Workers;
+use jointlambda_server_tests::{
+    deployment::{client, run, settings},
+    postgres::{Disk, Postgres},
+    workflows::{mailing::Mailing, odd::Odd},
+};
+
+use crate::held::{HELD, Held, eventually, until};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_cancel_only_the_calls_that_a_worker_holds_have_begun() {
+    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let (address, sent) = (server.address(), format!("{} sent", held.file()));
+    let workers = Workers::start::<Mailing>(settings(&address).concurrency(2)).await.expect("they start");
+    let client = client::<Mailing>(&address);
+    // The second fan-out is so wide that relays start its parts.
+    let small = client.start("small", (20, sent.clone(), held.file())).await.expect("it starts");
+    eventually("two calls begin", || fs::read(&sent).is_ok_and(|sent| sent.len() == 2)).await;
+    let wide = client.start("wide", (1_000, sent.clone(), held.file())).await.expect("it starts");
+    for run in [small, wide] {
+        assert_eq!(client.cancel(&run).await.expect("the stores answer"), Status::Cancelled);
+    }
+    held.let_go();
+    until(&server, "select not exists (select from jl.events)").await;
+    assert_eq!(fs::read(&sent).expect("it is there").len(), 2);
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn functions_that_declare_no_memory_reserve_none() {
+    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let workers =
+        Workers::start::<Mailing>(settings(&server.address()).memory_mb(256)).await.expect("they start");
+    let input = (10, format!("{} sent", held.file()), held.file());
+    client::<Mailing>(&server.address()).start("ten", input).await.expect("it starts");
+    until(&server, &format!("select count(*) >= 10 {HELD}")).await;
+    held.let_go();
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sleep_ends_without_a_sweep() {
+    let server = Postgres::start(Disk::IsQuick);
+    let never = Duration::from_secs(24 * 3600);
+    let workers =
+        Workers::start::<Odd>(settings(&server.address()).sweeps(never, never)).await.expect("they start");
+    assert_eq!(run(&client::<Odd>(&server.address()), "one", "sleep".to_owned()).await, 5);
+    workers.stop().await;
+}
