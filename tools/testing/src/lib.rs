@@ -211,6 +211,9 @@ impl Conditions {
     /// Answers each ticket for a `T` that the workflow creates. The answer arrives `after` the ticket was
     /// created: a [`Duration`], or a text such as `"2h"`.
     ///
+    /// In a distributed run, the code before a branch's first call runs at the fan-out, even if `at_most` makes the branch
+    /// wait. So a ticket from there is created, and answered, earlier than in the direct call.
+    ///
     /// # Panics
     /// If the answer cannot be serialised, or the text is no span of time.
     #[must_use]

@@ -592,7 +592,9 @@ pub(super) const NUMBERS: &[Form] = &[
     (
         1,
         "select with a borrow",
-        "{ let ((ticket, mut stop), mut sum) = (callback::<bool>(), #N); send(vec![ticket]).await; \
+        // A call comes first. A branch that waits for its turn makes a ticket before that call early, and the test would
+        // answer it before it is sent.
+        "{ let mut sum = double(#N).await; let (ticket, mut stop) = callback::<bool>(); send(vec![ticket]).await; \
          loop { select! { _ = &mut stop => break, () = sleep(\"2h\") => sum = add(sum, 1).await } } sum }",
     ),
 ];
