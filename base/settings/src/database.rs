@@ -1,7 +1,5 @@
 //! The address of the database that holds the rows, objects and events of a cloud. It has no password.
 
-use std::env;
-
 use jointlambda_providers::{Provider, Storage};
 
 use crate::Mistake;
@@ -30,9 +28,12 @@ pub fn variable_in(address: &str) -> Option<&str> {
     address.strip_prefix('$').filter(is_name)
 }
 
+/// Looks up a variable of the environment.
+pub type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
+
 /// The content of the variable that an address names, if it is set. It may have a password.
-pub fn from_variable(address: &str) -> Option<String> {
-    env::var(variable_in(address)?).ok().filter(|address| !address.is_empty())
+pub fn from_variable(address: &str, variables: Variables<'_>) -> Option<String> {
+    variables(variable_in(address)?).filter(|address| !address.is_empty())
 }
 
 /// The parts of a URL of PostgreSQL.
@@ -101,10 +102,16 @@ pub fn in_schema(sql: &str, schema: Option<&str>) -> String {
 ///
 /// # Errors
 /// The text is no address of PostgreSQL, or has a password. The message does not repeat it.
-pub(crate) fn name_at(address: &str, cloud: &str, place: impl Fn() -> String) -> Result<String, Mistake> {
+pub(crate) fn name_at(
+    address: &str,
+    cloud: &str,
+    variables: Variables<'_>,
+    place: impl Fn() -> String,
+) -> Result<String, Mistake> {
     if variable_in(address).is_some() {
         let wrong = |why: &str, hint: &str| Mistake::new(format!("{} is `{address}`, {why}", place()), hint);
-        let content = from_variable(address).ok_or_else(|| wrong("which is not set", "set that variable"))?;
+        let content = from_variable(address, variables).or_else(|| variables(&variable(cloud)));
+        let content = content.ok_or_else(|| wrong("which is not set", "set that variable"))?;
         let url = Url::of(&content).filter(|url| !url.name.is_empty());
         return url
             .map(|url| url.name.to_owned())

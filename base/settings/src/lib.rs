@@ -21,7 +21,7 @@ use jointlambda_providers::{Provider, Storage, span};
 pub use self::{
     home_table::HomeTable,
     placement::with_placement,
-    resolve::{check_endpoint, is_stage, resolve},
+    resolve::{check_endpoint, is_stage, resolve, resolve_with},
 };
 
 /// Words that no key may contain.

@@ -4,7 +4,10 @@ use std::net::Ipv4Addr;
 
 use jointlambda_providers::{Provider, Row, Storage, naming::Naming};
 
-use crate::{CloudSettings, Declared, Endpoints, Mistake, Section, Sections, database};
+use crate::{
+    CloudSettings, Declared, Endpoints, Mistake, Section, Sections,
+    database::{self, Variables},
+};
 
 /// The longest stage, in bytes. It is short because names of functions have little room.
 const STAGE_BYTES: usize = 12;
@@ -19,6 +22,19 @@ pub fn resolve(
     sections: &Sections,
     declared: &[Declared<'_>],
     place: &str,
+) -> Result<Vec<CloudSettings>, Mistake> {
+    resolve_with(sections, declared, place, &|_| None)
+}
+
+/// Like [`resolve`], with the `variables` that an address such as `$DATABASE_URL` may name.
+///
+/// # Errors
+/// Those of [`resolve`]. Or such a variable is not set, or holds no address.
+pub fn resolve_with(
+    sections: &Sections,
+    declared: &[Declared<'_>],
+    place: &str,
+    variables: Variables<'_>,
 ) -> Result<Vec<CloudSettings>, Mistake> {
     let find = |name: &str| declared.iter().find(|def| def.name == name);
     if let Some(cloud) = sections.keys().find(|name| find(name).is_none()) {
@@ -35,7 +51,7 @@ pub fn resolve(
     };
     let each = declared.iter().map(|own| {
         let section = section_of(own.name)?;
-        let Some(other) = &section.same_as else { return settings(own, section, place) };
+        let Some(other) = &section.same_as else { return settings(own, section, place, variables) };
         let others = || format!("name one of {}", names(declared.iter().filter(|def| def.name != own.name)));
         let refuse = |why: String, hint: String| {
             let what = format!("`[clouds.{}]` in {place} is to be the same as `{other}`, {why}", own.name);
@@ -63,7 +79,7 @@ pub fn resolve(
                 format!("which is the same as `{next}` itself"),
                 format!("write `same_as = \"{next}\"`"),
             ),
-            None => settings(real, section, place),
+            None => settings(real, section, place, variables),
         }
     });
     let all = each.collect::<Result<Vec<_>, Mistake>>()?;
@@ -83,7 +99,12 @@ fn check_stages(all: &[CloudSettings], place: &str) -> Result<(), Mistake> {
 }
 
 /// The settings of a cloud without `same_as`.
-fn settings(def: &Declared<'_>, section: &Section, place: &str) -> Result<CloudSettings, Mistake> {
+fn settings(
+    def: &Declared<'_>,
+    section: &Section,
+    place: &str,
+    variables: Variables<'_>,
+) -> Result<CloudSettings, Mistake> {
     let of = |key: &str| format!("`{key}` of `[clouds.{}]` in {place}", def.name);
     let row = def.provider.row();
     for (key, theirs, ours) in
@@ -111,7 +132,7 @@ fn settings(def: &Declared<'_>, section: &Section, place: &str) -> Result<CloudS
         value.clone().ok_or_else(missing)
     };
     if row.storage == Storage::Database || section.database.is_some() {
-        return server(def, section, &needed("database", &section.database)?, of);
+        return server(def, section, &needed("database", &section.database)?, variables, of);
     }
     let (table, bucket) = (needed("table", &section.table)?, needed("bucket", &section.bucket)?);
     check_table(def.provider, &table, || of("table"))?;
@@ -173,6 +194,7 @@ fn server(
     def: &Declared<'_>,
     section: &Section,
     address: &str,
+    variables: Variables<'_>,
     of: impl Fn(&str) -> String,
 ) -> Result<CloudSettings, Mistake> {
     if let Some(key) = section.beside_database() {
@@ -180,7 +202,7 @@ fn server(
             format!("remove it, or `database`: rows, objects and events of `{}` are in that", def.name);
         return Err(Mistake::new(format!("{} is written beside `database`", of(key)), hint));
     }
-    let name = database::name_at(address, def.name, || of("database"))?;
+    let name = database::name_at(address, def.name, variables, || of("database"))?;
     let provider = database::provider().unwrap_or(def.provider);
     check_table(provider, &name, || format!("the name at the end of {}", of("database")))?;
     Ok(CloudSettings {
@@ -273,7 +295,10 @@ pub(crate) fn check_service(
     place: impl Fn() -> String,
 ) -> Result<(), Mistake> {
     match (provider.row().storage, address) {
-        (Storage::Database, Some(address)) => database::name_at(address, "moved_from", place).map(drop),
+        (Storage::Database, Some(address)) if database::variable_in(address).is_some() => Ok(()),
+        (Storage::Database, Some(address)) => {
+            database::name_at(address, "moved_from", &|_| None, place).map(drop)
+        }
         (Storage::Database, None) => {
             Err(Mistake::new(format!("{} is missing", place()), "write the address of its database"))
         }

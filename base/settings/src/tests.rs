@@ -253,13 +253,20 @@ fn a_password_is_no_setting_and_is_not_repeated() {
 fn an_address_may_name_a_socket_or_a_variable() {
     let at = |address: &str| {
         let text = format!("[clouds.HOME]\ndatabase = \"{address}\"\n[clouds.AWS]\nsame_as = \"HOME\"\n");
-        on_server(&text).map(|clouds| clouds[0].place()).map_err(|mistake| mistake.to_string())
+        let variables = |name: &str| match name {
+            "URL" => Some("postgres://jl:hunter2@db/shop".to_owned()),
+            "TOKEN" => Some("hunter2".to_owned()),
+            _ => None,
+        };
+        let clouds = resolve_with(&File::read(&text).unwrap().clouds, &SERVER, FILE, &variables);
+        // What a variable holds may be a secret.
+        assert!(!format!("{clouds:?}").contains("hunter2"), "{clouds:?}");
+        clouds.map(|clouds| clouds[0].place()).map_err(|mistake| mistake.to_string())
     };
     assert_eq!(at("postgresql:///runs?host=/var/run/postgresql").unwrap(), "server/home/runs");
     assert!(at("$JOINTLAMBDA_NOT_SET").unwrap_err().contains("`$JOINTLAMBDA_NOT_SET`, which is not set"));
-    // What a variable holds may be a secret.
-    let why = at("$CARGO_PKG_NAME").unwrap_err();
-    assert!(why.contains("holds no address") && !why.contains(env!("CARGO_PKG_NAME")), "{why}");
+    assert_eq!(at("$URL").unwrap(), "server/home/shop");
+    assert!(at("$TOKEN").unwrap_err().contains("holds no address"));
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use std::env;
 
 use jointlambda_runtime::definition::Definition;
-use jointlambda_settings::{CloudSettings, Mistake, Section, Sections, database::variable, resolve};
+use jointlambda_settings::{CloudSettings, Mistake, Section, Sections, database::variable};
 
-use crate::{SettingsError, declared};
+use crate::{SettingsError, declared, resolve};
 
 /// All clouds of a workflow as one server, whose database is at `address`. Returns them in the order of the
 /// definition.

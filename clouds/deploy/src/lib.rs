@@ -55,15 +55,24 @@ pub use jointlambda_providers::deployed::{
 };
 pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
 use jointlambda_settings::{
-    Declared, File, Section, check_endpoint,
+    Declared, File, Section, Sections, check_endpoint,
     description::{self, Description},
-    from_json, resolve,
+    from_json, resolve_with,
 };
 
 /// The id of the deployment of `definition` on `clouds`, given in the order of the definition.
 pub fn deployment_of(definition: &Definition, clouds: &[CloudSettings]) -> DeploymentId {
     let tables: Vec<_> = clouds.iter().map(CloudSettings::place).collect();
     DeploymentId::of(definition.name, definition.hash, tables.iter().map(String::as_str))
+}
+
+/// The settings of each cloud. An address of a database may name a variable of this process.
+fn resolve(
+    sections: &Sections,
+    declared: &[Declared<'_>],
+    place: &str,
+) -> Result<Vec<CloudSettings>, Mistake> {
+    resolve_with(sections, declared, place, &|name| env::var(name).ok())
 }
 
 /// The clouds as a workflow declares them.

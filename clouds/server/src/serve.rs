@@ -2,7 +2,7 @@
 //! number of these processes, anywhere.
 
 use std::{
-    fs,
+    env, fs,
     net::SocketAddr,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -47,8 +47,7 @@ struct Arguments {
     /// How many connections to the database there are, at most, beside two of the queue: 12 unless given
     #[arg(long, value_name = "NUMBER")]
     connections: Option<usize>,
-    /// Answer `GET /health` here, and `GET /metrics`; or take signals instead of the latter, if the workflow has a public
-    /// address
+    /// Answer `GET /health` and `GET /metrics` here. A workflow with a public address takes signals here, and has no metrics
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
     /// Answer `GET /metrics` and `GET /health` here, and nothing else
@@ -135,7 +134,7 @@ impl Arguments {
             return Ok(Settings::database(address));
         }
         let has_no_file = self.settings == Path::new(FILE) && !self.settings.exists();
-        if has_no_file && from_variable(DATABASE_URL).is_some() {
+        if has_no_file && from_variable(DATABASE_URL, &|name| env::var(name).ok()).is_some() {
             return Ok(Settings::database(DATABASE_URL));
         }
         fs::read_to_string(&self.settings).map(Settings::toml).map_err(|error| {

@@ -15,7 +15,7 @@ use crate::{
     output::Files,
     platform::{GLIBC_OF_DEBIAN_12, Provider, Version},
     program::Program,
-    settings::{FILE, Settings},
+    settings::{FILE, Settings, variable},
     terraform::{self, root::Entry, yaml},
     trouble::Trouble,
 };
@@ -93,7 +93,7 @@ pub(crate) fn add(
     let entry = serde_json::to_value(&entry).expect("strings and maps serialise");
     files.add(format!("{folder}/{ENTRY_FILE}"), terraform::text(&entry));
     let address = first_address(described, settings);
-    let address = database::from_variable(address).unwrap_or_else(|| address.to_owned());
+    let address = database::from_variable(address, &variable).unwrap_or_else(|| address.to_owned());
     let schema = Url::of(&address).and_then(Url::schema);
     files.add(
         format!("{top}/{SCHEMA_FILE}"),
@@ -119,7 +119,13 @@ fn first_address<'s>(described: &Described, settings: &'s Settings) -> &'s str {
 /// An address as an argument of `psql`. It has no user: an administrator creates the roles, and functions run with
 /// another role.
 fn for_psql(address: &str) -> String {
-    let Some((scheme, rest)) = address.split_once("://") else { return format!("\"{address}\"") };
+    if let Some(name) = database::variable_in(address) {
+        // The shell cuts the parameters off, so that the password is not printed.
+        let content = database::from_variable(address, &variable).unwrap_or_default();
+        let has_own = database::OWN_PARAMETERS.iter().any(|key| content.contains(&format!("{key}=")));
+        return if has_own { format!("\"${{{name}%%\\?*}}\"") } else { format!("\"{address}\"") };
+    }
+    let Some((scheme, rest)) = address.split_once("://") else { return address.to_owned() };
     let (before, after) = rest.split_once('/').unwrap_or((rest, ""));
     let servers = before.rsplit_once('@').map_or(before, |(_, servers)| servers);
     let (name, parameters) = after.split_once('?').unwrap_or((after, ""));
@@ -340,7 +346,7 @@ mod tests {
                 "'postgres://db.example.org/runs?sslmode=require'",
             ),
             ("postgres://db/runs?pgbouncer=true", "postgres://db/runs"),
-            ("$DATABASE_URL", "\"$DATABASE_URL\""),
+            ("$SHOP_URL", "\"$SHOP_URL\""),
         ] {
             assert_eq!(for_psql(address), argument);
         }

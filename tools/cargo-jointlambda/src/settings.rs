@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use jointlambda_providers::{Provider, Storage};
 use jointlambda_settings::{
     CloudSettings, Declared, ErrorTexts, File, LogFormat, Placement, Section, Sections, Span, Telemetry,
-    resolve,
+    resolve_with,
 };
 pub(crate) use jointlambda_settings::{FILE, HomeTable};
 
@@ -94,7 +94,7 @@ impl Settings {
                 }
             }
         }
-        let clouds = resolve(&sections, &declared, FILE)?;
+        let clouds = resolve_with(&sections, &declared, FILE, &variable)?;
         let clouds = declared.iter().map(|def| def.name.to_owned()).zip(clouds).collect();
         let fuses = fusion.unwrap_or(true);
         Ok(Settings { text, sections, clouds, moved_from, deadline, retention, fuses, placement, telemetry })
@@ -284,6 +284,11 @@ fn fresh(
 /// The lines below the heading of a section.
 fn written(section: &impl serde::Serialize) -> String {
     toml::to_string(section).expect("strings are TOML")
+}
+
+/// A variable of the environment, which the address of a database may name.
+pub(crate) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
 }
 
 #[cfg(test)]
