@@ -4,10 +4,6 @@
 //!
 //! A caller learns only whether the answer was accepted. A ticket is a secret, so paths are never logged.
 
-use std::sync::Arc;
-
-use futures_util::future::BoxFuture;
-
 use jointlambda_runtime::{
     SignalError, Ticket, backend::Backend, client::Client, error::chain, runtime::Options,
     untyped::AnyWorkflow,
@@ -41,35 +37,46 @@ impl Reply {
     }
 }
 
-type Signal = dyn Fn(Ticket, String) -> BoxFuture<'static, Result<(), SignalError>> + Send + Sync;
-
 /// Accepts answers for the runs of a workflow.
-pub struct Callbacks(Box<Signal>);
+pub struct Callbacks(Client);
 
 impl Callbacks {
     /// Accepts answers for runs of a workflow on these clouds.
     pub fn of(workflow: AnyWorkflow, clouds: Vec<Backend>, options: Options) -> Self {
-        let client = Arc::new(Client::of(workflow, clouds, options));
-        Callbacks(Box::new(move |ticket, json| {
-            let client = client.clone();
-            Box::pin(async move { client.signal_json(&ticket, &json).await })
-        }))
+        Callbacks(Client::of(workflow, clouds, options))
+    }
+
+    /// Whether the ticket in a path is of a run of this very deployment.
+    pub async fn is_own(&self, path: &str) -> bool {
+        let ticket = path.trim_start_matches('/').parse::<Ticket>().ok();
+        let Some(run) = ticket.and_then(|ticket| self.0.run_of(&ticket).ok()) else { return false };
+        self.0.summary(&run).await.is_ok_and(|run| !run.is_of_another_version)
     }
 
     /// Answers a request. `body` is `None` if it is longer than [`LONGEST`]: then it was not read to its end.
     pub async fn answer(&self, method: &str, path: &str, body: Option<&[u8]>) -> Reply {
-        if method != "POST" {
-            return Reply::new(405, "post the answer, in JSON");
-        }
-        let Ok(ticket) = path.trim_start_matches('/').parse::<Ticket>() else { return no_ticket() };
-        let Some(body) = body.filter(|body| body.len() <= LONGEST) else {
-            return Reply::new(400, &format!("an answer has at most {LONGEST} bytes"));
-        };
-        let Ok(json) = std::str::from_utf8(body) else {
-            return Reply::new(400, "an answer is JSON, in UTF-8");
-        };
-        said((self.0)(ticket, json.to_owned()).await)
+        reply(method, path, body, |ticket, json| async move { self.0.signal_json(&ticket, &json).await })
+            .await
     }
+}
+
+async fn reply<F: Future<Output = Result<(), SignalError>>>(
+    method: &str,
+    path: &str,
+    body: Option<&[u8]>,
+    signal: impl FnOnce(Ticket, String) -> F,
+) -> Reply {
+    if method != "POST" {
+        return Reply::new(405, "post the answer, in JSON");
+    }
+    let Ok(ticket) = path.trim_start_matches('/').parse::<Ticket>() else { return no_ticket() };
+    let Some(body) = body.filter(|body| body.len() <= LONGEST) else {
+        return Reply::new(400, &format!("an answer has at most {LONGEST} bytes"));
+    };
+    let Ok(json) = std::str::from_utf8(body) else {
+        return Reply::new(400, "an answer is JSON, in UTF-8");
+    };
+    said(signal(ticket, json.to_owned()).await)
 }
 
 fn no_ticket() -> Reply {
@@ -104,21 +111,16 @@ mod tests {
 
     use super::*;
 
-    /// A public address where the ticket `open` accepts an answer.
-    fn callbacks() -> Callbacks {
-        Callbacks(Box::new(|ticket, json| {
-            let taken = match ticket.as_str() {
-                "open" if json == "true" => Ok(()),
-                "open" => Err(SignalError::NotOfItsType { why: "no\nboolean".to_owned() }),
-                "answered" => Err(SignalError::Answered),
-                "ended" => Err(SignalError::Ended(Status::Cancelled)),
-                "down" => {
-                    Err(SignalError::Fault(Fault::Poison("the row incarnation/t/1 is broken".to_owned())))
-                }
-                _ => Err(SignalError::NoSuchRun),
-            };
-            Box::pin(async move { taken })
-        }))
+    /// The ticket `open` accepts an answer.
+    async fn signal(ticket: Ticket, json: String) -> Result<(), SignalError> {
+        match ticket.as_str() {
+            "open" if json == "true" => Ok(()),
+            "open" => Err(SignalError::NotOfItsType { why: "no\nboolean".to_owned() }),
+            "answered" => Err(SignalError::Answered),
+            "ended" => Err(SignalError::Ended(Status::Cancelled)),
+            "down" => Err(SignalError::Fault(Fault::Poison("the row incarnation/t/1 is broken".to_owned()))),
+            _ => Err(SignalError::NoSuchRun),
+        }
     }
 
     #[tokio::test]
@@ -139,7 +141,7 @@ mod tests {
             ("GET", "/open", b"", 405),
         ];
         for (method, path, body, status) in cases {
-            let said = callbacks().answer(method, path, Some(body)).await;
+            let said = reply(method, path, Some(body), signal).await;
             assert_eq!(said.status, status, "{method} {path}: {said:?}");
             assert_eq!(said.line.matches('\n').count(), 1, "{said:?}");
             assert!(said.line.ends_with('\n') && !said.line.contains("incarnation"), "{said:?}");

@@ -90,7 +90,8 @@ impl Connector {
             return Err(StatementError::Standby);
         }
         self.is_unicode.store(hello.get("is_unicode"), Relaxed);
-        let has_settings = hello.get::<_, Option<&str>>("commits") == Some(commits.setting());
+        let has_settings =
+            !self.address.is_pooled && hello.get::<_, Option<&str>>("commits") == Some(commits.setting());
         self.is_pooled.store(!has_settings, Relaxed);
         // With a stricter isolation level, arrivals at the same row would make each other fail.
         let begin = (!has_settings).then(|| {

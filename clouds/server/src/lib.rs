@@ -34,6 +34,7 @@ mod functions;
 mod metrics;
 mod objects;
 mod pool;
+mod presence;
 mod queue;
 mod schema;
 pub mod serve;

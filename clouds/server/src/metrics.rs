@@ -16,9 +16,9 @@ use prometheus_client::{
     registry::{Registry, Unit},
 };
 
-use crate::{database::Database, pool::values};
+use crate::{database::Database, pool::values, presence};
 use jointlambda_runtime::{
-    backend::{Measured, StoreError},
+    backend::{Deployed, Measured, StoreError},
     id::DeploymentId,
 };
 
@@ -27,11 +27,6 @@ pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0
 const QUEUES: &str = "\
 select name, count(e.id) as depth, coalesce(extract(epoch from now() - min(e.visible_at)), 0)::int8 as age_s
 from unnest($1::text[]) f(name) left join jl.events e on e.function = f.name and e.visible_at <= now() group by name";
-
-/// A part of the run index begins with the id of its deployment. Slot 0 holds the end of a run.
-const OPEN_RUNS: &str = "\
-select left(shard, 16) as deployment, count(*) as runs from jl.rows
-where check_at is not null and strpos(key, '/') = 0 and not 0 = any(slot_ids) group by 1";
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 type Gauges = Family<Vec<(&'static str, String)>, Gauge>;
@@ -137,17 +132,18 @@ impl Read {
             let age = self.age.get_or_create(&labels);
             age.set(age.get().max(row.get("age_s")));
         }
-        let open_runs = |workflow: &str, deployment: String| {
-            self.open_runs
-                .get_or_create_owned(&vec![("workflow", workflow.to_owned()), ("deployment", deployment)])
-        };
-        for subject in subjects {
-            open_runs(subject.workflow, subject.deployment.to_string());
-        }
-        for row in database.pool.ask(OPEN_RUNS, Vec::new()).await? {
-            let deployment: String = row.get("deployment");
-            let served = subjects.iter().find(|subject| subject.deployment.to_string() == deployment);
-            open_runs(served.map_or("", |subject| subject.workflow), deployment).inc_by(row.get("runs"));
+        for Deployed { id, has_no_worker } in presence::deployments(&database.pool).await? {
+            let workflow = subjects
+                .iter()
+                .find(|subject| subject.deployment == id)
+                .map_or("", |subject| subject.workflow);
+            let labels = vec![
+                ("workflow", workflow.to_owned()),
+                ("deployment", id.to_string()),
+                ("served", (!has_no_worker).to_string()),
+            ];
+            let runs = presence::open_runs(&database.pool, id).await?;
+            self.open_runs.get_or_create(&labels).inc_by(runs);
         }
         Ok(())
     }

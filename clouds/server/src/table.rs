@@ -12,14 +12,17 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio_postgres::Row as Stored;
 
-use crate::pool::{Blob, Pool, values};
+use crate::{
+    pool::{Blob, Pool, values},
+    presence,
+};
 use arrivals::Arrivals;
 use jointlambda_deploy::{Names, batch_get, detached, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
-        self, Arrival, Arrived, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent, StoreError,
-        Timestamp,
+        self, Arrival, Arrived, Created, Deployed, IndexPart, Invocation, Look, NewRow, Page, Row, Sent,
+        StoreError, Timestamp,
     },
     id::{Incarnation, RowKey, RunId},
 };
@@ -94,6 +97,10 @@ impl backend::Table for Table {
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
         let rows = self.pool.ask(statements::DUE, values![part.to_string(), signed(now), limit]).await?;
         Ok(rows.iter().map(key_of).collect())
+    }
+
+    async fn deployments(&self) -> Result<Vec<Deployed>, StoreError> {
+        presence::deployments(&self.pool).await
     }
 
     async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError> {

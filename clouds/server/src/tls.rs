@@ -42,7 +42,7 @@ pub(crate) struct Tls(Arc<ClientConfig>);
 /// The PEM files that an address names. Variables of `libpq` name those that it does not.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Files {
-    /// The authorities that may vouch for the server.
+    /// The CA certificates for the server.
     pub(crate) authorities: Option<String>,
     /// The client's certificate, and its private key.
     pub(crate) certificate: Option<String>,

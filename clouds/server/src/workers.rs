@@ -26,6 +26,7 @@ use self::{
 };
 use crate::{
     Connected, background, metrics,
+    presence::Presence,
     queue::Queue,
     schema::{self, DatabaseError},
 };
@@ -82,9 +83,8 @@ pub struct Served {
 pub enum Ended {
     /// They were stopped.
     Stopped,
-    /// A function still blocks its thread [long](Settings::stuck_after) after its timeout, so only the end of the process
-    /// ends it. Other
-    /// workers take all other events.
+    /// A function still blocks its thread [long](Settings::stuck_after) after its timeout. Only the end of the process
+    /// stops it. Other workers take all other events.
     Stuck,
 }
 
@@ -135,10 +135,10 @@ impl Workers {
         Box::pin(async move {
             let deployment = Deployment::of(workflow, &settings)?;
             if is_child() {
-                if isolated::is_child_of(&isolated::identity(&deployment.names, &deployment.own.backend)) {
+                if isolated::is_child_of(&isolated::identity(&deployment.names, &deployment.own)) {
                     isolated::be_child(&deployment.runtime).await;
                 }
-                // The program goes on to start the workers that the event is for.
+                // The program continues, and starts the workers that the event is for.
                 return Ok(Workers::new(Duration::ZERO, Arc::default(), |mut stopped| async move {
                     queue_worker::stop_requested(&mut stopped).await;
                     Ended::Stopped
@@ -165,12 +165,13 @@ impl Workers {
 
     async fn begin(
         settings: &Settings,
-        Connected { backend, database }: Connected,
+        own: Connected,
         names: Names,
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
         Upkeep { sweeps, callbacks, kept }: Upkeep,
     ) -> Result<Self, StartError> {
+        let database = &own.database;
         schema::prepare_within(&database.pool, settings.durability, settings.wait_for_database).await?;
         let mut functions: BTreeMap<_, _> =
             functions.into_iter().map(|one| (names.of(&one.name), one)).collect();
@@ -192,6 +193,7 @@ impl Workers {
             let member = Member { health: health.clone(), subject: subject.clone(), callbacks };
             listening.extend(address.map(|address| Listening::on(address, member)).transpose()?);
         }
+        let presence = Presence::announce(database.pool.clone(), subject.deployment).await?;
         let stuck_after = settings.stuck_after;
         Ok(Workers::new(settings.grace, health.clone(), |stopped| {
             let worker = Arc::new(QueueWorker {
@@ -201,13 +203,13 @@ impl Workers {
                 functions,
                 share: Share::of(database.capacity.clone(), limit),
                 health,
-                identity: isolated::identity(&names, &backend).into(),
+                identity: isolated::identity(&names, &own).into(),
                 handler,
                 main,
                 stopped,
             });
             async move {
-                let how = worker.run(sweeps, stuck_after).await;
+                let how = presence.during(worker.run(sweeps, stuck_after)).await;
                 join_all(listening.into_iter().map(Listening::leave)).await;
                 how
             }

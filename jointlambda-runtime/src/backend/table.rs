@@ -79,6 +79,12 @@ pub trait Table: Send + Sync {
     /// Returns rows of a part of the run index whose `check_at` is at or before `now`, earliest first.
     async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError>;
 
+    /// Returns the deployments that have rows in the run index, of any workflow. The default is for a store that
+    /// can read only the parts that it is asked for: it returns none.
+    async fn deployments(&self) -> Result<Vec<Deployed>, StoreError> {
+        Ok(Vec::new())
+    }
+
     /// Moves a row in the run index to another time or part, and records when it was looked at. A row that is
     /// not in the index, or is of another incarnation than `look.inc`, does not change.
     async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError>;
@@ -119,6 +125,15 @@ pub trait Table: Send + Sync {
 
     /// Opens what a later operation needs, for example connections, if anything.
     async fn warm(&self) {}
+}
+
+/// An entry in the answer of [`Table::deployments`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Deployed {
+    /// The deployment.
+    pub id: DeploymentId,
+    /// Whether it needs workers, and none has reported lately.
+    pub has_no_worker: bool,
 }
 
 /// The answer of [`Table::runs`].

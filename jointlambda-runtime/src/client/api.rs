@@ -97,6 +97,14 @@ impl<W> Client<W> {
         self.core.run_id(key)
     }
 
+    /// The run that has made a ticket.
+    ///
+    /// # Errors
+    /// [`SignalError::NoTicket`] if the ticket is not signed with the workflow's secret.
+    pub fn run_of(&self, ticket: &Ticket) -> Result<RunId, SignalError> {
+        Ok(ticket.claims(&self.core.runtime.options.keys)?.run)
+    }
+
     /// What a run is doing.
     ///
     /// # Errors
@@ -161,7 +169,8 @@ impl<W> Client<W> {
     /// counts. The same answer again is `Ok` again. The answer may come before the run waits for it. If a run
     /// needs only the first few answers, a later one is accepted, too, and changes nothing.
     ///
-    /// The run continues at once. A run of another deployment of the workflow continues within a minute.
+    /// The run continues at once. A run of another deployment of the workflow continues within a minute, if that
+    /// deployment still runs: see [`RunSummary::has_no_worker`].
     ///
     /// # Errors
     /// See [`SignalError`]. It is safe to answer again.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Core;
 use crate::{
-    backend::{Band, Page, Row},
+    backend::{Band, Deployed, Page, Row},
     client::{RunError, Status, ended, record_of, status_of},
     error::Fault,
     id::{RowKey, RunId},
@@ -19,6 +19,9 @@ pub const MAX_LISTED: usize = 10_000;
 /// How many rows one request reads.
 const PAGE: usize = 1_000;
 
+/// How many runs of a deployment are read to find its workflow. One may be purged meanwhile, or be unreadable.
+const SAMPLES: usize = 4;
+
 /// Whether a run belongs in a list.
 type Matches<'a> = &'a (dyn Fn(&RunSummary) -> bool + Send + Sync);
 
@@ -26,7 +29,8 @@ type Matches<'a> = &'a (dyn Fn(&RunSummary) -> bool + Send + Sync);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Which {
-    /// The runs of this deployment that have not ended, from the run index.
+    /// The runs that have not ended, from the run index. On PostgreSQL these are of every version of the workflow, and
+    /// elsewhere of this deployment.
     Open,
     /// All runs that still have rows: for 8 days, or as [`Options::retention`](crate::Options::retention)
     /// says. This reads the whole table.
@@ -50,6 +54,9 @@ pub struct RunSummary {
     pub ended_at: Option<Timestamp>,
     /// Whether the run belongs to another deployment of the workflow.
     pub is_of_another_version: bool,
+    /// Whether the run is open, and no worker of its version runs. Only PostgreSQL can tell.
+    #[serde(default)]
+    pub has_no_worker: bool,
     /// Whether the run was redriven.
     #[serde(default)]
     pub is_redriven: bool,
@@ -85,8 +92,9 @@ impl Core {
         Box::pin(async move {
             let most = most.clamp(1, MAX_LISTED);
             let mut list = RunList::default();
+            let versions = self.versions().await?;
             let open = match which {
-                Which::Open => self.open(MAX_LISTED + 1).await?,
+                Which::Open => self.open(&versions, MAX_LISTED + 1).await?,
                 Which::All => Vec::new(),
             };
             // The index is ordered by due time, not by start time. So a cut list of its entries could miss the
@@ -100,7 +108,7 @@ impl Core {
                     None => self.rows().runs(after.as_ref(), PAGE).await?,
                 };
                 for keys in page.keys.chunks(PAGE) {
-                    self.read_into(&mut list, which, keys).await?;
+                    self.read_into(&mut list, which, keys, &versions).await?;
                     list.runs.retain(matches);
                     list.runs.sort_by(|a, b| (b.started_at, &a.key).cmp(&(a.started_at, &b.key)));
                     list.truncated |= list.runs.len() > most;
@@ -118,16 +126,52 @@ impl Core {
         })
     }
 
-    /// The keys of the runs of this deployment that have not ended.
-    async fn open(&self, most: usize) -> Result<Vec<RowKey>, Fault> {
+    /// This deployment, and the others of the same workflow that the table knows of.
+    async fn versions(&self) -> Result<Vec<Deployed>, Fault> {
+        let mut versions = vec![Deployed { id: self.runtime.deployment, has_no_worker: false }];
+        for deployed in self.rows().deployments().await? {
+            if deployed.id == self.runtime.deployment {
+                versions[0] = deployed;
+            } else if self.is_of_this_workflow(deployed).await? {
+                versions.push(deployed);
+            }
+        }
+        Ok(versions)
+    }
+
+    /// Rows do not name their workflow. But only in its own does the key of a run lead to the run's row.
+    async fn is_of_this_workflow(&self, deployment: Deployed) -> Result<bool, Fault> {
+        let keys = self.open(&[deployment], SAMPLES).await?;
+        for (key, row) in keys.iter().zip(self.rows().get_many(&keys).await?) {
+            let Some(record) = row.and_then(|row| record_of(&row).ok()) else { continue };
+            let run = self.run_id(&record.key);
+            let latest = if record.term.origin.is_some() { self.latest(&run).await? } else { None };
+            if RowKey::run(&latest.map_or(run, |(latest, ..)| latest)) == *key {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The keys of the runs of these deployments that are in the run index.
+    async fn open(&self, deployments: &[Deployed], most: usize) -> Result<Vec<RowKey>, Fault> {
         let mut keys = Vec::new();
-        for band in [Band::Young, Band::Old] {
-            keys.extend(Timers::of(&self.runtime).due(band, Timestamp::MAX, most - keys.len()).await?);
+        for deployment in deployments {
+            for band in [Band::Young, Band::Old] {
+                let timers = Timers::of_deployment(self.rows(), deployment.id);
+                keys.extend(timers.due(band, Timestamp::MAX, most - keys.len()).await?);
+            }
         }
         Ok(keys)
     }
 
-    async fn read_into(&self, list: &mut RunList, which: Which, keys: &[RowKey]) -> Result<(), Fault> {
+    async fn read_into(
+        &self,
+        list: &mut RunList,
+        which: Which,
+        keys: &[RowKey],
+        versions: &[Deployed],
+    ) -> Result<(), Fault> {
         for (key, row) in keys.iter().zip(self.rows().get_many(keys).await?) {
             // The row may have expired or been purged meanwhile.
             let Some(mut row) = row.filter(|row| row.body.is_some()) else { continue };
@@ -138,7 +182,7 @@ impl Core {
                 list.unreadable += 1;
                 continue;
             };
-            if which == Which::Open && record.deployment != self.runtime.deployment {
+            if which == Which::Open && !versions.iter().any(|version| version.id == record.deployment) {
                 continue;
             }
             let run = self.run_id(&record.key);
@@ -153,7 +197,7 @@ impl Core {
                     (record, row) = (record_of(&latest)?, latest);
                 }
             }
-            list.runs.push(self.summary_of(record, &row)?);
+            list.runs.push(self.summary_of(record, &row, versions)?);
         }
         Ok(())
     }
@@ -162,17 +206,26 @@ impl Core {
         Box::pin(async move {
             self.check_moved::<RunError>(run).await?;
             let (_, row, _) = self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
-            Ok(self.summary_of(record_of(&row)?, &row)?)
+            let deployments =
+                if row.slots.contains_key(&END) { Vec::new() } else { self.rows().deployments().await? };
+            Ok(self.summary_of(record_of(&row)?, &row, &deployments)?)
         })
     }
 
-    fn summary_of(&self, record: RunRecord, row: &Row) -> Result<RunSummary, Fault> {
+    fn summary_of(
+        &self,
+        record: RunRecord,
+        row: &Row,
+        deployments: &[Deployed],
+    ) -> Result<RunSummary, Fault> {
+        let unserved = Deployed { id: record.deployment, has_no_worker: true };
         Ok(RunSummary {
             run: self.run_id(&record.key),
             status: status_of(row)?,
             started_at: record.term.started_at,
             ended_at: ended(row)?.map(|end| record.term.started_at.saturating_add(end.stamp.at_ms)),
             is_of_another_version: record.deployment != self.runtime.deployment,
+            has_no_worker: !row.slots.contains_key(&END) && deployments.contains(&unserved),
             is_redriven: record.term.origin.is_some(),
             key: record.key,
         })

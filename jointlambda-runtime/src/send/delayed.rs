@@ -52,7 +52,7 @@ pub(crate) fn send<'a>(
             | Invoked::Denied(why)
             | Invoked::Unknown(why) => why,
         };
-        tracing::warn!(cloud = %home.name, why, "a precise wait may end up to a minute late: its event was not accepted");
+        tracing::warn!(cloud = %home.name, why, "a wait may end up to a minute late: its event was not accepted");
     })
 }
 
@@ -65,10 +65,7 @@ pub(crate) async fn wait_until(runtime: &Runtime, until: Timestamp) -> Result<bo
     if left > EARLY {
         // Another event would not help: it would also come at once.
         let early_s = left.as_secs();
-        tracing::warn!(
-            early_s,
-            "the platform did not delay an event: a precise wait may end up to a minute late"
-        );
+        tracing::warn!(early_s, "the platform did not delay an event: a wait may end up to a minute late");
         return Ok(false);
     }
     backoff::pause(left).await;

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use jointlambda_providers::bounds::SLOTS;
 
 use crate::{
-    backend::{Arrival, Arrived, Created, Invocation, NewRow, Page, Row, Sent, StoreError, Table},
+    backend::{Arrival, Arrived, Created, Deployed, Invocation, NewRow, Page, Row, Sent, StoreError, Table},
     backoff,
     definition::CloudIndex,
     error::Fault,
@@ -135,6 +135,11 @@ impl<'r> Rows<'r> {
     /// Reads a page of the keys of all run rows.
     pub(crate) async fn runs(self, after: Option<&RowKey>, limit: usize) -> Result<Page, Fault> {
         Ok(backoff::store(|| self.table.runs(after, limit)).await?)
+    }
+
+    /// Reads which deployments have rows in the run index, if the table can tell.
+    pub(crate) async fn deployments(self) -> Result<Vec<Deployed>, Fault> {
+        Ok(backoff::store(|| self.table.deployments()).await?)
     }
 
     /// Removes the rows of the incarnation that was started at this time.

@@ -195,6 +195,34 @@ pub mod versions {
         };
     }
 
+    pub mod asks {
+        //! Another version, which waits for a signal.
+
+        use jointlambda::prelude::*;
+
+        jointlambda::workflow! {
+            const HOME: Cloud = Cloud::server("home");
+
+            /// Writes a ticket to a file, and waits for its signal. It has the name of the workflow in `hazard`.
+            #[workflow]
+            pub async fn hazard(file: String) -> u64 {
+                let (ticket, answer) = callback::<u64>();
+                write(file, ticket).await;
+                double(answer.await).await
+            }
+
+            #[function]
+            async fn double(x: u64) -> u64 {
+                2 * x
+            }
+
+            #[function]
+            async fn write(file: String, ticket: Ticket) {
+                std::fs::write(file, ticket.as_str()).expect("it can be written");
+            }
+        }
+    }
+
     version!(one, 1);
     version!(two, 2);
 }

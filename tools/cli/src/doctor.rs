@@ -18,7 +18,7 @@ use super::{
 use jointlambda_providers::span;
 use jointlambda_runtime::{
     ClocksApart,
-    client::{Answers, Client, RunError, RunReport, Status, Which},
+    client::{Answers, Client, MAX_LISTED, RunError, RunReport, RunSummary, Status, Which},
     definition::Definition,
     error::StoreError,
 };
@@ -110,8 +110,10 @@ struct Seen {
     unswept_for: Option<Duration>,
     /// The open runs that were checked.
     open: Vec<RunReport>,
-    /// The keys of open runs of other versions. `None` if nobody asked for them.
+    /// The keys of open runs of other versions. `None` if the run index showed none, and nobody asked to read all rows.
     of_other_versions: Option<Vec<String>>,
+    /// The keys of open runs that no worker serves, of any version.
+    stranded: Vec<String>,
 }
 
 impl Seen {
@@ -124,6 +126,7 @@ impl Seen {
             unswept_for: None,
             open: Vec::new(),
             of_other_versions: None,
+            stranded: Vec::new(),
             answers,
         };
         if seen.answers.get(home).is_some_and(|home| home.table.is_err()) {
@@ -131,7 +134,13 @@ impl Seen {
             return Ok(seen);
         }
         seen.unswept_for = client.unswept_for().await?;
-        for run in client.list(Which::Open, MOST_RUNS).await?.runs {
+        let open = client.list(Which::Open, MAX_LISTED).await?.runs;
+        let keys = |is: fn(&RunSummary) -> bool| {
+            open.iter().filter(|run| is(run)).map(|run| run.key.clone()).collect::<Vec<_>>()
+        };
+        seen.stranded = keys(|run| run.has_no_worker);
+        seen.of_other_versions = Some(keys(|run| run.is_of_another_version)).filter(|keys| !keys.is_empty());
+        for run in open.iter().filter(|run| !run.is_of_another_version).take(MOST_RUNS) {
             match client.report(&run.run).await {
                 Ok(report) => seen.open.push(report),
                 // The run is gone by now, or cannot be read.
@@ -140,7 +149,7 @@ impl Seen {
             }
         }
         if args.all {
-            let is_other = |run: &jointlambda_runtime::RunSummary| {
+            let is_other = |run: &RunSummary| {
                 run.is_of_another_version && matches!(run.status, Status::Running | Status::Cancelling)
             };
             let list = client.list_matching(Which::All, MOST_RUNS, is_other).await?;
@@ -214,7 +223,10 @@ fn findings(
             None => Finding::good(About::Sweepers, "nothing waits for a sweep"),
         });
     }
-    all.push(runs(definition, &seen.open, command, now));
+    if !seen.open.is_empty() || seen.of_other_versions.as_ref().is_none_or(Vec::is_empty) {
+        all.push(runs(definition, &seen.open, command, now));
+    }
+    all.extend(stranded(&seen.stranded));
     all.extend(seen.of_other_versions.as_ref().map(|keys| versions(keys)));
     all.extend(failover(definition));
     all
@@ -329,6 +341,13 @@ fn runs(definition: &Definition, open: &[RunReport], command: &str, now: u64) ->
     Finding::problem(About::Runs, text, todo)
 }
 
+fn stranded(keys: &[String]) -> Option<Finding> {
+    let count = figures::count(keys.len() as u64);
+    let text = format!("{count} open runs have no worker: {}", named(keys.iter().map(String::as_str)));
+    let todo = "start workers of the version that began them, and keep those until they have ended";
+    (!keys.is_empty()).then(|| Finding::problem(About::Versions, text, todo))
+}
+
 fn versions(keys: &[String]) -> Finding {
     if keys.is_empty() {
         let text = "no run of another version is open: what is deployed of other versions can be removed";
@@ -399,6 +418,7 @@ mod tests {
             clocks_apart: None,
             unswept_for: None,
             open,
+            stranded: Vec::new(),
             of_other_versions: None,
         }
     }

@@ -113,6 +113,8 @@ struct ObjectRun<'l> {
     #[serde(flatten)]
     run: json::Run<'l>,
     is_of_another_version: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_no_worker: bool,
 }
 
 impl<'l> Object<'l> {
@@ -123,7 +125,11 @@ impl<'l> Object<'l> {
                 Some(error) => run.ended(error)?,
                 None => run,
             };
-            Ok(ObjectRun { run, is_of_another_version: one.is_of_another_version })
+            Ok(ObjectRun {
+                run,
+                is_of_another_version: one.is_of_another_version,
+                has_no_worker: one.has_no_worker,
+            })
         };
         let runs = list.runs.iter().map(run).collect::<Result<_, Trouble>>()?;
         let RunList { unreadable, truncated, .. } = *list;
@@ -173,6 +179,7 @@ fn cells(run: &RunSummary, errors: &Errors, now: Timestamp) -> Vec<String> {
     let why = match (&run.status, errors.get(&run.run)) {
         (Status::Failed(failure), _) => failure.to_string(),
         (_, Some(Ended::Error { text, .. })) => text.clone(),
+        _ if run.has_no_worker => "no worker runs its version".to_owned(),
         _ => String::new(),
     };
     let why = jointlambda_text::cut(&one_line(&why), MAX_WHY).into_owned();

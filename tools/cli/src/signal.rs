@@ -59,7 +59,15 @@ fn answer(
         };
         match client.signal_json(ticket, value).await {
             Err(SignalError::Fault(fault)) => Err(RunError::Fault(fault)),
-            answered => Ok(answered),
+            Ok(()) => {
+                if let Ok(run) = client.run_of(ticket)
+                    && client.summary(&run).await.is_ok_and(|run| run.has_no_worker)
+                {
+                    say("warning: no worker runs the version of this run: it continues when one is started");
+                }
+                Ok(Ok(()))
+            }
+            refused => Ok(refused),
         }
     };
     runtime()?.block_on(args.at.ask(app, Use::Change, ask))?.map_err(|error| Trouble::of(&error))

@@ -45,9 +45,9 @@ pub(super) async fn beside<I, T>(
     };
     let started = start(app.workflow, address.to_owned()).await.map_err(|error| Trouble::of(&*error))?;
     let Workers { ended, mut stop } = started;
-    let input = input()?;
+    let input = input();
     let done = tokio::select! {
-        done = what(input) => done,
+        done = async { what(input?).await } => done,
         why = ended => Err(Trouble::new(format!("the workers of this command have ended: {}", one_line(&why)))
             .hint("`resume` goes on with the run")),
     };

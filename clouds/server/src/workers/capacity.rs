@@ -4,7 +4,10 @@
 use std::{
     collections::HashMap,
     fs,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use tokio::sync::{self, Notify, futures::Notified};
@@ -24,6 +27,7 @@ pub(crate) struct Capacity {
     loads: Mutex<HashMap<u64, Load>>,
     /// Held while workers fill the room. It is fair, so a long queue of one workflow does not block the others.
     turn: sync::Mutex<()>,
+    reservations: AtomicU64,
     /// Notified when there may be more room.
     freed: Notify,
 }
@@ -35,6 +39,8 @@ struct Load {
     running: HashMap<i64, u64>,
     /// Memory that others must leave free, for an event that waits for it.
     reserved_mb: u64,
+    /// The number of that reservation. It must leave only earlier ones free, so that two never wait for each other.
+    reserved_as: u64,
 }
 
 impl Load {
@@ -84,10 +90,11 @@ impl Share {
             };
             used =
                 Room { events: used.events + load.running.len(), memory_mb: used.memory_mb + load.used_mb() };
-            reserved_mb = reserved_mb.max(load.reserved_mb);
+            if own.reserved_mb == 0 || load.reserved_as < own.reserved_as {
+                reserved_mb = reserved_mb.max(load.reserved_mb);
+            }
         }
-        // Two reservations must not wait for each other.
-        let used_mb = used.memory_mb + if own.reserved_mb == 0 { reserved_mb } else { 0 };
+        let used_mb = used.memory_mb + reserved_mb;
         Room {
             events: limit
                 .events
@@ -101,7 +108,9 @@ impl Share {
     }
 
     pub(super) fn reserve(&self, memory_mb: u64) {
-        if self.load(|load| std::mem::replace(&mut load.reserved_mb, memory_mb)) > memory_mb {
+        if self.load(|load| load.reserved_mb) != memory_mb {
+            let number = self.capacity.reservations.fetch_add(1, Relaxed);
+            self.load(|load| (load.reserved_mb, load.reserved_as) = (memory_mb, number));
             self.capacity.freed.notify_waiters();
         }
     }
@@ -189,13 +198,15 @@ mod tests {
     }
 
     #[test]
-    fn reserved_memory_is_kept_from_others_unless_they_wait_for_memory_too() {
+    fn the_earliest_reservation_keeps_memory_from_all_others() {
         let capacity = Arc::<Capacity>::default();
         let [one, other] =
             [(); 2].map(|()| Share::of(capacity.clone(), Room { events: 9, memory_mb: 1_000 }));
         one.reserve(800);
         assert_eq!((room(&one), room(&other)), ((9, 1_000), (9, 200)));
         other.reserve(700);
-        assert_eq!(room(&other), (9, 1_000));
+        assert_eq!((room(&one), room(&other)), ((9, 1_000), (9, 200)));
+        one.reserve(0);
+        assert_eq!((room(&one), room(&other)), ((9, 300), (9, 1_000)));
     }
 }

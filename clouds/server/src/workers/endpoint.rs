@@ -140,12 +140,22 @@ async fn answer(request: Request<Incoming>, members: &[Arc<Member>]) -> Response
     }
 }
 
-/// Passes a signal to each public workflow in turn, until one can read it.
+/// Passes a signal to the workflow of its run. The run of another version goes to each in turn, until one knows it.
 async fn signal(request: Request<Incoming>, members: &[Arc<Member>]) -> Response<Full<Bytes>> {
     let (head, body) = request.into_parts();
     let body = Limited::new(body, LONGEST).collect().await.ok().map(Collected::to_bytes);
-    let mut said = Reply { status: 503, line: "the answer was not taken: try again\n".to_owned() };
-    for member in members {
+    let mut said = Reply { status: 503, line: "signal not accepted: try again\n".to_owned() };
+    let mut public: Vec<_> = members.iter().filter(|member| member.callbacks.is_some()).collect();
+    let candidates = if public.len() > 1 { public.len() } else { 0 };
+    for at in 0..candidates {
+        if let Some((callbacks, _)) = &public[at].callbacks
+            && callbacks.is_own(head.uri.path()).await
+        {
+            public = vec![public[at]];
+            break;
+        }
+    }
+    for member in public {
         let Some((_, main)) = &member.callbacks else { continue };
         let (member, method, uri, body) =
             (member.clone(), head.method.clone(), head.uri.clone(), body.clone());
@@ -154,7 +164,7 @@ async fn signal(request: Request<Incoming>, members: &[Arc<Member>]) -> Response
             Some(callbacks.answer(method.as_str(), uri.path(), body.as_deref()).await)
         });
         said = answered.await.ok().flatten().unwrap_or(said);
-        if said.status != StatusCode::BAD_REQUEST {
+        if said.status != StatusCode::BAD_REQUEST && said.status != StatusCode::GONE {
             break;
         }
     }

@@ -1,4 +1,4 @@
-//! Whether workers can do their work: the database answers, and no function keeps a thread for good.
+//! Whether workers can do their work: the database answers, and no function blocks a thread permanently.
 
 use std::{
     sync::{
@@ -8,8 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::FutureExt as _;
 use tokio::{runtime::Handle, time::sleep};
 
+use super::Ended;
 use crate::lock;
 use jointlambda_runtime::current::functions_left;
 
@@ -54,14 +56,17 @@ impl Health {
     }
 
     /// Waits until functions have blocked a thread for `patience` after their timeouts, and a supervisor is there to end
-    /// the process. Without one it is better to work on with the other threads.
-    pub(super) async fn stuck(&self, main: &Handle, patience: Duration) {
+    /// the process. Without one, the workers continue on the other threads. Also returns when the runtime of the
+    /// functions has shut down.
+    pub(super) async fn watch(&self, main: &Handle, patience: Duration) -> Ended {
         let mut since = None;
         loop {
             sleep(CHECK_EVERY).await;
             // If the thread that drove tokio's timers is stuck while the others are parked, no timeout fires. A new task
             // wakes a thread, which then takes the timers over.
-            main.spawn(async {});
+            if main.spawn(async {}).now_or_never().is_some_and(|probe| probe.is_err()) {
+                return Ended::Stopped;
+            }
             since = (functions_left() > 0).then(|| since.unwrap_or_else(Instant::now));
             let is_stuck = since.is_some_and(|since| since.elapsed() >= patience);
             if !self.is_stuck.swap(is_stuck, Relaxed) && is_stuck {
@@ -70,7 +75,7 @@ impl Health {
                 );
             }
             if is_stuck && self.supervisors.load(Relaxed) > 0 {
-                return;
+                return Ended::Stuck;
             }
         }
     }

@@ -22,10 +22,14 @@ use tokio::{
 };
 
 use super::delivery;
-use crate::queue::{Event, Verdict, cause_of, word_of};
+use crate::{
+    Connected,
+    address::Address,
+    queue::{Event, Verdict, cause_of, word_of},
+};
 use jointlambda_deploy::{Names, SWEEPER};
 use jointlambda_runtime::{
-    backend::{Backend, Handler},
+    backend::Handler,
     error::{Cause, GivenUp},
 };
 
@@ -177,9 +181,16 @@ pub(crate) fn is_child() -> bool {
     env::var_os(CHILD_VARIABLE).is_some()
 }
 
-/// Names the workers of one deployment on one cloud, among all that a program starts.
-pub(super) fn identity(names: &Names, backend: &Backend) -> String {
-    format!("{}@{}", names.of(SWEEPER), backend.name)
+/// Names the workers of one deployment on one cloud and in one schema, among all that a program starts.
+pub(super) fn identity(names: &Names, Connected { backend, database }: &Connected) -> String {
+    let Address { config, schema, .. } = database.address();
+    format!(
+        "{} {} {:?} {:?} {schema:?}",
+        names.of(SWEEPER),
+        backend.name,
+        config.get_hosts(),
+        config.get_ports()
+    )
 }
 
 /// Whether this process is a child of the workers with this identity.

@@ -26,6 +26,7 @@ use super::{
 use crate::{
     expiry,
     pool::Pool,
+    presence,
     queue::{Event, Queue, Verdict},
 };
 use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
@@ -47,6 +48,8 @@ const REPORT_TRIES: u32 = 5;
 const LAST_REPORTS: Duration = Duration::from_secs(2);
 /// After this many dead processes, an event gets a process of its own.
 const ISOLATED_AFTER: u32 = 2;
+/// How often to warn of open runs that have no worker.
+const WARN_EVERY: Duration = Duration::from_secs(10 * 60);
 /// How often to look for an event that waits for memory.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
@@ -93,7 +96,7 @@ impl QueueWorker {
         };
         let how = tokio::select! {
             () = work => Ended::Stopped,
-            () = self.health.stuck(&self.main, stuck_after) => Ended::Stuck,
+            how = self.health.watch(&self.main, stuck_after) => how,
         };
         sweeping.iter().for_each(JoinHandle::abort);
         renewing.abort();
@@ -122,8 +125,13 @@ impl QueueWorker {
         // Memory is kept free for this function, until there is enough for one of its events.
         let (mut starved, mut looked) = (None, Instant::now());
         while stopped.borrow().is_none() {
-            if starved.is_none() && looked.elapsed() > CHECK_EVERY {
-                (starved, looked) = (self.starved_function().await, Instant::now());
+            if looked.elapsed() > CHECK_EVERY {
+                looked = Instant::now();
+                starved = match starved {
+                    // Other workers may have taken its event.
+                    Some(name) => self.queue.waits(vec![name]).await.unwrap_or_default(),
+                    None => self.starved_function().await,
+                };
             }
             self.share.reserve(starved.as_ref().map_or(0, |name| self.functions[name].memory_mb));
             let least_mb = self.eligible(starved.as_ref()).map(|(_, one)| one.memory_mb).min();
@@ -295,9 +303,10 @@ pub(super) async fn stop_requested(stopped: &mut watch::Receiver<Option<Duration
     }
 }
 
-/// Sweeps late runs, and removes expired rows. Any number of processes can do this at once.
+/// Sweeps late runs, removes expired rows, and warns of runs without workers. Any number of processes can do this at once.
 async fn sweep(sweeps: Sweeps, pool: Arc<Pool>) {
     let Sweeps { runtime, exporter, every } = sweeps;
+    let mut warned_at = None::<Instant>;
     loop {
         // A random pause, so that processes that started together do not sweep together.
         sleep(every.mul_f64(0.5 + fastrand::f64())).await;
@@ -311,6 +320,11 @@ async fn sweep(sweeps: Sweeps, pool: Arc<Pool>) {
         }
         if let Err(error) = expiry::remove_expired(&pool).await {
             tracing::warn!(why = chain(&error), "what has expired was not removed");
+        }
+        if warned_at.is_none_or(|at| at.elapsed() > WARN_EVERY)
+            && presence::warn_of_stranded_runs(&pool).await.is_ok()
+        {
+            warned_at = Some(Instant::now());
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_server::Workers;
+use jointlambda_server::{Ended, Workers};
 use jointlambda_server_tests::{
     deployment::{TIMEOUT, client, free_address, settings},
     postgres::{Disk, Postgres},
@@ -123,4 +123,30 @@ async fn workers_are_well_while_the_database_answers() {
     server.begin();
     health_becomes(address, "200").await;
     workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn memory_is_not_kept_for_an_event_that_other_workers_have_taken() {
+    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let client = client::<Sizes>(&server.address());
+    let workers =
+        Workers::start::<Sizes>(settings(&server.address()).memory_mb(32)).await.expect("they start");
+    client.start("small", (0, held.file())).await.expect("it starts");
+    until(&server, &format!("select exists (select {HELD})")).await;
+    client.start("large", (7, String::new())).await.expect("it starts");
+    sleep(4 * A_WHILE).await;
+    server.ask("update jl.events set leased = true, visible_at = now() + interval '1 day' where function like '%large'");
+    client.start("another small", (0, held.file())).await.expect("it starts");
+    until(&server, &format!("select count(*) >= 2 {HELD}")).await;
+    held.let_go();
+    workers.stop().await;
+}
+
+#[test]
+fn workers_end_with_the_runtime_of_their_functions() {
+    let server = Postgres::start(Disk::IsQuick);
+    let runtime = || tokio::runtime::Runtime::new().expect("threads can be started");
+    let workers =
+        runtime().block_on(Workers::start::<Sums>(settings(&server.address()))).expect("they start");
+    assert_eq!(runtime().block_on(async { timeout(TIMEOUT, workers.ended()).await }), Ok(Ended::Stopped));
 }

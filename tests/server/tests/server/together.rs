@@ -102,8 +102,7 @@ async fn one_endpoint_has_the_metrics_of_all_workflows_and_versions() {
         (r#"queue_depth{workflow="sizes",function="hold"}"#, " 2"),
         (r#"queue_age_seconds{workflow="odd",function="make"}"#, " 0"),
         (r#"open_runs{workflow="sizes","#, " 3"),
-        (r#"open_runs{workflow="sums","#, " 0"),
-        (r#"open_runs{workflow="","#, " 1"),
+        (r#"open_runs{workflow="","#, r#"served="false"} 1"#),
         (r#"connections{state="idle"}"#, ""),
     ] {
         let is_it = |line: &str| line.starts_with(&format!("jointlambda_{start}")) && line.ends_with(end);

@@ -243,6 +243,7 @@ fn line(run: &RunSummary, still: Option<Duration>) -> Markup {
                 @if let Some(still) = still { "nothing for " (figures::duration(still)) " " }
                 @if run.is_redriven { span.tag { "redriven" } " " }
                 @if run.is_of_another_version { span.tag { "another version" } " " }
+                @if run.has_no_worker { span.tag { "no worker" } " " }
                 (why)
             }
         }

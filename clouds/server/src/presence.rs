@@ -1,0 +1,104 @@
+//! Which deployments have workers. The workers of each keep a row `w/DEPLOYMENT/NUMBER` from expiring. So after a release,
+//! lists and logs can name the open runs that nobody will continue.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+
+use crate::pool::{Pool, values};
+use jointlambda_runtime::{
+    backend::{Deployed, StoreError},
+    id::DeploymentId,
+};
+
+/// How often workers report. They count as gone after three reports are missing.
+const REPORT_EVERY: Duration = Duration::from_secs(10);
+
+const REPORT: &str = "\
+insert into jl.rows (key, bytes, expires_at)
+values ($1::text, 0, (extract(epoch from clock_timestamp()) * 1000)::int8 + $2::int8)
+on conflict (key) do update set expires_at = excluded.expires_at";
+
+const LEAVE: &str = "delete from jl.rows where key = $1::text";
+
+/// Skips from each part of the run index to the next, without reading its rows. A part begins with its deployment.
+const DEPLOYMENTS: &str = "\
+with recursive parts(part) as (
+    select min(shard) from jl.rows where check_at is not null
+    union all
+    select (select min(shard) from jl.rows where check_at is not null and shard > part) from parts where part is not null)
+select id, not exists (
+    select from jl.rows where key > 'w/' || id || '/' and key < 'w/' || id || '0'
+    and expires_at > (extract(epoch from now()) * 1000)::int8) as has_no_worker
+from (select distinct left(part, 16) as id from parts where part is not null) d order by id";
+
+/// Slot 0 holds the end of a run.
+const OPEN_RUNS: &str = "\
+select count(*) from jl.rows
+where shard in ($1::text || 'y', $1::text || 'o') and check_at is not null and not 0 = any(slot_ids)";
+
+/// The row of one process's workers of a deployment.
+pub(crate) struct Presence {
+    pool: Arc<Pool>,
+    key: String,
+}
+
+impl Presence {
+    pub(crate) async fn announce(pool: Arc<Pool>, deployment: DeploymentId) -> Result<Self, StoreError> {
+        let presence = Presence { pool, key: format!("w/{deployment}/{:016x}", fastrand::u64(..)) };
+        presence.report().await?;
+        Ok(presence)
+    }
+
+    /// Keeps the row while `work` runs, and then removes it.
+    pub(crate) async fn during<T>(self, work: impl Future<Output = T>) -> T {
+        let reporting = async {
+            loop {
+                sleep(REPORT_EVERY).await;
+                // The queue logs a database that is down.
+                _ = self.report().await;
+            }
+        };
+        let done = tokio::select! {
+            done = work => done,
+            never = reporting => never,
+        };
+        // Otherwise the row expires.
+        _ = self.pool.ask(LEAVE, values![self.key.clone()]).await;
+        done
+    }
+
+    async fn report(&self) -> Result<(), StoreError> {
+        Ok(self
+            .pool
+            .ask(REPORT, values![self.key.clone(), 3 * REPORT_EVERY.as_millis() as i64])
+            .await
+            .map(drop)?)
+    }
+}
+
+/// The deployments that have rows in the run index.
+pub(crate) async fn deployments(pool: &Arc<Pool>) -> Result<Vec<Deployed>, StoreError> {
+    let rows = pool.ask(DEPLOYMENTS, Vec::new()).await?;
+    let deployed = rows.iter().filter_map(|row| {
+        let id = DeploymentId(u64::from_str_radix(row.get("id"), 16).ok()?);
+        Some(Deployed { id, has_no_worker: row.get("has_no_worker") })
+    });
+    Ok(deployed.collect())
+}
+
+/// How many runs of a deployment have not ended.
+pub(crate) async fn open_runs(pool: &Arc<Pool>, deployment: DeploymentId) -> Result<i64, StoreError> {
+    Ok(pool.ask(OPEN_RUNS, values![deployment.to_string()]).await?.first().map_or(0, |row| row.get(0)))
+}
+
+/// Logs each deployment with open runs and without workers.
+pub(crate) async fn warn_of_stranded_runs(pool: &Arc<Pool>) -> Result<(), StoreError> {
+    for Deployed { id, .. } in deployments(pool).await?.into_iter().filter(|deployed| deployed.has_no_worker)
+    {
+        if let runs @ 1.. = open_runs(pool, id).await? {
+            tracing::warn!(deployment = %id, runs, "open runs have no worker: start the version that began them; `list` names them");
+        }
+    }
+    Ok(())
+}
