@@ -49,7 +49,7 @@ impl Deployment {
         };
         let mut options =
             deployment::options(text)?.placed(definition).keys(deployment::keys_of_environment()?);
-        // Otherwise a process could go on with a function that it must not take.
+        // Otherwise a process could continue with a function that it must not take.
         if !settings.only.is_empty() {
             options = options.fusion(Fusion::Off);
         }
