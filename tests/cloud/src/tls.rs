@@ -84,6 +84,24 @@ impl Certificate {
         ("SSL_CERT_FILE", self.authority.to_str().expect("the path is text"))
     }
 
+    /// Puts each service that these variables name behind a front, and makes the process trust it.
+    pub fn secure(&self, variables: &mut Vec<(String, String)>) -> Vec<Front> {
+        let services = variables.iter_mut().filter(|(name, _)| name.contains("_ENDPOINT"));
+        let fronts = services.map(|(name, url)| {
+            let front = self.before(url);
+            // A bucket of OSS would be a part of the host name.
+            *url = if name.contains("OSS") {
+                front.url.replace("localhost", "127.0.0.1")
+            } else {
+                front.url.clone()
+            };
+            front
+        });
+        let (fronts, (name, authority)) = (fronts.collect(), self.variable());
+        variables.push((name.to_owned(), authority.to_owned()));
+        fronts
+    }
+
     /// Opens a front before the service at `url`.
     ///
     /// # Panics

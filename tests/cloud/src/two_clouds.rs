@@ -21,6 +21,7 @@ use crate::{
     executions::Executions,
     gate::Gate,
     named::WORKFLOW,
+    tls::{Certificate, Front},
 };
 
 /// The region of both clouds.
@@ -95,7 +96,7 @@ impl TwoClouds {
 
     /// Like [`deploy`](Self::deploy), with more environment variables for the functions on Alibaba Cloud.
     pub async fn deploy_with<W: Workflow>(&self, on_aws: &Path, on_ali: &Path, extra: &[(&str, &str)]) {
-        self.deploy_on_aws::<W>(on_aws).await;
+        self.deploy_on_aws::<W>(on_aws, &self.variables_on_aws::<W>()).await;
         let mut variables = self.variables_on_ali::<W>();
         variables.extend(extra.iter().copied().map(owned));
         self.ali.deploy::<W>(on_ali, &variables, true).await;
@@ -104,7 +105,7 @@ impl TwoClouds {
     /// Like [`deploy`](Self::deploy). The functions on Alibaba Cloud get their key for AWS from a KMS secret,
     /// not from their environment.
     pub async fn deploy_with_secret<W: Workflow>(&self, on_aws: &Path, on_ali: &Path) {
-        self.deploy_on_aws::<W>(on_aws).await;
+        self.deploy_on_aws::<W>(on_aws, &self.variables_on_aws::<W>()).await;
         let variables = self.variables_on_ali::<W>();
         let (key, mut variables): (Vec<_>, Vec<_>) =
             variables.into_iter().partition(|(name, _)| name.contains("ACCESS_KEY"));
@@ -115,9 +116,27 @@ impl TwoClouds {
         self.ali.deploy::<W>(on_ali, &variables, true).await;
     }
 
-    async fn deploy_on_aws<W: Workflow>(&self, program: &Path) {
-        let ali = cloud_of::<W>(Provider::ALIYUN);
+    /// Like [`deploy`](Self::deploy). The functions reach all services of both clouds over TLS, through these fronts.
+    pub async fn deploy_behind_tls<W: Workflow>(&self, on_aws: &Path, on_ali: &Path) -> Vec<Front> {
+        let (mut of_aws, mut of_ali) = (self.variables_on_aws::<W>(), self.variables_on_ali::<W>());
+        let services = ["DYNAMODB", "LAMBDA", "S3", "SQS"];
+        of_aws.extend(services.map(|name| (format!("AWS_ENDPOINT_URL_{name}"), self.standin.url.clone())));
+        of_ali.extend(self.ali.variables().into_iter().filter(|(name, _)| name.ends_with("_ENDPOINT")));
+        let certificate = Certificate::new(self.standin.folder());
+        let fronts = [&mut of_aws, &mut of_ali].into_iter().flat_map(|all| certificate.secure(all)).collect();
+        self.deploy_on_aws::<W>(on_aws, &of_aws).await;
+        self.ali.deploy::<W>(on_ali, &of_ali, true).await;
+        fronts
+    }
 
+    async fn deploy_on_aws<W: Workflow>(&self, program: &Path, variables: &[(String, String)]) {
+        let variables: Vec<_> = variables.iter().map(|(name, value)| (&**name, &**value)).collect();
+        self.aws.deploy_with::<W>(program, TABLE, &variables, true).await;
+    }
+
+    /// The additional environment variables of functions on AWS.
+    fn variables_on_aws<W: Workflow>(&self) -> Vec<(String, String)> {
+        let ali = cloud_of::<W>(Provider::ALIYUN);
         let mut variables = self.ali.variables();
         for (name, value) in &mut variables {
             match name.as_str() {
@@ -131,8 +150,7 @@ impl TwoClouds {
         variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
         variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
         variables.push(owned((LOG_FORMAT, "json")));
-        let variables: Vec<_> = variables.iter().map(|(name, value)| (&**name, &**value)).collect();
-        self.aws.deploy_with::<W>(program, TABLE, &variables, true).await;
+        variables
     }
 
     /// The additional environment variables of functions on Alibaba Cloud.

@@ -1,4 +1,4 @@
-//! Runs the deployed examples on both clouds, and compares their results with the direct calls.
+//! Runs the deployed examples on both clouds behind TLS, and compares their results with the direct calls.
 
 use std::{fmt::Debug, io::Write as _, path::Path};
 
@@ -13,7 +13,7 @@ where
     W::Output: PartialEq + Debug,
 {
     let clouds = TwoClouds::start().await;
-    clouds.deploy::<W>(Path::new(ON_AWS), Path::new(ON_ALI)).await;
+    let fronts = clouds.deploy_behind_tls::<W>(Path::new(ON_AWS), Path::new(ON_ALI)).await;
     let client = clouds.client::<W>();
     for (key, input) in inputs {
         let before = clouds.gates.crossed();
@@ -25,6 +25,7 @@ where
         assert!(crossed > 0, "{key} was on one cloud alone");
         let _ = writeln!(std::io::stderr(), "{}, {key}: {crossed} bytes crossed", W::definition().name);
     }
+    assert!(fronts.iter().any(|front| front.answered_over_http2("UpdateItem") > 0));
 }
 
 fn input<I>(flags: impl TryInto<I, Error = Error>) -> I {

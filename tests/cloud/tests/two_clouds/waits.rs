@@ -17,7 +17,7 @@ const SENT_WITHIN: Duration = Duration::from_secs(2);
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_on_two_clouds_waits_while_all_their_processes_are_killed() {
     let clouds = TwoClouds::start().await;
-    clouds.deploy::<Waits>(Path::new(ON_AWS), Path::new(ON_ALI)).await;
+    clouds.deploy_behind_tls::<Waits>(Path::new(ON_AWS), Path::new(ON_ALI)).await;
     let killed = Cell::new(0);
     // All processes are killed before the first sweep, while the run waits for an answer that never comes.
     let sweep = async || {

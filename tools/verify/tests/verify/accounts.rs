@@ -79,14 +79,7 @@ impl Accounts {
         variables.extend(
             ["ACCOUNT", "LOG"].map(|name| (format!("ALIBABA_CLOUD_{name}_ENDPOINT"), others.clone())),
         );
-        for (name, url) in variables.iter_mut().filter(|(name, _)| name.ends_with("_ENDPOINT")) {
-            *url = certificate.before(url).url;
-            // A bucket would be a part of the host name.
-            if name.contains("OSS") {
-                *url = url.replace("localhost", "127.0.0.1");
-            }
-        }
-        variables.push((name.to_owned(), authority.to_owned()));
+        certificate.secure(&mut variables);
 
         let binaries = folder.path().join("target/debug");
         fs::create_dir_all(&binaries).unwrap();
