@@ -152,6 +152,17 @@ pub(crate) fn of_account(described: &Described, settings: &Settings) -> Vec<Stri
                 ));
             }
         }
+        // Source: `WithOssClient` in the provider's `connectivity/client.go`, which has no option for a custom domain.
+        let own = settings.cloud(cloud);
+        let is_mainland = own.region.starts_with("cn-") && own.region != "cn-hongkong";
+        if described.provider == Provider::ALIYUN && is_mainland && own.endpoints.objects.is_some() {
+            notes.push(format!(
+                "Terraform cannot upload through `object_endpoint`: if OSS answers `PublicEndpointForbidden`, apply from \
+                 inside the region, with `endpoints {{ oss = \"oss-{}-internal.aliyuncs.com\" }}` for the provider in an \
+                 override file",
+                own.region
+            ));
+        }
         if let Some((instance, _)) = settings.cloud(cloud).table.split_once('/')
             && let Some(word) =
                 RESERVED_WORDS.iter().find(|word| instance.to_ascii_lowercase().contains(*word))

@@ -131,3 +131,17 @@ fn a_gpu_is_a_whole_card() {
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`cut` needs 20 GB of a GPU, and is billed for a whole card of 24"), "{notes}");
 }
+
+#[test]
+fn a_custom_domain_in_mainland_china_gets_a_note_about_the_upload() {
+    let project = Project::with_aliyun();
+    for file in ["src/aws.json", "src/aliyun.json"] {
+        project.replace(file, "cn-hongkong", "cn-hangzhou");
+    }
+    project.write(
+        "jointlambda.toml",
+        "[clouds.ALI]\ntable = \"ins/rows\"\nbucket = \"cup\"\nobject_endpoint = \"https://cup.example.org\"\n",
+    );
+    let notes = project.build(&[])["notes"].to_string();
+    assert!(notes.contains("oss-cn-hangzhou-internal.aliyuncs.com"), "{notes}");
+}
