@@ -22,9 +22,10 @@ use crate::{
     error::{Fault, message_of},
     id::Incarnation,
     lang::{
-        abandonable::{Abandonable, Busy},
+        abandonable::{self, Busy},
         current::{About, CurrentCall},
         glue_context::GlueContext,
+        in_place::Streak,
         machine::{Machine, Outcome, Start, Started},
         private::wrong_count,
     },
@@ -127,6 +128,12 @@ impl<'r> Executor<'r> {
             }
         };
         let retry = &function.retry;
+        // Only another delivery can time out a call that blocks in place.
+        let streak = self
+            .runtime
+            .streaks
+            .get(usize::from(index))
+            .filter(|_| delivery.attempt == 1 && !function.at_most_once);
         let end = Instant::now() + Duration::from_millis(function.timeout_ms).min(delivery.remaining);
         // The attempts of this delivery, and those that earlier deliveries recorded, once this one has read
         // them.
@@ -137,7 +144,7 @@ impl<'r> Executor<'r> {
             let began = Instant::now();
             let left = end.saturating_duration_since(began);
             let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
-            let attempted = attempt(function, limit, (about, made), || start(args)).await;
+            let attempted = attempt(function, limit, (about, made), streak, || start(args)).await;
             self.record(function, began, attempted.as_ref().map(|outcome| outcome.is_err));
             let fault = match attempted {
                 Ok(outcome) if !outcome.is_err || outcome.is_final => {
@@ -203,7 +210,7 @@ impl<'r> Executor<'r> {
             self.pace(def).await;
             let limit = Duration::from_millis(def.timeout_ms).min(remaining);
             let began = Instant::now();
-            let outcomes = attempt(def, limit, (about, 1), || start(args)).await;
+            let outcomes = attempt(def, limit, (about, 1), None, || start(args)).await;
             self.record(def, began, outcomes.as_ref().map(|all| all.iter().any(|outcome| outcome.is_err)));
             let outcomes = outcomes?;
             if outcomes.len() != args.len() {
@@ -265,10 +272,11 @@ async fn attempt<T: Send + 'static>(
     function: &FunctionDef,
     limit: Duration,
     (about, count): (&About, u32),
+    streak: Option<&Arc<Streak>>,
     start: impl FnOnce() -> Started<T>,
 ) -> Result<T, Fault> {
-    let busy = Arc::<Busy>::default();
-    let call = CurrentCall::new(about.clone(), count, Instant::now() + limit);
+    let (busy, deadline) = (Arc::<Busy>::default(), Instant::now() + limit);
+    let call = CurrentCall::new(about.clone(), count, deadline);
     let run = async {
         #[cfg(feature = "testing")]
         crate::lang::hooks::begins().await;
@@ -278,13 +286,16 @@ async fn attempt<T: Send + 'static>(
         let started = started.map_err(|fault| fault.of_call(function.name))?;
         #[cfg(feature = "testing")]
         let started = crate::lang::rig::with_io(started);
-        let user = Abandonable::run(call.clone().scope(AssertUnwindSafe(started).catch_unwind()), &busy);
-        let user = match select(user, pin!(call.failed_to_start())).await {
-            Either::Left((user, _)) => user,
-            Either::Right((why, _)) => {
-                return Err(Fault::Startup { function: function.name.to_owned(), why });
-            }
-        };
+        let user = Box::pin(call.clone().scope(AssertUnwindSafe(started).catch_unwind()));
+        let user =
+            match select(pin!(abandonable::run(user, &busy, streak, deadline)), pin!(call.failed_to_start()))
+                .await
+            {
+                Either::Left((user, _)) => user,
+                Either::Right((why, _)) => {
+                    return Err(Fault::Startup { function: function.name.to_owned(), why });
+                }
+            };
         #[cfg(feature = "testing")]
         crate::lang::hooks::ended().await;
         user.map_err(|panic| panicked(function.name, &*panic))
@@ -292,7 +303,7 @@ async fn attempt<T: Send + 'static>(
     let waits_for = {
         // Dropping the future also drops the record of what it waits for.
         let mut run = pin!(run);
-        match tokio::time::timeout(limit, run.as_mut()).await {
+        match tokio::time::timeout_at(deadline, run.as_mut()).await {
             Ok(done) => return done,
             Err(_) => call.waits_for(),
         }

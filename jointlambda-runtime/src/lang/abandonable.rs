@@ -3,23 +3,27 @@
 //! Code that does not await cannot be stopped. So on a multi-threaded runtime the future gets a task of its
 //! own, and the caller goes on without it after the timeout. Such tasks are counted, because each keeps a
 //! thread. They never keep the last thread, which clocks and requests need: another thread takes its place.
+//! Short functions skip the task (`in_place.rs`).
 
 use std::{
+    future::pending,
     pin::Pin,
     sync::{
         Arc,
         atomic::{AtomicU8, AtomicUsize, Ordering::SeqCst},
     },
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
     time::Duration,
 };
 
-use futures_util::future::BoxFuture;
+use futures_util::{future::BoxFuture, poll};
 use tokio::{
     runtime::{Handle, RuntimeFlavor},
     task::{JoinHandle, block_in_place},
     time::Instant,
 };
+
+use super::in_place::{self, Streak};
 
 /// How many abandoned futures still keep a thread.
 static LEFT: AtomicUsize = AtomicUsize::new(0);
@@ -27,7 +31,7 @@ static LEFT: AtomicUsize = AtomicUsize::new(0);
 /// How many functions of this process still run after their timeouts, because they do not await. Each keeps a
 /// thread. Only the end of the process stops them.
 pub fn functions_left() -> usize {
-    LEFT.load(SeqCst)
+    LEFT.load(SeqCst) + usize::from(in_place::is_overdue())
 }
 
 /// How many futures are being polled now. Each keeps one of the threads that run tasks.
@@ -72,48 +76,66 @@ impl Busy {
     }
 }
 
-/// A future that runs in a task of its own, if there are several threads. Dropping this stops it at its next
-/// await.
-pub(crate) enum Abandonable<T> {
-    Here(BoxFuture<'static, T>),
-    Task(JoinHandle<T>, Arc<Busy>),
-}
-
-impl<T: Send + 'static> Abandonable<T> {
-    /// Runs the future. `busy` shows whether it keeps a thread.
-    pub(crate) fn run(future: impl Future<Output = T> + Send + 'static, busy: &Arc<Busy>) -> Self {
-        let threads = match Handle::try_current() {
-            Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => {
-                runtime.metrics().num_workers()
-            }
-            _ => return Abandonable::Here(Box::pin(future)),
-        };
-        let watched = Watched { future: Box::pin(future), busy: busy.clone(), threads, waits_since: None };
-        Abandonable::Task(tokio::spawn(watched), busy.clone())
-    }
-}
-
-impl<T> Future for Abandonable<T> {
-    type Output = T;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        match self.get_mut() {
-            Abandonable::Here(future) => future.as_mut().poll(context),
-            Abandonable::Task(task, _) => match ready!(Pin::new(task).poll(context)) {
-                Ok(output) => Poll::Ready(output),
-                // Panics are caught inside. So the runtime is shutting down, and this thread ends with it.
-                Err(_) => Poll::Pending,
-            },
+/// Runs a future, in a task of its own if there are several threads. Dropping this stops it at its next await. `busy`
+/// shows whether it keeps a thread. With the `streak` of its function, it may begin in place.
+pub(crate) async fn run<T: Send + 'static>(
+    mut future: BoxFuture<'static, T>,
+    busy: &Arc<Busy>,
+    mut streak: Option<&Arc<Streak>>,
+    deadline: Instant,
+) -> T {
+    let threads = match Handle::try_current() {
+        Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => {
+            runtime.metrics().num_workers()
+        }
+        _ => return future.await,
+    };
+    if let Some(own) = streak
+        && let Some(in_place) = own.enter(deadline)
+        && let Some(thread) = Thread::unless_last(threads)
+    {
+        let (began, polled, ended) = (Instant::now(), poll!(&mut future), Instant::now());
+        own.record(polled.is_ready(), ended - began);
+        drop((in_place, thread));
+        match polled {
+            // The timeout of the caller ends the call.
+            _ if ended > deadline => return pending().await,
+            Poll::Ready(output) => return output,
+            Poll::Pending => streak = None,
         }
     }
+    let watched = Watched { future, busy: busy.clone(), streak: streak.cloned(), threads, waits_since: None };
+    match (&mut Task(tokio::spawn(watched), busy).0).await {
+        Ok(output) => output,
+        // Panics are caught inside. So the runtime is shutting down, and this thread ends with it.
+        Err(_) => pending().await,
+    }
 }
 
-impl<T> Drop for Abandonable<T> {
+/// Abandons a task when it is dropped.
+struct Task<'b, T>(JoinHandle<T>, &'b Busy);
+
+impl<T> Drop for Task<'_, T> {
     fn drop(&mut self) {
-        if let Abandonable::Task(task, busy) = self {
-            task.abort();
-            busy.leave();
-        }
+        self.0.abort();
+        self.1.leave();
+    }
+}
+
+/// Counts a thread that polls a future.
+struct Thread(());
+
+impl Thread {
+    /// With a single thread, each poll would pay for a replacement. Only one function runs there at a time.
+    fn unless_last(threads: usize) -> Option<Self> {
+        let (polled, thread) = (POLLED.fetch_add(1, SeqCst) + 1, Thread(()));
+        (polled < threads || threads == 1).then_some(thread)
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        POLLED.fetch_sub(1, SeqCst);
     }
 }
 
@@ -121,6 +143,8 @@ impl<T> Drop for Abandonable<T> {
 struct Watched<T> {
     future: BoxFuture<'static, T>,
     busy: Arc<Busy>,
+    /// Until the first poll.
+    streak: Option<Arc<Streak>>,
     /// How many threads run tasks.
     threads: usize,
     /// Since when only the last thread has been free for this future.
@@ -131,26 +155,24 @@ impl<T> Future for Watched<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        // With a single thread, each poll would pay for a replacement. Only one function runs there at a
-        // time.
-        let is_last = POLLED.fetch_add(1, SeqCst) + 1 >= self.threads && self.threads > 1;
-        if is_last && self.waits_since.get_or_insert_with(Instant::now).elapsed() < TAKEOVER_DELAY {
-            POLLED.fetch_sub(1, SeqCst);
+        let thread = Thread::unless_last(self.threads);
+        if thread.is_none() && self.waits_since.get_or_insert_with(Instant::now).elapsed() < TAKEOVER_DELAY {
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
+        let first = self.streak.take().map(|streak| (streak, Instant::now()));
         self.busy.begin();
-        let polled = if is_last {
-            // Another thread takes the place of this one.
-            POLLED.fetch_sub(1, SeqCst);
-            block_in_place(|| self.future.as_mut().poll(context))
-        } else {
+        let polled = if thread.is_some() {
             self.waits_since = None;
-            let polled = self.future.as_mut().poll(context);
-            POLLED.fetch_sub(1, SeqCst);
-            polled
+            self.future.as_mut().poll(context)
+        } else {
+            // Another thread takes the place of this one.
+            block_in_place(|| self.future.as_mut().poll(context))
         };
         self.busy.end();
+        if let Some((streak, began)) = first {
+            streak.record(polled.is_ready(), began.elapsed());
+        }
         polled
     }
 }

@@ -9,6 +9,7 @@ pub(crate) mod glue_context;
 pub(crate) mod hash;
 #[cfg(feature = "testing")]
 pub(crate) mod hooks;
+pub(crate) mod in_place;
 pub mod machine;
 pub(crate) mod mailbox;
 pub mod plain;

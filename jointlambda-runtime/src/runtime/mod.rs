@@ -23,6 +23,7 @@ use crate::{
     error::Fault,
     id::DeploymentId,
     lang::{
+        in_place::Streak,
         machine::{Code, Codec, Workflow},
         untyped::AnyWorkflow,
     },
@@ -79,6 +80,8 @@ pub struct Parts {
     pub(crate) processes: Arc<Processes<'static>>,
     /// Which nodes are in races.
     pub(crate) races: Arc<Races>,
+    /// For each function.
+    pub(crate) streaks: Arc<[Arc<Streak>]>,
 }
 
 /// How long a row stays at least after the deadline of its run, in addition to the longest execution and the
@@ -125,6 +128,7 @@ impl Runtime {
             wide,
             ended_before: 0,
             processes,
+            streaks: definition.functions.iter().map(|_| Arc::default()).collect(),
             races: Arc::new(Races::of(definition)),
         }))
     }
