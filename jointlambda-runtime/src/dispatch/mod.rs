@@ -202,6 +202,11 @@ struct Tasks {
 }
 
 impl Tasks {
+    fn add(&mut self, ArrivalResult { full, next }: ArrivalResult) {
+        self.full.extend(full);
+        self.positions.extend(next.map(|(at, continuation)| Position { at, continuation, mark: () }));
+    }
+
     fn is_empty(&self) -> bool {
         let Tasks { positions, outgoing, arrivals, full, waits, short } = self;
         positions.is_empty()
@@ -275,24 +280,21 @@ impl<'a> Dispatch<'a> {
     /// of others. Returns the first fault.
     async fn arrive_all(self, arrivals: Vec<(Vec<Frame>, Arrived)>) -> (Tasks, Result<(), FaultAt>) {
         let (mut tasks, mut done) = (Tasks::default(), Ok(()));
-        let arrive = |(frames, arrived): (Vec<Frame>, Arrived)| async move {
-            // If a branch cannot arrive, it cannot fail either.
-            let around = &frames[..frames.len().saturating_sub(1)];
-            let arrived = self.decider.arrive_and_start(self.actor, &frames, arrived).await;
-            arrived.map_err(FaultAt::in_frames(around))
-        };
-        let mut answers = pin!(stream::iter(arrivals).map(arrive).buffer_unordered(CONCURRENCY));
+        let mut answers =
+            pin!(stream::iter(arrivals).map(|end| self.arrive(end)).buffer_unordered(CONCURRENCY));
         while let Some(answer) = answers.next().await {
             match answer {
-                Ok(ArrivalResult { full, next }) => {
-                    tasks.full.extend(full);
-                    let next = next.map(|(at, continuation)| Position { at, continuation, mark: () });
-                    tasks.positions.extend(next);
-                }
+                Ok(result) => tasks.add(result),
                 Err(stuck) => done = done.and(Err(stuck)),
             }
         }
         (tasks, done)
+    }
+
+    async fn arrive(self, (frames, arrived): (Vec<Frame>, Arrived)) -> Result<ArrivalResult, FaultAt> {
+        // If a branch cannot arrive, it cannot fail either.
+        let around = &frames[..frames.len().saturating_sub(1)];
+        self.decider.arrive_and_start(self.actor, &frames, arrived).await.map_err(FaultAt::in_frames(around))
     }
 
     /// Sends every message, even if one of them fails: a message that is sent need not be sent again.
@@ -318,7 +320,15 @@ impl<'a> Dispatch<'a> {
     async fn run(self, frames: Vec<Frame>, settled: Settled) -> Result<(), FaultAt> {
         let mut tasks = Tasks::default();
         self.follow(frames, settled, &mut tasks).await?;
-        self.finish(tasks).await
+        // Most outcomes lead to one call or one arrival, which need none of the large futures of `finish`.
+        if let Some(call) = tasks.positions.pop_if(|next| matches!(next.continuation, Continuation::Call(_)))
+        {
+            return self.send_all(self.split(call, tasks).await?.outgoing).await;
+        }
+        if let Some(end) = tasks.arrivals.pop() {
+            tasks.add(self.arrive(end).await?);
+        }
+        if tasks.is_empty() { Ok(()) } else { self.finish(tasks).await }
     }
 
     /// Sends messages, makes arrivals and fires fan-ins, until nothing is left to do.
