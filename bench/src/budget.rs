@@ -81,8 +81,8 @@ const PARTS: [Part; 7] = [
 
 /// Prints the table.
 pub(crate) fn table() {
-    println!("| part of a run | the paper | writes | write units | reads | of them waited for |");
-    println!("|---|---|---|---|---|---|");
+    println!("| part of a run | the paper | writes | write units | reads |");
+    println!("|---|---|---|---|---|");
     for part in PARTS {
         let (without, with) = (counted::<Parts>(part.without), counted::<Parts>(part.with));
         row(part.name, part.paper, &without, &with, part.by);
@@ -90,8 +90,7 @@ pub(crate) fn table() {
     for (outputs, bytes) in [("small outputs", 1), ("outputs of 2 KB", 2_000)] {
         let parts = |branches| counted::<Parts>((0, false, branches, bytes));
         let (none, all) = (parts(0), parts(100));
-        let waited_for = (all.reads - all.begun) - (none.reads - none.begun);
-        println!("| fan-in of 100, {outputs} | 100 R | in its branches | | | {waited_for:.2} |");
+        println!("| fan-in of 100, {outputs} | 100 R | in its branches | | {} |", all.reads - none.reads);
     }
     let branches = |branches| counted::<Firsts>((1, branches));
     row("branch of a `first_ok`", NOT_GIVEN, &branches(28), &branches(128), 100);
@@ -103,16 +102,10 @@ pub(crate) fn table() {
 /// Prints the difference between two runs, divided by `by`.
 fn row(name: &str, paper: &str, without: &Counted, with: &Counted, by: u64) {
     let each = |count: fn(&Counted) -> usize| (count(with) as f64 - count(without) as f64) / by as f64;
-    // Each function reads its row while its code runs. Functions wait for all other reads.
-    let waited_for = each(|run| run.reads) - each(|run| run.begun);
     let units = each(|run| run.write_units);
     // If the runs differ by one row, its write units depend on its size.
     let units = if by == 1 || units < 0.0 { "by its size".to_owned() } else { format!("{units:.2}") };
-    println!(
-        "| {name} | {paper} | {:.2} | {units} | {:.2} | {waited_for:.2} |",
-        each(|run| run.writes),
-        each(|run| run.reads),
-    );
+    println!("| {name} | {paper} | {:.2} | {units} | {:.2} |", each(|run| run.writes), each(|run| run.reads),);
 }
 
 /// The operations of a run's functions. `write_units` includes the client's writes.
@@ -120,7 +113,6 @@ struct Counted {
     writes: usize,
     write_units: usize,
     reads: usize,
-    begun: usize,
 }
 
 fn counted<W: Workflow>(input: W::Input) -> Counted
@@ -144,7 +136,6 @@ where
             writes: count(&[Operation::Create, Operation::Arrive]),
             write_units: usage.write_units as usize,
             reads: count(&[Operation::Get]),
-            begun: count(&[Operation::Begin]),
         }
     })
 }

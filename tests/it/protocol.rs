@@ -28,6 +28,7 @@ mod costs {
 
         #[function(on = AWS)]
         async fn step(x: u64) -> u64 {
+            tokio::time::sleep(std::time::Duration::from_millis(if x < 100 { 18 } else { 22 })).await;
             x + 1
         }
 
@@ -51,9 +52,16 @@ fn operations<W: Workflow>(input: W::Input) -> (u64, u64) {
 }
 
 #[test]
-fn a_hop_costs_one_write_and_a_hidden_read() {
+fn a_short_hop_costs_one_write_and_no_read() {
     let (writes, reads) = operations::<costs::Costs>((1, 0));
     let (more_writes, more_reads) = operations::<costs::Costs>((11, 0));
+    assert_eq!((more_writes - writes, more_reads - reads), (10, 0));
+}
+
+#[test]
+fn a_call_of_over_20_ms_also_costs_a_read() {
+    let (writes, reads) = operations::<costs::Costs>((100, 0));
+    let (more_writes, more_reads) = operations::<costs::Costs>((110, 0));
     assert_eq!((more_writes - writes, more_reads - reads), (10, 10));
 }
 
@@ -61,7 +69,7 @@ fn a_hop_costs_one_write_and_a_hidden_read() {
 fn a_branch_costs_one_write_and_the_fan_in_nothing_more() {
     let (writes, reads) = operations::<costs::Costs>((0, 1));
     let (more_writes, more_reads) = operations::<costs::Costs>((0, 33));
-    assert_eq!((more_writes - writes, more_reads - reads), (32, 32));
+    assert_eq!((more_writes - writes, more_reads - reads), (32, 0));
     // The run row, one branch, and the end. The client's row starts the map, so the map itself needs none.
     assert_eq!(writes, 3);
 }
@@ -71,7 +79,7 @@ fn a_function_that_starts_branches_costs_one_write_however_many() {
     for branches in [1, 10, 100] {
         let (writes, reads) = operations::<costs::Costs>((0, branches));
         let (more_writes, more_reads) = operations::<costs::Costs>((1, branches));
-        assert_eq!((more_writes - writes, more_reads - reads), (1, 1), "{branches}");
+        assert_eq!((more_writes - writes, more_reads - reads), (1, 0), "{branches}");
     }
 }
 

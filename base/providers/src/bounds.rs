@@ -1,4 +1,7 @@
-//! Bounds of the protocol that the macros check too.
+//! Bounds of the protocol that the macros or the planner need too.
 
 /// How many slots one row has: for the branches of a fan-in, or for the members of a batch.
 pub const SLOTS: u32 = 128;
+
+/// How long a function runs before the read beside it begins. A shorter call needs no read: its commit decides.
+pub const READ_AFTER_MS: u64 = 20;

@@ -232,7 +232,6 @@ impl backend::Table for Table {
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        detached::after_others().await;
         self.wire(key).await?.map(row_of).transpose()
     }
 

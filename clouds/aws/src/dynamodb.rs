@@ -280,7 +280,6 @@ impl backend::Table for Table {
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        detached::after_others().await;
         let request = self
             .clients
             .dynamodb()

@@ -125,6 +125,11 @@ pub trait Handler: Send + Sync {
     /// Runs `function` for `envelope`. An error makes the platform deliver the event again.
     async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault>;
 
+    /// Like [`handle`](Self::handle), for an event that this process has just committed, and that waited in no queue.
+    async fn handle_own(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
+        self.handle(function, envelope, delivery).await
+    }
+
     /// Handles an event that the platform has given up on. After an error the platform reports the event
     /// again, up to its own limit.
     async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault>;

@@ -25,7 +25,7 @@ use crate::{
 
 /// A copy checks after this many calls whether its run is over. Otherwise a canceller could never catch up
 /// with it.
-const CALLS_PER_RUN_CHECK: u32 = 16;
+pub(crate) const CALLS_PER_RUN_CHECK: u32 = 16;
 
 /// How a copy continues from the outcome of a call.
 pub(crate) enum NextStep {

@@ -1,13 +1,14 @@
 //! Runs a call: the user function, beside the read that tells whether the call is already committed; then the
 //! commit; then the calls that follow in the same process.
 
-use std::{borrow::Cow, pin::pin};
+use std::{borrow::Cow, pin::pin, time::Duration};
 
 use futures_util::future::{BoxFuture, Either, select};
+use jointlambda_providers::bounds::READ_AFTER_MS;
 use tokio::time::Instant;
 
 use super::{
-    call_info, once,
+    Route, call_info, once,
     pure::{CompletedLine, Line},
     within,
 };
@@ -50,7 +51,7 @@ pub(super) enum Found {
 /// When the home row is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
-    /// While the user function runs.
+    /// While the user function runs, if it runs for long enough.
     Beside,
     /// Before the user function: the event may have waited in a backlog while its run was cancelled.
     AfterBacklog,
@@ -60,10 +61,11 @@ pub(super) enum Order {
 
 impl Order {
     /// The order for the calls of an event.
-    pub(super) fn of(runtime: &Runtime, envelope: &Envelope) -> Self {
+    pub(super) fn of(runtime: &Runtime, envelope: &Envelope, route: Route) -> Self {
+        let may_have_waited = route == Route::Queue && runtime.here().functions.has_backlog();
         if envelope.again {
             Order::ReadFirst
-        } else if runtime.here().functions.has_backlog() || envelope.event.has_waited(runtime.now()) {
+        } else if may_have_waited || envelope.event.has_waited(runtime.now()) {
             Order::AfterBacklog
         } else {
             Order::Beside
@@ -230,7 +232,15 @@ impl<'r> Receiver<'r> {
                 };
             }
             let knows_time = runtime.earliest().is_some();
-            match select(pin!(read), pin!(run)).await {
+            let mut run = pin!(run);
+            if knows_time && delivery.attempt == 1 {
+                match tokio::time::timeout(Duration::from_millis(READ_AFTER_MS), run.as_mut()).await {
+                    Ok(Ok(Found::Past)) => return Ok(read.await?.map_or(Found::Past, Found::Settled)),
+                    Ok(found) => return found,
+                    Err(_still_runs) => {}
+                }
+            }
+            match select(pin!(read), run).await {
                 Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
                 // This is the first answer of a table, so now the time is known.
                 Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),

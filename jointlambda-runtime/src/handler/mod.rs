@@ -19,51 +19,35 @@ use self::{
 use crate::{
     backend::{Delivery, Handler, SWEEPER},
     commit::Decider,
-    dispatch,
+    dispatch::{self, fused::CALLS_PER_RUN_CHECK},
     error::{Fault, GivenUp},
     runtime::{Runtime, actor::Actor},
     store::instance::Instance,
     timer::wait::Waker,
     timing,
     wire::{
-        envelope::{Envelope, Task},
+        envelope::{CloudSet, Envelope, Task},
         keys::Keys,
         record::CANCEL,
     },
 };
 
+/// How an event has reached this process.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    Queue,
+    /// This process has just committed it.
+    HandOff,
+}
+
 #[async_trait]
 impl Handler for Runtime {
     async fn handle(&self, function: &str, wire: Bytes, delivery: Delivery) -> Result<(), Fault> {
-        timing::point!("entered");
-        let Some(wire) = verified(&self.options.keys, function, &wire) else { return Ok(()) };
-        let envelope = Envelope::decode(&wire, self.definition, self.deployment)?;
-        check_address(self, &envelope, function)?;
-        timing::point!("decoded", event = envelope.event.0, function = function);
-        if self.is_forged(&envelope.term).await {
-            return Ok(());
-        }
-        let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
-        let order = Order::of(self, &envelope);
-        let done = match envelope.task.clone() {
-            // A batch mixes runs, so the deadline of one run does not apply.
-            Task::Batch(batch) => return Batches::of(self).flush(&actor, batch, delivery).await,
-            // The run is past its deadline: drop the event. A sweep fails the run.
-            _ if self.is_past(&envelope.term).await => return Ok(()),
-            Task::Call(call) => {
-                let instance = Instance::of_call(&actor, &envelope, &call);
-                Receiver::of(self).call(instance, &call, order, delivery).await
-            }
-            Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
-            // It may have waited while its run was cancelled.
-            Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
-            Task::Relay(relay) => dispatch::relay(self, &actor, envelope, relay).await,
-            Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
-        };
-        let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
-        self.log_clocks_apart();
-        timing::point!("done", event = actor.event.0);
-        done
+        self.receive(function, wire, delivery, Route::Queue).await
+    }
+
+    async fn handle_own(&self, function: &str, wire: Bytes, delivery: Delivery) -> Result<(), Fault> {
+        self.receive(function, wire, delivery, Route::HandOff).await
     }
 
     async fn abandon(&self, function: &str, wire: Bytes, given_up: GivenUp) -> Result<(), Fault> {
@@ -97,11 +81,66 @@ impl Handler for Runtime {
 }
 
 impl Runtime {
+    async fn receive(
+        &self,
+        function: &str,
+        wire: Bytes,
+        delivery: Delivery,
+        route: Route,
+    ) -> Result<(), Fault> {
+        timing::point!("entered");
+        let Some(wire) = verified(&self.options.keys, function, &wire) else { return Ok(()) };
+        let envelope = Envelope::decode(&wire, self.definition, self.deployment)?;
+        check_address(self, &envelope, function)?;
+        timing::point!("decoded", event = envelope.event.0, function = function);
+        if self.is_forged(&envelope.term).await {
+            return Ok(());
+        }
+        let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
+        let order = Order::of(self, &envelope, route);
+        let done = match envelope.task.clone() {
+            // A batch mixes runs, so the deadline of one run does not apply.
+            Task::Batch(batch) => return Batches::of(self).flush(&actor, batch, delivery).await,
+            // The run is past its deadline: drop the event. A sweep fails the run.
+            _ if self.is_past(&envelope.term).await => return Ok(()),
+            _ if route == Route::HandOff && checks_run(&envelope) && self.is_over_for(&actor).await => {
+                return Ok(());
+            }
+            Task::Call(call) => {
+                let instance = Instance::of_call(&actor, &envelope, &call);
+                Receiver::of(self).call(instance, &call, order, delivery).await
+            }
+            Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
+            // It may have waited while its run was cancelled.
+            Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
+            Task::Relay(relay) => dispatch::relay(self, &actor, envelope, relay).await,
+            Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
+        };
+        let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
+        self.log_clocks_apart();
+        timing::point!("done", event = actor.event.0);
+        done
+    }
+
+    /// Whether a run is known to have ended, or is being cancelled.
+    async fn is_over_for(&self, actor: &Actor) -> bool {
+        Decider::of(self).cleaner.is_over(actor, CloudSet::NONE).await.unwrap_or(false)
+    }
+
     /// Whether a run is known to be cancelled.
     async fn is_cancelled(&self, actor: &Actor) -> bool {
         let row = self.home_rows().run_of(actor).await.ok().flatten();
         row.is_some_and(|row| row.slots.contains_key(&CANCEL))
     }
+}
+
+/// Whether an event that was handed off checks its run. Such calls are as fast as fused ones, so a canceller could
+/// never catch up with a long loop. The event's id is random: a call may be made only in some iterations.
+fn checks_run(envelope: &Envelope) -> bool {
+    let Task::Call(call) = &envelope.task else { return false };
+    let turns = envelope.frames.iter().flat_map(|frame| &frame.turns).chain(&call.turns);
+    envelope.event.0.is_multiple_of(CALLS_PER_RUN_CHECK)
+        && turns.fold(1_u32, |all, turn| all.saturating_mul(turn.saturating_add(1))) > CALLS_PER_RUN_CHECK
 }
 
 /// Returns the envelope if the workflow has sent it. A forged event is dropped: it changes nothing, and is

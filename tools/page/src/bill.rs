@@ -1,6 +1,6 @@
 //! The cost of a run, by item and by cloud.
 
-use jointlambda_providers::{Cloud, Provider, Unit};
+use jointlambda_providers::{Cloud, Provider, Unit, bounds::READ_AFTER_MS};
 use jointlambda_runtime::{
     backend::Timestamp,
     definition::{Definition, FunctionDef},
@@ -62,7 +62,9 @@ pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>) -> Bill {
             used.writes += 1.0;
             if call.report.with.is_none() {
                 used.invocations += 1.0;
-                used.reads += 1.0;
+                let is_short =
+                    call.began.is_some_and(|began| call.until.saturating_sub(began) <= READ_AFTER_MS);
+                used.reads += f64::from(!is_short || function.dedupe_before || function.at_most_once);
             }
         }
         if let (Some(began), State::Done | State::Err) = (call.began, call.state) {

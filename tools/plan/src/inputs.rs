@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use jointlambda_providers::{Cloud, Prices, Provider, Unit};
-use jointlambda_runtime::definition::{Definition, FunctionIndex, NodeIndex};
+use jointlambda_providers::{Cloud, Prices, Provider, Unit, bounds::READ_AFTER_MS};
+use jointlambda_runtime::definition::{Definition, FunctionDef, FunctionIndex, NodeIndex};
 
 use crate::place::Place;
 
@@ -138,6 +138,15 @@ impl Took {
     pub(crate) fn times(self, factor: f64) -> Took {
         let mean_ms = Figure { value: self.mean_ms.usable() * factor, ..self.mean_ms };
         Took { mean_ms, deviation_ms: self.deviation_ms * factor }
+    }
+
+    /// The share of calls that read their row. A ramp stands for the distribution of their times.
+    pub(crate) fn reading(self, function: &FunctionDef) -> f64 {
+        if function.dedupe_before || function.at_most_once || function.batch.is_some() {
+            return 1.0;
+        }
+        let over_ms = self.mean_ms.usable() - READ_AFTER_MS as f64 - 0.5;
+        (0.5 + over_ms / (3.0 * self.deviation_ms).max(1.0)).clamp(0.0, 1.0)
     }
 
     /// How long the slowest of so many takes longer than the average one, in milliseconds.

@@ -1,6 +1,6 @@
 //! The time and cost of a run as a search problem: the factors of a workflow's flow.
 //!
-//! It follows the protocol (`docs/internals/protocol.md`). A function reads its row while the user's code runs, commits
+//! It follows the protocol (`docs/internals/protocol.md`). A long function reads its row while the user's code runs, commits
 //! its continuation, and invokes what follows. At its end, a branch arrives at the row of its fan-in, and the
 //! last branch continues from there.
 
@@ -196,7 +196,7 @@ impl<'d> Builder<'d> {
             let (place, at) = (places[0], usize::from(places[0].cloud));
             let (cloud, took) = (&inputs.clouds[at], inputs.took(variable.0.into(), place));
             let (commits_ms, commits) = row.as_ref().map_or((0.0, 0.0), |row| row.at(place));
-            let looks = if row.is_some() { reads(cloud, 0.0) } else { 0.0 };
+            let looks = if row.is_some() { reads(cloud, 0.0) * took.reading(function) } else { 0.0 };
             let mean_ms = took.mean_ms.usable();
             let last = start_late(copies / together, took.deviation_ms, cloud.latency_from[at].invoke_ms);
             // The slowest of many calls takes longer than an average one. If a branch has several calls, they

@@ -70,8 +70,8 @@ pub(crate) struct Ended {
     pub(crate) together: f64,
     /// Whether the fan-in goes on with the first ones, which are counted in one row.
     pub(crate) is_first: bool,
-    /// Whether its last call has no row of its own.
-    pub(crate) is_tail: bool,
+    /// The share of branches whose last call reads the row of the fan-in, since it has none of its own.
+    pub(crate) reading: f64,
     /// Whether the fan-in has a separate row.
     pub(crate) is_committed: bool,
 }
@@ -159,16 +159,14 @@ impl Caller<'_> {
     /// Arriving at a fan-in, and continuing from there as the last branch. The cost is the share of one
     /// branch.
     pub(crate) fn arrives(&self, at: usize, ended: Ended) -> Cost {
-        let Ended { bytes, branches, together, is_tail, is_committed, .. } = ended;
+        let Ended { bytes, branches, together, reading, is_committed, .. } = ended;
         let (cloud, Latency { table_ms, object_ms, .. }) = (self.cloud(at), self.latency(at));
         let JoinRows { rows, units_each, row_bytes, is_apart } = JoinRows::of(cloud, &ended);
         let (stores_ms, stores) = if is_apart { self.stores(at, bytes) } else { (0.0, 0.0) };
         let sent = KEY_BYTES + SLOT_BYTES + if is_apart { NAME_BYTES } else { bytes };
         let mut each = stores + write_units(cloud, units_each) + self.request(at, table_ms / together, sent);
-        if is_tail {
-            // The read that checks whether the branch has ended before.
-            each += self.looks(at, 0.0) / together;
-        }
+        // The read that checks whether the branch has ended before.
+        each += self.looks(at, 0.0) * reading / together;
         let (mut then_ms, mut then) = (0.0, self.answer(at, row_bytes * rows));
         let returns_rows = cloud.provider.row().returns_rows;
         // Each full row arrives at a row above it, and the last arrival reads them all.
@@ -191,10 +189,10 @@ impl Caller<'_> {
     }
 
     /// Ending the run. The run has ended once its row is written, so only writes before that take time.
-    pub(crate) fn ends(&self, home: usize, bytes: f64, is_tail: bool) -> Cost {
+    pub(crate) fn ends(&self, home: usize, bytes: f64, reading: f64) -> Cost {
         let (cloud, Latency { table_ms, object_ms, .. }) = (self.cloud(home), self.latency(home));
         let row = KEY_BYTES + RUN_BYTES + in_row(cloud, self.inputs.bytes.usable());
-        let looks = if is_tail { self.looks(home, row) } else { 0.0 };
+        let looks = self.looks(home, row) * reading;
         let (stores_ms, stores) = match is_large(cloud, bytes) {
             true => (object_ms, object(&cloud.prices)),
             false => (0.0, 0.0),
@@ -247,11 +245,11 @@ impl Row<'_> {
         (sum.0 / self.sizes.len() as f64, sum.1 / self.sizes.len() as f64)
     }
 
-    /// The same if a line ends after this call, which would have no row otherwise. Then the call also reads
-    /// its row.
-    pub(crate) fn at_end_of_line(&self, place: Place) -> Cost {
+    /// The same if a line ends after this call, which would have no row otherwise. Then this share of the calls
+    /// also reads its row.
+    pub(crate) fn at_end_of_line(&self, place: Place, reading: f64) -> Cost {
         let (ms, usd) = self.at(place);
-        (ms, usd + reads(&self.inputs.clouds[usize::from(place.cloud)], 0.0))
+        (ms, usd + reads(&self.inputs.clouds[usize::from(place.cloud)], 0.0) * reading)
     }
 }
 

@@ -80,9 +80,20 @@ impl<'d> Leaving<'d> {
         self.call.is_some_and(|call| call.def.tail)
     }
 
+    /// The share of the calls that read their row.
+    fn reading(&self, places: &[Place]) -> f64 {
+        let Some((variable, call)) = self.variable.zip(self.call) else { return 0.0 };
+        self.inputs.took(variable.0.into(), places[0]).reading(call.function)
+    }
+
+    /// The same for the row where the branch or the run ends.
+    fn reading_end(&self, places: &[Place]) -> f64 {
+        if self.is_tail() { self.reading(places) } else { 0.0 }
+    }
+
     /// To commit a call that could have gone on in its line, and does not.
     fn ends_line(&self, places: &[Place]) -> Cost {
-        self.row.as_ref().map_or((0.0, 0.0), |row| row.at_end_of_line(places[0]))
+        self.row.as_ref().map_or((0.0, 0.0), |row| row.at_end_of_line(places[0], self.reading(places)))
     }
 
     /// The same where a branch or the run ends: the end of a last call is its commit.
@@ -131,7 +142,8 @@ impl<'d> Builder<'d> {
                 let home = usize::from(self.definition.home);
                 self.add(hop.region, &leaving.scope(None), |places| {
                     let (row_ms, row) = leaving.ends(places);
-                    let (ms, usd) = leaving.caller(places).ends(home, leaving.bytes, leaving.is_tail());
+                    let (ms, usd) =
+                        leaving.caller(places).ends(home, leaving.bytes, leaving.reading_end(places));
                     ((ms + row_ms) * hop.weights.time, (usd + row) * hop.weights.money)
                 });
             }
@@ -224,11 +236,12 @@ impl<'d> Builder<'d> {
             branches: (width * fork.branches.len() as f64).max(1.0),
             together: leaving.call.filter(|call| call.def.tail).map_or(1.0, |call| self.together(call.node)),
             is_first: self.definition.first_of(fork.node).is_some(),
-            is_tail: leaving.is_tail(),
+            reading: 0.0,
             is_committed: !node.pure && !node.tail,
         };
         self.add(hop.region, &leaving.scope(Some(gate)), |places| {
             let (row_ms, row) = leaving.ends(places);
+            let ended = Ended { reading: leaving.reading_end(places), ..ended };
             let (ms, usd) = leaving.caller(places).arrives(places[places.len() - 1].cloud.into(), ended);
             ((ms + row_ms) * hop.weights.time, (usd + row) * hop.weights.money)
         });
