@@ -20,7 +20,7 @@ pub use self::{
     objects::Objects,
     table::{
         Arrival, ArrivalMode, Arrived, Band, Check, Created, IndexPart, Invocation, Look, NewRow, NewRun,
-        Page, RUN_SLOTS, Row, Sent, Table,
+        Page, RUN_SLOTS, Row, Sent, Subscription, Table,
     },
 };
 pub use crate::{error::StoreError, time::Timestamp};

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt, iter};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::rule::{Counters, Rule};
@@ -111,6 +112,18 @@ pub trait Table: Send + Sync {
     /// Waits until the row may have changed, or until the backend finds it worthwhile to read the row again.
     async fn changed(&self, key: &RowKey);
 
+    /// Subscribes now to the next arrival of this process at a run row. `None` if the table has no subscriptions.
+    /// The arrivals of other processes are not seen, so the caller also waits for [`changed`](Table::changed).
+    fn subscribe(&self, _key: &RowKey) -> Option<Subscription> {
+        None
+    }
+
+    /// The start time for a run that is created now. The keys of its rows follow from that time, so a table with shards
+    /// takes a slightly earlier one that puts them beside the run row.
+    fn start_time(&self, _run: &RunId) -> Timestamp {
+        self.now()
+    }
+
     /// The time of the table's clock. Until the table has answered, the time of this process.
     fn now(&self) -> Timestamp;
 
@@ -136,6 +149,9 @@ pub trait Table: Send + Sync {
     /// Opens what a later operation needs, for example connections, if anything.
     async fn warm(&self) {}
 }
+
+/// The answer of [`Table::subscribe`]. It ends with the [row](Arrived::row) of the next fresh arrival.
+pub type Subscription = BoxFuture<'static, Option<Row>>;
 
 /// The answer of [`Table::runs`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -42,7 +42,15 @@ impl<W: Workflow> Client<W> {
     /// # Errors
     /// [`StartError::OtherInput`] if the key names a run with another input. Nothing is changed.
     pub async fn start(&self, key: &str, input: W::Input) -> Result<RunId, StartError> {
-        self.core.located().await?.start(key, AnyInput::of(input)).await
+        Ok(self.core.located().await?.start(key, AnyInput::of(input)).await?.0)
+    }
+
+    /// [Starts](Self::start) a run and waits for its [result](Self::result). On PostgreSQL this saves a read.
+    ///
+    /// # Errors
+    /// [`RunError::NotStarted`], and the errors of [`result`](Self::result).
+    pub async fn run(&self, key: &str, input: W::Input) -> Result<W::Output, RunError> {
+        Ok(self.core.located().await?.run(key, AnyInput::of(input)).await?.decode()?)
     }
 
     /// Waits for the end of a run, and returns the workflow function's value. If the run was redriven, this
@@ -82,7 +90,7 @@ impl Client {
 
     /// Like [`Client::start`].
     pub async fn start_any(&self, key: &str, input: AnyInput) -> Result<RunId, StartError> {
-        self.core.located().await?.start(key, input).await
+        Ok(self.core.located().await?.start(key, input).await?.0)
     }
 
     /// Like [`Client::result`].

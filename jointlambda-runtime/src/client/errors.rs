@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use super::{MAX_REDRIVES, Status};
+use super::{MAX_REDRIVES, StartError, Status};
 use crate::{
     error::Fault,
     id::{DeploymentId, RunId},
@@ -30,6 +30,9 @@ pub enum RunError {
     /// The run was cancelled.
     #[error("the run was cancelled")]
     Cancelled,
+    /// The start of [`Client::run`](super::Client::run) has failed.
+    #[error(transparent)]
+    NotStarted(#[from] StartError),
     /// There is no such run.
     #[error("there is no run {0}")]
     NoSuchRun(RunId),

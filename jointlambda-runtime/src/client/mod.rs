@@ -9,6 +9,7 @@ mod locate;
 mod purge;
 mod redrive;
 mod report;
+mod result;
 mod resume;
 mod signal;
 mod traced;
@@ -34,13 +35,13 @@ pub use self::{
 pub use crate::dispatch::start::{MAX_KEY_BYTES, StartError};
 use crate::{
     backend::{Row, Table},
-    codec::{self, Dialect},
+    codec,
     dispatch::start,
     error::Fault,
-    id::{DeploymentId, Digest, Incarnation, RowKey, RunId},
-    lang::untyped::{AnyInput, AnyOutput},
+    id::{Digest, RunId},
+    lang::untyped::AnyInput,
     runtime::Runtime,
-    store::{payload::Values, rows::Rows},
+    store::rows::Rows,
     wire::{
         envelope::{Arrived, Ended, Failure},
         record::{CANCEL, END, RunRecord},
@@ -60,6 +61,13 @@ struct Core {
     goes_on: bool,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<locate::Locator>>,
+}
+
+/// When the run of a key was created.
+#[derive(PartialEq)]
+enum Started {
+    Now,
+    Before,
 }
 
 /// What a run is doing.
@@ -99,7 +107,11 @@ impl Core {
         RunId::derive(self.runtime.definition.name, key)
     }
 
-    fn start<'a>(&'a self, key: &'a str, input: AnyInput) -> BoxFuture<'a, Result<RunId, StartError>> {
+    fn start<'a>(
+        &'a self,
+        key: &'a str,
+        input: AnyInput,
+    ) -> BoxFuture<'a, Result<(RunId, Started), StartError>> {
         Box::pin(async move {
             let (run, runtime) = (self.run_id(key), &self.runtime);
             start::check_key(key)?;
@@ -108,36 +120,12 @@ impl Core {
             }
             let (encoded, input) = input.into_parts()?;
             let digest = Digest::of(&codec::canonical(&encoded));
-            match start::start(runtime, key, input, digest).await? {
-                None => Ok(run),
-                Some(row) => self.start_again(key, run, (digest, &encoded), row).await,
-            }
-        })
-    }
-
-    fn result<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<AnyOutput, RunError>> {
-        Box::pin(async move {
-            self.check_moved::<RunError>(run).await?;
-            loop {
-                let (run, row, _) =
-                    self.latest(run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
-                let (theirs, ours) = (record_of(&row)?.deployment, self.runtime.deployment);
-                let dialect =
-                    if theirs == DeploymentId::UNNUMBERED { Dialect::Unnumbered } else { Dialect::Current };
-                match ended(&row)?.map(|end| end.ended) {
-                    Some(Ended::Returned(value) | Ended::Err(value)) => {
-                        let of = Incarnation::of(&run, row.inc.unwrap_or_default());
-                        return Ok(AnyOutput(Values::of(&self.runtime).fetch(&of, &value).await?, dialect));
-                    }
-                    Some(Ended::Failed(failure)) => return Err(RunError::Failed(failure)),
-                    Some(Ended::Cancelled) => return Err(RunError::Cancelled),
-                    // A migrated run never ends in this store.
-                    None if dialect == Dialect::Unnumbered => {
-                        return Err(OtherDeployment { theirs, ours }.into());
-                    }
-                    None => self.rows().changed(&RowKey::run(&run)).await,
+            Ok(match start::start(runtime, key, input, digest).await? {
+                None => (run, Started::Now),
+                Some(row) => {
+                    (Box::pin(self.start_again(key, run, (digest, &encoded), row)).await?, Started::Before)
                 }
-            }
+            })
         })
     }
 

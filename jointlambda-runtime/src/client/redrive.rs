@@ -49,11 +49,11 @@ impl Core {
             }
             let record = self.of_this_deployment(record_of(&row)?)?;
             self.rows().learn_time().await?;
-            let now = self.rows().now();
+            let failed = Actor::client_or_sweep(run.clone(), record.term);
+            let now = self.rows().start_time(&failed.of.redriven());
             let term = self.runtime.term_within(now, record.kept_until).ok_or(RedriveError::TooLate)?;
             // A wait of the first run may last until that run's deadline.
             let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
-            let failed = Actor::client_or_sweep(run.clone(), record.term);
             // The client that cancelled the run may have crashed before it deleted the stored values. Delete them
             // first, so that none of them is taken over.
             if status == Status::Cancelled {

@@ -109,7 +109,8 @@ pub(crate) fn start<'a>(
             rows.learn_time().await?;
             runtime.ask_all_times().await;
         }
-        let actor = Actor::client_or_sweep(run, runtime.term_from(rows.now()));
+        let term = runtime.term_from(rows.start_time(&run));
+        let actor = Actor::client_or_sweep(run, term);
         let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
         let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
             check_calls(runtime.definition, &[], &first)?;

@@ -161,11 +161,6 @@ impl<'r> Rows<'r> {
         Ok(backoff::store(|| self.table.purge(run, started_at)).await?)
     }
 
-    /// Waits until the row may have changed.
-    pub(crate) async fn changed(self, key: &RowKey) {
-        self.table.changed(key).await;
-    }
-
     /// The table's time. Until the table has responded, the time of this process.
     pub(crate) fn now(self) -> Timestamp {
         self.table.now()

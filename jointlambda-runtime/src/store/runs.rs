@@ -1,17 +1,19 @@
 //! The operations on run rows. A write never changes the row of another incarnation.
 
 use bytes::Bytes;
+use futures_util::future::{Either, select};
 
 use super::{
     rows::Rows,
     timers::{Timer, Timers},
 };
 use crate::{
-    backend::{Arrival, ArrivalMode, Arrived, Invocation, NewRow, NewRun, Row, Sent},
+    backend::{Arrival, ArrivalMode, Arrived, Invocation, NewRow, NewRun, Row, Sent, Subscription},
     codec,
     error::Fault,
     id::{RowKey, RunId},
     runtime::actor::Actor,
+    time::Timestamp,
     wire::record::{END, RunRecord},
 };
 
@@ -40,6 +42,29 @@ impl Rows<'_> {
     pub(crate) async fn run_of(self, actor: &Actor) -> Result<Option<Row>, Fault> {
         let row = self.get(&RowKey::run(&actor.run)).await?;
         Ok(row.filter(|row| row.inc == Some(actor.term.started_at)))
+    }
+
+    /// Subscribes to the end of a run. Call it before the read or the start, so that no end in between is missed.
+    pub(crate) fn subscribe(self, run: &RunId) -> Option<Subscription> {
+        self.table.subscribe(&RowKey::run(run))
+    }
+
+    /// Waits until the row of a run may have changed. Returns it if the subscription brings it.
+    pub(crate) async fn changed(self, run: &RunId, subscription: Option<Subscription>) -> Option<Row> {
+        let key = RowKey::run(run);
+        let Some(subscription) = subscription else {
+            self.table.changed(&key).await;
+            return None;
+        };
+        match select(subscription, self.table.changed(&key)).await {
+            Either::Left((row, _)) => row,
+            Either::Right(_) => None,
+        }
+    }
+
+    /// The start time for a run that is created now.
+    pub(crate) fn start_time(self, run: &RunId) -> Timestamp {
+        self.table.start_time(run)
     }
 
     /// Creates the row of a run with the timer of its first check, unless it exists. Returns the existing row.

@@ -56,6 +56,13 @@ pub fn run_mark(run: &RunId) -> Bytes {
     codec::pack(run).slice(..RUN_MARK.len())
 }
 
+/// The first byte of the id of an encoded envelope's run.
+pub fn first_byte_of_run(envelope: &[u8]) -> Option<u8> {
+    let mut mark = envelope.get(RUN_MARK)?;
+    rmp::decode::read_array_len(&mut mark).ok()?;
+    rmp::decode::read_int(&mut mark).ok()
+}
+
 /// A message to a function.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Envelope {
@@ -351,6 +358,7 @@ mod tests {
             let (deployment, run) = (DeploymentId(1 << 32), RunId::derive("w", key));
             let wire = Envelope { deployment, again, run: run.clone(), ..sample() }.encode();
             assert_eq!(wire.slice(RUN_MARK), run_mark(&run));
+            assert_eq!(first_byte_of_run(&wire), u8::from_str_radix(&run.to_string()[..2], 16).ok());
         }
     }
 
