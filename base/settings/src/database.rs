@@ -1,6 +1,9 @@
 //! The address of the database that holds the rows, objects and events of a cloud. It has no password.
 
+use std::fmt;
+
 use jointlambda_providers::{Provider, Storage};
+use serde::{Deserialize as _, Deserializer, de};
 
 use crate::Mistake;
 
@@ -8,6 +11,8 @@ use crate::Mistake;
 const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
 /// The right form, for messages.
 const FORM: &str = "write `postgres://USER@HOST/DATABASE`";
+/// Each process connects to all shards.
+const MOST_SHARDS: usize = 16;
 
 /// The provider whose clouds are databases. In a deployment, any cloud of a workflow can be one.
 pub(crate) fn provider() -> Option<Provider> {
@@ -34,6 +39,69 @@ pub type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
 /// The content of the variable that an address names, if it is set. It may have a password.
 pub fn from_variable(address: &str, variables: Variables<'_>) -> Option<String> {
     variables(variable_in(address)?).filter(|address| !address.is_empty())
+}
+
+/// The URLs in an address: one, or those of several shards with spaces between them.
+pub fn urls(address: &str) -> Vec<&str> {
+    let words: Vec<_> = address.split_whitespace().collect();
+    // One address may have spaces, too: in its password, or as `host=db dbname=runs`.
+    let begins_one = |word: &&str| {
+        let is_scheme = |(scheme, _): (&str, _)| scheme.bytes().all(|byte| byte.is_ascii_alphabetic());
+        word.split_once("://").is_some_and(is_scheme) || variable_in(word).is_some()
+    };
+    if words.iter().skip(1).any(begins_one) { words } else { vec![address] }
+}
+
+/// Like [`urls`], and checks the list. `place` says where it is written.
+///
+/// # Errors
+/// It is too long, has a URL twice, or has something else. The message does not repeat it.
+pub fn shards(address: &str, place: impl Fn() -> String) -> Result<Vec<&str>, Mistake> {
+    let all = urls(address);
+    if all.len() > MOST_SHARDS {
+        return Err(Mistake::new(
+            format!("{} has {} shards", place(), all.len()),
+            format!("list at most {MOST_SHARDS}"),
+        ));
+    }
+    for (at, url) in all.iter().enumerate().filter(|_| all.len() > 1) {
+        let wrong =
+            |why: &str, hint: &str| Err(Mistake::new(format!("shard {} of {} {why}", at + 1, place()), hint));
+        if Url::of(url).is_none() {
+            return wrong("is not a PostgreSQL URL", &format!("{FORM}; or name one variable with all URLs"));
+        }
+        if all[..at].contains(url) {
+            return wrong("is listed twice", "give each shard a database of its own");
+        }
+    }
+    Ok(all)
+}
+
+/// Reads an address, or a list of URLs as one address.
+pub(crate) fn one_or_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    struct Urls;
+
+    impl<'de> de::Visitor<'de> for Urls {
+        type Value = Option<String>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a URL, or a list of URLs")
+        }
+
+        fn visit_unit<E>(self) -> Result<Self::Value, E> {
+            Ok(None)
+        }
+
+        fn visit_str<E>(self, address: &str) -> Result<Self::Value, E> {
+            Ok(Some(address.to_owned()))
+        }
+
+        fn visit_seq<A: de::SeqAccess<'de>>(self, urls: A) -> Result<Self::Value, A::Error> {
+            Ok(Some(Vec::<String>::deserialize(de::value::SeqAccessDeserializer::new(urls))?.join(" ")))
+        }
+    }
+
+    deserializer.deserialize_any(Urls)
 }
 
 /// The parts of a URL of PostgreSQL.
@@ -98,7 +166,7 @@ pub fn in_schema(sql: &str, schema: Option<&str>) -> String {
     })
 }
 
-/// The name of the database in an address. `place` says where the address is written.
+/// The name of the first database in an address. `place` says where the address is written.
 ///
 /// # Errors
 /// The text is not a PostgreSQL URL, or has a password. The message does not repeat it.
@@ -112,11 +180,16 @@ pub(crate) fn name_at(
         let wrong = |why: &str, hint: &str| Mistake::new(format!("{} is `{address}`, {why}", place()), hint);
         let content = from_variable(address, variables).or_else(|| variables(&variable(cloud)));
         let content = content.ok_or_else(|| wrong("which is not set", "set that variable"))?;
-        let url = Url::of(&content).filter(|url| !url.name.is_empty());
+        let url = Url::of(urls(&content)[0]).filter(|url| !url.name.is_empty());
         return url
             .map(|url| url.name.to_owned())
             .ok_or_else(|| wrong("which is not a PostgreSQL URL", FORM));
     }
+    let names = shards(address, &place)?.into_iter().map(|url| name_in(url, cloud, &place));
+    Ok(names.collect::<Result<Vec<_>, _>>()?.swap_remove(0))
+}
+
+fn name_in(address: &str, cloud: &str, place: impl Fn() -> String) -> Result<String, Mistake> {
     // Do not quote the text: it may contain a password.
     let url = Url::of(address);
     let url = url.ok_or_else(|| Mistake::new(format!("{} is not a PostgreSQL URL", place()), FORM))?;
@@ -126,6 +199,9 @@ pub(crate) fn name_at(
             variable(cloud)
         );
         return Err(Mistake::new(format!("{} has a password", place()), hint));
+    }
+    if address.split_whitespace().skip(1).any(|word| word.contains('=')) {
+        return Err(Mistake::new(format!("{} is not a PostgreSQL URL", place()), FORM));
     }
     if url.name.is_empty() || !url.has_host || !address.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Mistake::new(format!("{} is `{}`", place(), address.escape_debug()), FORM));

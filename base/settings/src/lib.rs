@@ -184,7 +184,8 @@ pub struct Section {
     pub bucket: Option<String>,
     /// The address of a PostgreSQL database, without a password, or a variable such as `$DATABASE_URL` that holds one. The database then holds the rows, objects
     /// and events of the cloud. In this deployment the cloud is a server of your own, whatever its provider.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// Several URLs are shards.
+    #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
     /// The address of its services, if it is not the provider's own.
     #[serde(skip_serializing_if = "Option::is_none")]

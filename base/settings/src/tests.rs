@@ -224,6 +224,29 @@ fn a_server_has_a_database_and_every_cloud_can_be_one() {
 }
 
 #[test]
+fn a_list_of_databases_is_checked_without_repeating_a_password() {
+    let of =
+        |list: &[&str]| on_server(&format!("clouds.HOME.database = {list:?}\nclouds.AWS.same_as = \"HOME\""));
+    let first = "postgres://a/runs";
+    assert_eq!(
+        of(&[first, "postgres://b/more"]).unwrap()[0].database(),
+        Some("postgres://a/runs postgres://b/more")
+    );
+    for (list, why) in [
+        (&[][..], "is not a PostgreSQL URL"),
+        (&[first, first], "is listed twice"),
+        (&[first; 17], "has 17 shards"),
+        (&[first, "$OTHER"], "name one variable"),
+        (&[first, "mysql://jl:hunter2@b/runs"], "shard 2 of"),
+        (&[first, "host=b password=hunter2"], "is not a PostgreSQL URL"),
+        (&[first, "postgres://jl:hunter2@b/runs"], "has a password"),
+    ] {
+        let error = of(list).unwrap_err().to_string();
+        assert!(error.contains(why) && !error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
 fn a_password_is_no_setting_and_is_not_repeated() {
     let at = |address: &str| {
         let text = format!("[clouds.HOME]\ndatabase = \"{address}\"\n[clouds.AWS]\nsame_as = \"HOME\"\n");

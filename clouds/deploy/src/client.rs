@@ -17,7 +17,7 @@ pub type Locate = fn(
 ) -> BoxFuture<'static, Result<Option<Vec<CloudSettings>>, StoreError>>;
 
 /// A workflow where it is deployed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Deployed {
     /// The definition, with the placement of the settings.
     pub definition: &'static Definition,

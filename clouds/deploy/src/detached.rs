@@ -2,11 +2,6 @@
 
 use std::{future::pending, panic::resume_unwind};
 
-/// Lets the user function begin first. A function that returns without waiting for anything needs no read.
-pub async fn after_others() {
-    tokio::task::yield_now().await;
-}
-
 /// Makes a request that runs to its end even if the caller stops waiting. HTTP/1 cannot reuse the connection
 /// of a cancelled request, so the next request would have to open a new one.
 pub async fn to_its_end<T: Send + 'static>(request: impl Future<Output = T> + Send + 'static) -> T {
@@ -25,7 +20,7 @@ mod tests {
         atomic::{AtomicBool, Ordering::Relaxed},
     };
 
-    use futures_util::{FutureExt, future::select};
+    use futures_util::FutureExt;
 
     use super::*;
 
@@ -42,16 +37,5 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert!(has_ended.load(Relaxed));
-    }
-
-    #[tokio::test]
-    async fn nothing_is_asked_beside_what_is_there_at_once() {
-        let has_begun = AtomicBool::new(false);
-        let read = std::pin::pin!(async {
-            after_others().await;
-            has_begun.store(true, Relaxed);
-        });
-        select(read, std::future::ready(())).await;
-        assert!(!has_begun.load(Relaxed));
     }
 }

@@ -9,9 +9,9 @@ use tokio_postgres::{
     config::{Host, SslMode, TargetSessionAttrs},
 };
 
-use crate::tls::Files;
+use crate::{shards::identity::Shard, tls::Files};
 use jointlambda_deploy::{CloudSettings, Mistake};
-use jointlambda_settings::database::{OWN_PARAMETERS, SCHEMA_NAME, is_schema, variable, variable_in};
+use jointlambda_settings::database::{OWN_PARAMETERS, SCHEMA_NAME, is_schema, shards, variable, variable_in};
 
 /// How long a connection may take to open.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -23,6 +23,7 @@ const SILENCE: Duration = Duration::from_secs(20);
 pub(crate) struct Address {
     pub(crate) config: Config,
     pub(crate) files: Files,
+    pub(crate) shard: Shard,
     /// The schema, if it is not `jl`.
     pub(crate) schema: Option<String>,
     /// How many connections a process may have, beside those of the queue.
@@ -33,12 +34,12 @@ pub(crate) struct Address {
     pub(crate) has_durable_storage: bool,
 }
 
-/// How to connect, by the settings and the environment.
+/// How to connect to each shard, by the settings and the environment.
 ///
 /// # Errors
 /// The address cannot be read. Or it is from the settings, and allows connections to another machine without
 /// encryption.
-pub(crate) fn of(settings: &CloudSettings) -> Result<Address, Mistake> {
+pub(crate) fn of(settings: &CloudSettings) -> Result<Vec<Address>, Mistake> {
     let (own, written) = (variable(&settings.name), settings.database().unwrap_or_default());
     for name in [Some(&*own), variable_in(written)].into_iter().flatten() {
         if let Some(address) = env::var(name).ok().filter(|address| !address.is_empty()) {
@@ -49,21 +50,29 @@ pub(crate) fn of(settings: &CloudSettings) -> Result<Address, Mistake> {
 }
 
 /// The address of a cloud that is written in the settings.
-fn of_settings(address: &str, cloud: &str) -> Result<Address, Mistake> {
+fn of_settings(address: &str, cloud: &str) -> Result<Vec<Address>, Mistake> {
     let place = format!("`database` of the cloud `{cloud}`");
-    let address = trusted(address, &place)?;
+    let all = trusted(address, &place)?;
     // A pull request may change the settings. Check what the driver has read: a text can say it in many ways.
-    if address.config.get_ssl_mode() != SslMode::Require && !stays_here(&address.config) {
+    if all.iter().any(|one| one.config.get_ssl_mode() != SslMode::Require && !stays_here(&one.config)) {
         return Err(Mistake::new(
             format!("{place} allows connections to another machine without encryption"),
             format!("remove `sslmode`; in a network of your own, {} may hold such a URL", variable(cloud)),
         ));
     }
-    Ok(address)
+    Ok(all)
 }
 
 /// An address that comes from where secrets are kept, and so may turn encryption off. `place` is for messages.
-pub(crate) fn trusted(address: &str, place: &str) -> Result<Address, Mistake> {
+pub(crate) fn trusted(address: &str, place: &str) -> Result<Vec<Address>, Mistake> {
+    let all = shards(address, || place.to_owned())?;
+    let one = |(index, address): (usize, &&str)| {
+        Ok(Address { shard: Shard { index, of: all.len() }, ..with_environment(address, place)? })
+    };
+    all.iter().enumerate().map(one).collect()
+}
+
+fn with_environment(address: &str, place: &str) -> Result<Address, Mistake> {
     let mut address =
         read(address).map_err(|why| Mistake::new(format!("{place} is not a PostgreSQL URL"), why))?;
     let config = &mut address.config;
@@ -126,6 +135,7 @@ fn read(address: &str) -> Result<Address, String> {
     Ok(Address {
         config,
         files,
+        shard: Shard::ONLY,
         schema,
         connection_limit: limit.map(|limit| limit.get().into()),
         is_pooled: flag("pgbouncer")?,
@@ -257,7 +267,7 @@ mod tests {
     fn mode(address: &str, given: Option<&str>) -> Result<SslMode, Mistake> {
         let address =
             given.map_or_else(|| of_settings(address, "HOME"), |given| trusted(given, "the environment"));
-        address.map(|address| address.config.get_ssl_mode())
+        address.map(|all| all[0].config.get_ssl_mode())
     }
 
     #[test]

@@ -34,9 +34,9 @@ const DISCARD: &str = "\
 with of_run as materialized (
     select id from jl.events where starts_with(function, $1::text) and substring(envelope, $2::int4, $3::int4) = $4::bytea),
 free as materialized (
-    select id from jl.events where id in (select id from of_run) and not (leased and visible_at > now())
+    select id from jl.events where id = any(array(select id from of_run)) and not (leased and visible_at > now())
     for update skip locked),
-gone as (delete from jl.events where id in (select id from free))
+gone as (delete from jl.events where id = any(array(select id from free)))
 select (select count(*) from of_run) > (select count(*) from free)";
 
 type Marks = HashSet<Vec<u8>>;

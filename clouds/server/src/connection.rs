@@ -31,6 +31,17 @@ select (extract(epoch from clock_timestamp()) * 1000)::int8 as ms, pg_is_in_reco
 /// Ends a statement whose caller has already left.
 const LOCK_TIMEOUT: &str = "9s";
 
+/// Keeps plans, and keeps them on the indexes. Planning a read takes three times as long as the read. And a plan that
+/// was made for an empty queue would scan all of a full one.
+const PLANS: [&str; 6] = [
+    "plan_cache_mode=force_generic_plan",
+    "enable_seqscan=off",
+    "enable_bitmapscan=off",
+    "enable_hashjoin=off",
+    "enable_mergejoin=off",
+    "jit=off",
+];
+
 /// What a commit waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Commits {
@@ -54,6 +65,8 @@ impl Commits {
 pub(crate) struct Connector {
     pub(crate) address: Address,
     pub(crate) time: TableClock,
+    /// Set once the database is known to be the shard that the address says.
+    pub(crate) is_its_shard: OnceLock<()>,
     tls: OnceLock<Result<Tls, String>>,
     is_pooled: AtomicBool,
     is_unicode: AtomicBool,
@@ -65,6 +78,7 @@ impl Connector {
         Connector {
             address,
             time: TableClock::default(),
+            is_its_shard: OnceLock::new(),
             tls: OnceLock::new(),
             is_pooled,
             is_unicode: false.into(),
@@ -96,8 +110,8 @@ impl Connector {
         // With a stricter isolation level, arrivals at the same row would make each other fail.
         let begin = (!has_settings).then(|| {
             format!(
-                "begin isolation level read committed; set local synchronous_commit = {}; set local lock_timeout = '{LOCK_TIMEOUT}'",
-                commits.setting()
+                "begin isolation level read committed; set local synchronous_commit = {}; set local lock_timeout = '{LOCK_TIMEOUT}'; set local {}",
+                commits.setting(), PLANS.join("; set local ")
             )
         });
         Ok(Connection { client, schema: self.address.schema.clone(), begin, prepared: HashMap::new() })
@@ -123,7 +137,8 @@ impl Connector {
         let mut config = self.address.config.clone();
         let options = format!(
             "{given} -c default_transaction_isolation=read\\ committed -c synchronous_commit={commits} \
-             -c lock_timeout={LOCK_TIMEOUT} -c client_min_messages=warning -c jointlambda.commits={commits}",
+             -c lock_timeout={LOCK_TIMEOUT} -c client_min_messages=warning -c jointlambda.commits={commits} -c {plans}",
+            plans = PLANS.join(" -c "),
             given = config.get_options().unwrap_or_default(),
             commits = commits.setting(),
         );
@@ -202,16 +217,18 @@ impl Connection {
 
 /// The type of a statement's parameter, from its cast. The driver refuses a value whose type is unknown.
 fn type_of(text: &str, number: usize) -> Type {
-    const TYPES: [(&str, Type); 9] = [
+    const TYPES: [(&str, Type); 11] = [
         ("bool[]", Type::BOOL_ARRAY),
         ("bool", Type::BOOL),
         ("bytea[]", Type::BYTEA_ARRAY),
         ("bytea", Type::BYTEA),
+        ("int4[]", Type::INT4_ARRAY),
         ("int4", Type::INT4),
         ("int8[]", Type::INT8_ARRAY),
         ("int8", Type::INT8),
         ("text[]", Type::TEXT_ARRAY),
         ("text", Type::TEXT),
+        ("timestamptz[]", Type::TIMESTAMPTZ_ARRAY),
     ];
     let cast = text.split_once(&format!("${number}::")).map_or("", |(_, cast)| cast);
     TYPES.into_iter().find(|(name, _)| cast.starts_with(name)).map_or(Type::UNKNOWN, |(_, found)| found)

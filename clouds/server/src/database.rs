@@ -1,17 +1,18 @@
-//! What all clients and workers of a process share for one database: connections, and the room for events.
+//! What all clients and workers of a process share for one database: connections, groups, and the room for events.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{Arc, Mutex, Weak},
 };
-
-use tokio::sync::Notify;
 
 use crate::{
     address::Address,
     connection::{Commits, Connector},
+    group::Groups,
+    inbox::Inbox,
     lock,
     pool::Pool,
+    table::{Reads, Waiters},
     workers::{Capacity, is_child},
 };
 use jointlambda_deploy::{Names, SWEEPER};
@@ -31,15 +32,25 @@ pub(crate) struct Database {
     /// For leases. They have connections of their own, so that busy functions cannot delay them.
     pub(crate) quick: Arc<Pool>,
     pub(crate) capacity: Arc<Capacity>,
+    pub(crate) groups: Groups,
+    pub(crate) reads: Reads,
+    /// The functions that are known to be registered. None is ever removed.
+    pub(crate) registered: Mutex<HashSet<String>>,
     /// The largest number of connections that was asked for.
     asked: Mutex<usize>,
-    /// For each deployment: notified when this process has sent an event.
-    sent: Mutex<HashMap<String, Arc<Notify>>>,
+    /// By deployment.
+    inboxes: Mutex<HashMap<String, Arc<Inbox>>>,
+    /// By stage.
+    waiters: Mutex<HashMap<Option<String>, Arc<Waiters>>>,
 }
 
 impl Database {
-    /// The database at an address. It does not connect yet.
-    pub(crate) fn at(address: Address, connections: Option<usize>) -> Arc<Self> {
+    /// The databases at some addresses. They do not connect yet.
+    pub(crate) fn all(addresses: Vec<Address>, connections: Option<usize>) -> Vec<Arc<Self>> {
+        addresses.into_iter().map(|address| Database::at(address, connections)).collect()
+    }
+
+    fn at(address: Address, connections: Option<usize>) -> Arc<Self> {
         // A child process handles one event.
         let fixed = if is_child() { Some(1) } else { address.connection_limit };
         let mut open = lock(&OPEN);
@@ -47,12 +58,17 @@ impl Database {
         let known = open.iter().filter_map(Weak::upgrade).find(|database| *database.address() == address);
         let database = known.unwrap_or_else(|| {
             let connector = Arc::new(Connector::new(address));
+            let pool = Pool::new(connector.clone(), Commits::Safe, fixed.unwrap_or(CONNECTIONS));
             let database = Arc::new(Database {
-                pool: Pool::new(connector.clone(), Commits::Safe, fixed.unwrap_or(CONNECTIONS)),
+                groups: Groups::new(pool.clone()),
+                reads: Reads::new(pool.clone()),
+                pool,
                 quick: Pool::new(connector, Commits::Quick, OF_QUEUE),
                 capacity: Arc::default(),
                 asked: Mutex::default(),
-                sent: Mutex::default(),
+                registered: Mutex::default(),
+                inboxes: Mutex::default(),
+                waiters: Mutex::default(),
             });
             open.push(Arc::downgrade(&database));
             database
@@ -69,8 +85,11 @@ impl Database {
         &self.pool.connector.address
     }
 
-    /// What wakes this process's workers of a deployment.
-    pub(crate) fn sent(&self, names: &Names) -> Arc<Notify> {
-        lock(&self.sent).entry(names.of(SWEEPER)).or_default().clone()
+    pub(crate) fn inbox(&self, names: &Names) -> Arc<Inbox> {
+        lock(&self.inboxes).entry(names.of(SWEEPER)).or_default().clone()
+    }
+
+    pub(crate) fn waiters(&self, names: &Names) -> Arc<Waiters> {
+        lock(&self.waiters).entry(names.stage().map(str::to_owned)).or_default().clone()
     }
 }

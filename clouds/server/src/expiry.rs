@@ -6,34 +6,39 @@ use crate::pool::{Pool, values};
 use jointlambda_runtime::backend::StoreError;
 
 /// How many rows one statement removes. More would make other statements wait.
-const AT_ONCE: usize = 1_000;
-/// How many statements one removal runs at most. The next removal continues.
-const ROUNDS: usize = 100;
+const AT_ONCE: i64 = 5_000;
 
-/// Check the expiry again: a row may have been written anew since it was found.
+/// Several processes each remove other rows. The lock also checks the expiry again, in case the row was replaced.
 const ROWS: &str = "\
-with now as materialized (select (extract(epoch from clock_timestamp()) * 1000)::int8 as ms)
-delete from jl.rows using now
-where key = any(array(select key from jl.rows, now where expires_at <= now.ms and expires_at > 0
-                      order by expires_at limit $1::int8))
-  and expires_at <= now.ms and expires_at > 0
-returning 1";
-/// An object does not say which workflow it belongs to, so the longest time of all functions counts.
+with gone as (
+    delete from jl.rows where ctid = any(array(
+        select ctid from jl.rows where expires_at between greatest($2::int8, 1) and (extract(epoch from now()) * 1000)::int8
+        order by expires_at limit $1::int8 for update skip locked))
+    returning expires_at)
+select count(*), max(expires_at) from gone";
+/// An object does not say which workflow it belongs to, so the longest time of all functions counts. A lock
+/// would need the permission to update objects.
 const OBJECTS: &str = "\
-delete from jl.objects
-where key = any(array(select key from jl.objects
-                      where put_at <= now() - (select max(objects_ms) from jl.functions) * interval '1 ms'
-                      order by put_at limit $1::int8))
-returning 1";
+with gone as (
+    delete from jl.objects where ctid = any(array(
+        select ctid from jl.objects
+        where put_at between to_timestamp($2::int8) and now() - (select max(objects_ms) from jl.functions) * interval '1 ms'
+        order by put_at limit $1::int8))
+    returning put_at)
+select count(*), floor(extract(epoch from max(put_at)))::int8 as max from gone";
 
-/// Removes expired rows, and objects that are older than any run in this database may need.
+/// Removes all expired rows, and the objects that are older than any run in this database may need.
 pub(crate) async fn remove_expired(pool: &Arc<Pool>) -> Result<(), StoreError> {
-    for _ in 0..ROUNDS {
-        let rows = pool.ask(ROWS, values![AT_ONCE as i64]).await?.len();
-        let objects = pool.ask(OBJECTS, values![AT_ONCE as i64]).await?.len();
-        if rows < AT_ONCE && objects < AT_ONCE {
-            break;
-        }
+    futures_util::try_join!(remove(pool, ROWS), remove(pool, OBJECTS)).map(drop)
+}
+
+/// Each statement begins where the last one ended, because removed rows stay in the index until a vacuum.
+async fn remove(pool: &Arc<Pool>, statement: &'static str) -> Result<(), StoreError> {
+    let mut from = 0_i64;
+    while let [gone] = &pool.ask(statement, values![AT_ONCE, from]).await?[..]
+        && gone.get::<_, i64>("count") == AT_ONCE
+    {
+        from = gone.get("max");
     }
     Ok(())
 }

@@ -4,13 +4,14 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tokio::sync::Notify;
 
 use crate::{
     backlog::{self, Queued},
-    coalescer::Coalescer,
+    coalescer::{Bounds, Coalescer},
     database::Database,
-    error, metrics,
+    error,
+    inbox::Inbox,
+    metrics,
     pool::{Blob, Pool, values},
 };
 use jointlambda_deploy::{Names, SWEEPER};
@@ -21,10 +22,8 @@ use jointlambda_runtime::{
 };
 
 const LIMIT: usize = Provider::SERVER.limits().async_payload_bytes;
-/// How many events one statement sends.
-const MOST: usize = 64;
-/// How many statements run at the same time. Commits of several connections share one disk write.
-const LANES: usize = 4;
+/// Commits of several connections share one disk write.
+const BOUNDS: Bounds = Bounds { items: 64, lanes: 2 };
 /// A wait gets its event this long before its end. Several sweeps come in that time, so one of them sends it. And a
 /// wait that is answered early leaves no event in the queue for days.
 const WAKES_WITHIN: Duration = Duration::from_secs(3 * 60);
@@ -58,21 +57,17 @@ struct Event {
 /// Sends events to the functions of a database.
 pub(crate) struct Functions {
     names: Names,
-    lanes: Coalescer<usize, Event, Invoked>,
-    /// Notified when there is an event that this process can take.
-    sent: Arc<Notify>,
+    lanes: Coalescer<(), Event, Invoked>,
+    inbox: Arc<Inbox>,
     database: Arc<Database>,
     queued: Queued,
 }
 
 impl Functions {
     pub(crate) fn new(database: Arc<Database>, names: Names) -> Self {
-        let of_all = database.pool.clone();
-        let lanes = Coalescer::new(MOST, move |_, events| {
-            let pool = of_all.clone();
-            Box::pin(async move { send(&pool, events).await })
-        });
-        Functions { sent: database.sent(&names), names, lanes, database, queued: Queued::default() }
+        let pool = database.pool.clone();
+        let lanes = Coalescer::new(BOUNDS, move |(), events| send(pool.clone(), events));
+        Functions { inbox: database.inbox(&names), names, lanes, database, queued: Queued::default() }
     }
 
     async fn send(&self, function: &str, envelope: Bytes, delay: Duration, deferral: Duration) -> Invoked {
@@ -81,10 +76,9 @@ impl Functions {
             return Invoked::Rejected(format!("an envelope of {bytes} bytes is over the limit of {LIMIT}"));
         }
         let event = Event { function: self.names.of(function), envelope, delay, deferral };
-        let answer = self.lanes.ask(fastrand::usize(..LANES), event).await;
-        let answer = answer.unwrap_or_else(|| Invoked::Unknown("the invocation was abandoned".to_owned()));
+        let answer = self.lanes.ask((), event).await.unwrap_or_else(error::invoked);
         if answer == Invoked::Accepted && delay.is_zero() {
-            self.sent.notify_one();
+            self.inbox.sent.notify_one();
         }
         answer
     }
@@ -131,7 +125,7 @@ impl backend::Functions for Functions {
     }
 }
 
-async fn send(pool: &Arc<Pool>, events: Vec<Event>) -> Vec<Invoked> {
+async fn send(pool: Arc<Pool>, events: Vec<Event>) -> Vec<Invoked> {
     let count = events.len();
     let bytes = events.iter().map(|event| event.envelope.len()).sum();
     let functions: Vec<_> = events.iter().map(|event| event.function.clone()).collect();

@@ -32,6 +32,8 @@ mod database;
 mod error;
 mod expiry;
 mod functions;
+mod group;
+mod inbox;
 mod metrics;
 mod objects;
 mod owner;
@@ -41,6 +43,7 @@ mod queue;
 mod renamed;
 mod schema;
 pub mod serve;
+mod shards;
 mod stage;
 mod table;
 mod tls;
@@ -56,7 +59,7 @@ pub use self::{
     address::{is_address, is_password_file},
     tls::is_certificate,
 };
-use self::{database::Database, stage::Stage};
+use self::{database::Database, shards::Sharded, stage::Stage};
 pub use self::{
     schema::{DatabaseError, Durability, SCHEMA},
     workers::{Ended, Served, Settings, StartError, Workers},
@@ -66,7 +69,7 @@ use jointlambda_deploy::{
     logs::{Lines, Wanted},
 };
 use jointlambda_providers::Provider;
-use jointlambda_runtime::backend::Backend;
+use jointlambda_runtime::backend::{Backend, Functions, Objects, Table};
 
 /// The functions with which a program uses a server.
 pub const PLATFORM: Platform =
@@ -87,7 +90,7 @@ fn no_logs(
 /// # Errors
 /// The address of its database cannot be read, or only the environment may have it.
 pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, SettingsError> {
-    Ok(Connected::to(Database::at(address::of(settings)?, None), settings, names).backend)
+    Ok(Connected::to(Database::all(address::of(settings)?, None), None, settings, names).backend)
 }
 
 /// A server's backend, and the connections that workers need.
@@ -95,6 +98,8 @@ pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, Settin
 pub struct Connected {
     /// The backend for the runtime.
     pub backend: Backend,
+    shards: Vec<Arc<Database>>,
+    /// The shard whose events workers take.
     database: Arc<Database>,
     stage: Arc<Stage>,
 }
@@ -105,20 +110,28 @@ impl Connected {
     /// # Errors
     /// The address of its database cannot be read, or only the environment may have it.
     pub fn with(settings: &CloudSettings, names: Names, connections: usize) -> Result<Self, SettingsError> {
-        Ok(Connected::to(Database::at(address::of(settings)?, Some(connections)), settings, names))
+        Ok(Connected::to(Database::all(address::of(settings)?, Some(connections)), None, settings, names))
     }
 
-    fn to(database: Arc<Database>, settings: &CloudSettings, names: Names) -> Self {
-        let stage = Stage::new(database.pool.clone(), names.clone());
-        let backend = Backend {
-            name: settings.name.as_str().into(),
-            provider: Provider::SERVER,
-            functions: Arc::new(functions::Functions::new(database.clone(), names.clone())),
-            table: Arc::new(table::Table::new(stage.clone(), database.sent(&names), names)),
-            objects: Arc::new(objects::Objects(stage.clone())),
-            place: settings.place().into(),
-        };
-        Connected { backend, database, stage }
+    /// `served` is the shard of workers, and `None` for a client.
+    fn to(shards: Vec<Arc<Database>>, served: Option<usize>, settings: &CloudSettings, names: Names) -> Self {
+        let stages: Vec<_> = shards.iter().map(|one| Stage::new(one.pool.clone(), names.clone())).collect();
+        let functions = |at: usize| functions::Functions::new(shards[at].clone(), names.clone());
+        let table = |at: usize| table::Table::new(shards[at].clone(), stages[at].clone(), names.clone());
+        let objects = |at: usize| objects::Objects(stages[at].clone());
+        let (functions, table, objects): (Arc<dyn Functions>, Arc<dyn Table>, Arc<dyn Objects>) =
+            match shards.len() {
+                1 => (Arc::new(functions(0)), Arc::new(table(0)), Arc::new(objects(0))),
+                count => (
+                    Sharded::new(count, served, functions),
+                    Sharded::new(count, served, table),
+                    Sharded::new(count, served, objects),
+                ),
+            };
+        let (name, place) = (settings.name.as_str().into(), settings.place().into());
+        let backend = Backend { name, provider: Provider::SERVER, functions, table, objects, place };
+        let own = served.unwrap_or(0);
+        Connected { backend, database: shards[own].clone(), stage: stages[own].clone(), shards }
     }
 }
 

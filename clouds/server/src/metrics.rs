@@ -3,8 +3,10 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, LazyLock},
+    time::Duration,
 };
 
+use futures_util::future::join_all;
 use prometheus_client::{
     encoding::text::encode,
     metrics::{
@@ -15,14 +17,18 @@ use prometheus_client::{
     },
     registry::{Registry, Unit},
 };
+use tokio::time::timeout;
 
-use crate::{database::Database, pool::values, presence, stage::Stage};
+use crate::{database::Database, error::StatementError, pool::values, presence, stage::Stage};
 use jointlambda_runtime::{
     backend::{Measured, StoreError},
     id::DeploymentId,
 };
 
 pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// Prometheus waits 10 s by default.
+const READ_WITHIN: Duration = Duration::from_secs(8);
 
 const QUEUES: &str = "\
 select name, count(e.id) as depth, coalesce(extract(epoch from now() - min(case when e.attempt + e.lost = 0 then e.due_at else e.visible_at end)), 0)::int8 as age_s
@@ -83,14 +89,15 @@ pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
         Unit::Seconds,
         COUNTED.durations.clone(),
     );
-    let mut read = Read::default();
-    for (at, Subject { database, .. }) in subjects.iter().enumerate() {
-        let is_there = |subject: &&Subject| Arc::ptr_eq(&subject.database, database);
-        if !subjects[..at].iter().any(is_there) {
-            let there: Vec<_> = subjects.iter().copied().filter(is_there).collect();
-            if let Err(error) = read.add(database, &there).await {
-                tracing::warn!(why = %error, "failed to read metrics from the database");
-            }
+    let (read, mut by_database) = (Read::default(), BTreeMap::<_, Vec<_>>::new());
+    for &subject in subjects {
+        by_database.entry(Arc::as_ptr(&subject.database).addr()).or_default().push(subject);
+    }
+    let each: Vec<_> =
+        by_database.values().map(|there| timeout(READ_WITHIN, read.add(&there[0].database, there))).collect();
+    for added in join_all(each).await {
+        if let Err(error) = added.unwrap_or_else(|_| Err(StatementError::Silent.into())) {
+            tracing::warn!(why = %error, "failed to read metrics from the database");
         }
     }
     registry.register("queue_depth", "Events that are due, and that no worker has taken", read.depth);
@@ -116,7 +123,7 @@ struct Read {
 }
 
 impl Read {
-    async fn add(&mut self, database: &Database, subjects: &[&Subject]) -> Result<(), StoreError> {
+    async fn add(&self, database: &Database, subjects: &[&Subject]) -> Result<(), StoreError> {
         for (busy, idle) in [database.pool.connections(), database.quick.connections()] {
             for (state, count) in [("busy", busy), ("idle", idle)] {
                 self.connections.get_or_create(&vec![("state", state.to_owned())]).inc_by(count as i64);
@@ -144,7 +151,7 @@ impl Read {
         Ok(())
     }
 
-    async fn add_open_runs(&mut self, stage: &Stage, subjects: &[&Subject]) -> Result<(), StoreError> {
+    async fn add_open_runs(&self, stage: &Stage, subjects: &[&Subject]) -> Result<(), StoreError> {
         for id in presence::deployments(stage).await? {
             let workflow = subjects
                 .iter()

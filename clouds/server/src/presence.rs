@@ -31,7 +31,7 @@ select part from parts where part is not null";
 
 const HAS_WORKERS: &str = "\
 select from jl.rows where key > $1::text || '/' and key < $1::text || '0'
-    and expires_at > (extract(epoch from now()) * 1000)::int8 limit 1";
+    and expires_at + 0 > (extract(epoch from now()) * 1000)::int8 limit 1";
 
 /// Slot 0 holds the end of a run.
 const OPEN_RUNS: &str = "\

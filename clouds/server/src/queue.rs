@@ -4,10 +4,14 @@
 //! No write here waits for the disk. In the worst case, a crash of the server loses a lease or the removal of
 //! an event. Then the event is delivered once more.
 
+mod cursors;
+
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
+pub(crate) use self::cursors::Cursors;
 use crate::pool::{Pool, values};
 use jointlambda_runtime::{
     backend::StoreError,
@@ -25,25 +29,38 @@ macro_rules! deferred {
 /// Reads the index once for each function: one read for all of them would have to sort the backlog. `now()` limits
 /// what the index returns; `clock_timestamp()` would not. Deferred events are read only if the others leave room.
 /// If an event was still leased, its process has died.
+///
+/// `$4` has the cursor of each function, and rows without an id have the next ones. They stay a little behind, for events
+/// whose commit is in flight. `$5` skips the entries that leases have left before the deferred events.
 const TAKE: &str = concat!(
     "\
-with due as materialized (
-    select e.id from unnest($1::text[]) f(name) cross join lateral (
-        select id from jl.events where function = f.name and visible_at <= now()
+with f as materialized (select unnest($1::text[]) as name, unnest($4::timestamptz[]) as since),
+due as materialized (
+    select f.name, e.* from f cross join lateral (
+        select id, visible_at from jl.events where function = f.name and visible_at between f.since and now()
         order by visible_at limit $2::int8 for update skip locked) e
     limit $2::int8),
 deferred as materialized (
-    select e.id from unnest($1::text[]) f(name) cross join lateral (
-        select id from jl.events where function = f.name and ",
+    select e.id from f cross join lateral (
+        select id from jl.events where function = f.name and visible_at > now() + $5::int8 * interval '1 ms' and ",
     deferred!(),
     "
         order by visible_at limit $2::int8 for update skip locked) e
-    limit $2::int8 - (select count(*) from due))
-update jl.events e set leased = true, lost = e.lost + e.leased::int4, visible_at = now() + $3::int8 * interval '1 ms'
-where e.id = any(array(select id from due union all select id from deferred))
-returning e.id, e.function, e.envelope, e.attempt, e.lost, e.cause, e.why,
-    greatest(extract(epoch from now() - e.due_at) * 1000, 0)::int8 as age_ms"
+    limit $2::int8 - (select count(*) from due)),
+taken as (
+    update jl.events e set leased = true, lost = e.lost + e.leased::int4, visible_at = now() + $3::int8 * interval '1 ms'
+    where e.id = any(array(select id from due union all select id from deferred))
+    returning e.id, e.function, e.envelope, e.attempt, e.lost, e.cause, e.why,
+        greatest(extract(epoch from now() - e.due_at) * 1000, 0)::int8 as age_ms)
+select *, null::timestamptz as since from taken
+union all
+select null, name, null, null, null, null, null, null, least(now() - interval '250 ms',
+    case when (select count(*) from due) = $2::int8 then coalesce((select max(visible_at) from due where name = f.name), since) end)
+from f"
 );
+
+/// Events are deferred for at least twice as long.
+const LONGEST_SKIP: Duration = Duration::from_secs(5 * 60);
 
 const WAITS: &str = concat!(
     "\
@@ -67,7 +84,7 @@ const LET_GO: &str =
     "update jl.events set leased = false, visible_at = now() where id = any($1::int8[]) and leased";
 
 /// An event that this process has leased.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Event {
     pub(crate) id: i64,
     /// The function's name in the database.
@@ -81,6 +98,8 @@ pub(crate) struct Event {
     pub(crate) given_up: Option<GivenUp>,
     /// How long it has been due.
     pub(crate) age: Duration,
+    /// When this process committed it, if it was not taken from the queue.
+    pub(crate) handed_off_at: Option<Instant>,
 }
 
 /// What to do with an event after its delivery.
@@ -109,8 +128,23 @@ pub(crate) struct Queue {
 impl Queue {
     /// Takes at most `most` events of these functions. Events of the functions that come first in the list
     /// are taken first.
-    pub(crate) async fn take(&self, functions: Vec<String>, most: usize) -> Result<Vec<Event>, StoreError> {
-        let rows = self.pool.ask(TAKE, values![functions, most as i64, ms(self.lease)]).await?;
+    pub(crate) async fn take(
+        &self,
+        functions: Vec<String>,
+        most: usize,
+        cursors: &mut Cursors,
+    ) -> Result<Vec<Event>, StoreError> {
+        let (began, is_rewound) = (Instant::now(), cursors.is_rewind_due());
+        let skip = if is_rewound { Duration::ZERO } else { self.lease.min(LONGEST_SKIP) };
+        let since: Vec<_> = functions.iter().map(|function| cursors.of(function, is_rewound)).collect();
+        let rows =
+            self.pool.ask(TAKE, values![functions, most as i64, ms(self.lease), since, ms(skip)]).await;
+        if is_rewound {
+            cursors.rewound(began.elapsed(), rows.is_ok());
+        }
+        let (next, rows): (Vec<_>, Vec<_>) =
+            rows?.into_iter().partition(|row| row.get::<_, Option<i64>>("id").is_none());
+        next.iter().for_each(|row| cursors.set(row.get("function"), row.get("since")));
         let events = rows.into_iter().map(|row| {
             let attempt = row.get::<_, i32>("attempt").max(0) as u32;
             let cause: Option<&str> = row.get("cause");
@@ -127,6 +161,7 @@ impl Queue {
                 lost: row.get::<_, i32>("lost").max(0) as u32,
                 given_up,
                 age: Duration::from_millis(row.get::<_, i64>("age_ms").max(0) as u64),
+                handed_off_at: None,
             }
         });
         Ok(events.collect())

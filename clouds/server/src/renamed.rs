@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select_ok};
 
 use crate::{
     address,
@@ -29,9 +29,9 @@ pub(crate) fn locate(
 ) -> BoxFuture<'static, Result<Option<Vec<CloudSettings>>, StoreError>> {
     Box::pin(async move {
         let address = address::of(&clouds[usize::from(definition.home)]);
-        let database =
-            Database::at(address.map_err(|mistake| StoreError::Denied(mistake.to_string()))?, None);
-        find(&database.pool, definition, &clouds).await
+        let shards = Database::all(address.map_err(|mistake| StoreError::Denied(mistake.to_string()))?, None);
+        // Each shard has the name.
+        Ok(select_ok(shards.iter().map(|one| Box::pin(find(&one.pool, definition, &clouds)))).await?.0)
     })
 }
 

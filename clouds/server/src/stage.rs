@@ -8,7 +8,10 @@ use std::sync::Arc;
 
 use tokio::sync::OnceCell;
 
-use crate::pool::{Pool, values};
+use crate::{
+    pool::{Pool, values},
+    shards::identity,
+};
 use jointlambda_deploy::Names;
 use jointlambda_runtime::backend::StoreError;
 
@@ -35,6 +38,8 @@ impl Stage {
 
     /// What its keys begin with. Without a stage that is nothing.
     pub(crate) async fn prefix(&self) -> Result<&str, StoreError> {
+        // Every access to a row or an object comes through here.
+        identity::check(&self.pool).await?;
         let Some(stage) = self.names.stage() else { return Ok("") };
         let read = async || {
             let values = values![self.names.family().to_owned(), format!("{stage}:").into_bytes()];

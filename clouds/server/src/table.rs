@@ -1,37 +1,44 @@
-//! Rows in PostgreSQL. Each operation is one statement. If the condition of a write is not met, a second
-//! statement reads the row. That is safe, because rows are not removed before they expire.
+//! Rows in PostgreSQL. A write goes with a group (`group.rs`), or else is one statement. If the condition of that
+//! is not met, a second statement reads the row. That is safe, because rows are not removed before they expire.
 
 mod arrivals;
+mod create;
+mod reads;
 mod statements;
 mod waiters;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use bytes::Bytes;
-use tokio::sync::Notify;
 use tokio_postgres::Row as Stored;
 
+use self::{arrivals::Arrivals, reads::Found};
+pub(crate) use self::{reads::Reads, waiters::Waiters};
 use crate::{
-    pool::{Blob, Pool, values},
+    database::Database,
+    inbox::Inbox,
+    pool::{Pool, values},
     presence,
     stage::Stage,
 };
-use arrivals::Arrivals;
-use jointlambda_deploy::{Names, batch_get, detached, poll_backoff::PollBackoff};
+use jointlambda_deploy::{Names, batch_get, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent, StoreError,
-        Timestamp,
+        Subscription, Timestamp,
     },
     id::{DeploymentId, Incarnation, RowKey, RunId},
 };
 
 /// Sorts after every key with a given prefix. Keys are ASCII, and so is this: every encoding has it.
 pub(crate) const LAST: char = '\x7f';
-const LIMIT: usize = Provider::SERVER.limits().row_bytes;
+/// The bytes that a slot takes besides its value.
+pub(crate) const SLOT_BYTES: usize = 8;
+pub(crate) const LIMIT: usize = Provider::SERVER.limits().row_bytes;
 const LARGEST_EVENT: usize = Provider::SERVER.limits().async_payload_bytes;
+/// The shortest wait between polls of a run while this process accepts hand-offs. Its runs then mostly end here.
+const RARE_POLLS: Duration = Duration::from_millis(50);
 
 /// The rows of a stage.
 pub(crate) struct Table {
@@ -41,21 +48,37 @@ pub(crate) struct Table {
     polls: PollBackoff,
     /// The functions' names in the database, for events that are sent together with a row.
     names: Names,
-    /// Notified when such an event was sent.
-    sent: Arc<Notify>,
+    database: Arc<Database>,
+    inbox: Arc<Inbox>,
+    waiters: Arc<Waiters>,
 }
 
 impl Table {
-    pub(crate) fn new(stage: Arc<Stage>, sent: Arc<Notify>, names: Names) -> Self {
-        let pool = stage.pool.clone();
+    pub(crate) fn new(database: Arc<Database>, stage: Arc<Stage>, names: Names) -> Self {
         Table {
             stage,
-            arrivals: Arrivals::new(pool.clone()),
-            pool,
+            pool: database.pool.clone(),
+            arrivals: Arrivals::new(database.clone()),
             polls: PollBackoff::default(),
+            inbox: database.inbox(&names),
+            waiters: database.waiters(&names),
             names,
-            sent,
+            database,
         }
+    }
+
+    /// Like [`due`](backend::Table::due), with the time of each row.
+    pub(crate) async fn due_at(
+        &self,
+        part: IndexPart,
+        now: Timestamp,
+        limit: usize,
+    ) -> Result<Vec<(i64, RowKey)>, StoreError> {
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        let prefix = self.stage.prefix().await?;
+        let rows =
+            self.pool.ask(statements::DUE, values![format!("{prefix}{part}"), signed(now), limit]).await?;
+        Ok(rows.iter().map(|row| (row.get("check_at"), key_of(row, prefix))).collect())
     }
 
     async fn stored(&self, key: &RowKey) -> Result<RowKey, StoreError> {
@@ -77,11 +100,7 @@ impl backend::Table for Table {
     ) -> Result<(Created, Sent), StoreError> {
         // An envelope that is too large is sent separately, so that its own error says so.
         let are_taken = invocations.iter().all(|one| one.envelope.len() <= LARGEST_EVENT);
-        let created = self.create_with(key, row, if are_taken { invocations } else { &[] }).await?;
-        if created.1 == Sent::Yes {
-            self.sent.notify_one();
-        }
-        Ok(created)
+        self.create_with(key, row, if are_taken { invocations } else { &[] }).await
     }
 
     fn invokes(&self) -> bool {
@@ -89,8 +108,7 @@ impl backend::Table for Table {
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        detached::after_others().await;
-        Ok(find(&self.pool, &self.stored(key).await?).await?.map(|found| found.row))
+        Ok(self.database.reads.find(&self.stored(key).await?).await?.map(|found| found.row))
     }
 
     async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
@@ -105,15 +123,16 @@ impl backend::Table for Table {
     }
 
     async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError> {
-        self.arrivals.arrive(&self.stored(key).await?, arrival).await.inspect(|_| waiters::wake(key))
+        let is_at_run = arrival.incarnation().is_some();
+        let arrived = self.arrivals.arrive(&self.stored(key).await?, arrival).await?;
+        if is_at_run && arrived.fresh {
+            self.waiters.wake(key, arrived.row.as_ref());
+        }
+        Ok(arrived)
     }
 
     async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError> {
-        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        let prefix = self.stage.prefix().await?;
-        let rows =
-            self.pool.ask(statements::DUE, values![format!("{prefix}{part}"), signed(now), limit]).await?;
-        Ok(rows.iter().map(|row| key_of(row, prefix)).collect())
+        Ok(self.due_at(part, now, limit).await?.into_iter().map(|(_, key)| key).collect())
     }
 
     async fn deployments(&self) -> Result<Vec<DeploymentId>, StoreError> {
@@ -168,7 +187,12 @@ impl backend::Table for Table {
     }
 
     async fn changed(&self, key: &RowKey) {
-        _ = tokio::time::timeout(self.polls.next(key), waiters::written(key)).await;
+        let least = self.inbox.offer().map_or(Duration::ZERO, |_| RARE_POLLS);
+        tokio::time::sleep(self.polls.next(key).max(least)).await;
+    }
+
+    fn subscribe(&self, key: &RowKey) -> Option<Subscription> {
+        Some(self.waiters.subscribe(key))
     }
 
     fn now(&self) -> Timestamp {
@@ -193,105 +217,6 @@ impl backend::Table for Table {
     }
 }
 
-impl Table {
-    async fn create_with(
-        &self,
-        key: &RowKey,
-        row: NewRow,
-        with: &[Invocation],
-    ) -> Result<(Created, Sent), StoreError> {
-        let (key, prefix) = (&self.stored(key).await?, self.stage.prefix().await?);
-        let bytes = key.as_str().len() + row.body.len();
-        if bytes > LIMIT {
-            return Err(too_large(bytes));
-        }
-        let (part, at) = (
-            row.check.map(|check| format!("{prefix}{}", check.part)),
-            row.check.map(|check| signed(check.at)),
-        );
-        let (body, expires_at) = (Blob(row.body.clone()), signed(row.expires_at));
-        let mut values = values![key.as_str().to_owned(), part, at, body, bytes as i32, expires_at];
-        let statements = match row.run {
-            Some(run) => {
-                values.extend(values![signed(run.inc), signed(run.expired_before)]);
-                [statements::CREATE_RUN, statements::CREATE_RUN_AND_SEND]
-            }
-            None => {
-                values.extend(values![LIMIT as i32]);
-                [statements::CREATE, statements::CREATE_AND_SEND]
-            }
-        };
-        let mut sent_bytes = 0;
-        if !with.is_empty() {
-            let functions: Vec<_> = with.iter().map(|one| self.names.of(one.function)).collect();
-            let envelopes: Vec<_> = with.iter().map(|one| Blob(one.envelope.clone())).collect();
-            sent_bytes = envelopes.iter().map(|envelope| envelope.0.len()).sum();
-            values.extend(values![functions, envelopes]);
-        }
-        let statement = statements[usize::from(!with.is_empty())];
-        let made = self.pool.ask_with(statement, values, bytes + sent_bytes).await?;
-        if let Some(made) = made.first() {
-            let is_sent = !with.is_empty() && made.get("sent");
-            return Ok((Created::New, if is_sent { Sent::Yes } else { Sent::No }));
-        }
-        match find(&self.pool, key).await? {
-            Some(found) if found.row.body.is_some() => Ok((Created::Exists(found.row), Sent::No)),
-            Some(found) if row.run.is_none() && found.bytes + row.body.len() > LIMIT => {
-                Err(too_large(found.bytes + row.body.len()))
-            }
-            _ => Err(changed()),
-        }
-    }
-}
-
-/// A row as it is stored.
-struct Found {
-    row: Row,
-    filled: u32,
-    ok: u32,
-    bytes: usize,
-    /// The numbers of the arrivals in its slots.
-    numbers: BTreeMap<u32, u32>,
-}
-
-impl Found {
-    fn of(stored: &Stored) -> Result<Self, StoreError> {
-        let corrupt = || StoreError::Corrupt("a row has slots without values".to_owned());
-        let ids: Vec<i64> = stored.get("slot_ids");
-        let ids = ids.into_iter().map(|id| u32::try_from(id).map_err(|_| corrupt()));
-        let ids = ids.collect::<Result<Vec<_>, _>>()?;
-        let (values, numbers): (Vec<&[u8]>, Vec<i32>) =
-            (stored.get("slot_values"), stored.get("slot_numbers"));
-        if ids.len() != values.len() || ids.len() != numbers.len() {
-            return Err(corrupt());
-        }
-        let time = |name: &str| stored.get::<_, Option<i64>>(name).map(|ms| ms.max(0) as u64);
-        let body: Option<&[u8]> = stored.get("body");
-        let slots = ids.iter().copied().zip(values.into_iter().map(Bytes::copy_from_slice));
-        let row = Row {
-            body: body.map(Bytes::copy_from_slice),
-            slots: slots.collect(),
-            check_at: time("check_at"),
-            looked_at: time("looked_at"),
-            inc: time("inc"),
-            expires_at: time("expires_at").unwrap_or(0),
-        };
-        let numbers = ids.into_iter().zip(numbers.into_iter().map(|number| number.max(0) as u32));
-        Ok(Found {
-            row,
-            filled: count(stored, "filled"),
-            ok: count(stored, "ok"),
-            bytes: count(stored, "bytes") as usize,
-            numbers: numbers.collect(),
-        })
-    }
-}
-
-async fn find(pool: &Arc<Pool>, key: &RowKey) -> Result<Option<Found>, StoreError> {
-    let rows = pool.ask(statements::GET, values![vec![key.as_str().to_owned()]]).await?;
-    rows.first().map(Found::of).transpose()
-}
-
 fn count(stored: &Stored, name: &str) -> u32 {
     stored.get::<_, i32>(name).max(0) as u32
 }
@@ -302,7 +227,7 @@ fn key_of(stored: &Stored, prefix: &str) -> RowKey {
     RowKey::from_stored(key.strip_prefix(prefix).unwrap_or(key))
 }
 
-fn signed(number: u64) -> i64 {
+pub(crate) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 

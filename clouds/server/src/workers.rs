@@ -6,8 +6,10 @@ mod deployment;
 mod endpoint;
 mod health;
 mod isolated;
+mod leases;
 mod queue_worker;
 mod settings;
+mod sweeps;
 
 use std::{collections::BTreeMap, fmt, io, sync::Arc, time::Duration};
 
@@ -22,17 +24,18 @@ use tokio::{runtime::Handle, sync::watch};
 pub use self::settings::Settings;
 pub(crate) use self::{capacity::Capacity, isolated::is_child};
 use self::{
-    capacity::{Room, Share},
+    capacity::{Room, Share, Siblings},
     deployment::Deployment,
     endpoint::{Listening, Member},
     health::Health,
     queue_worker::QueueWorker,
 };
 use crate::{
-    Connected, background, metrics, owner,
+    Connected, background, lock, metrics, owner,
     presence::Presence,
     queue::Queue,
     schema::{self, DatabaseError},
+    shards::identity,
 };
 use jointlambda_deploy::{Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks};
 use jointlambda_providers::deployed::objects_kept;
@@ -106,7 +109,7 @@ struct Running {
 
 /// The other tasks of workers, beside events.
 struct Upkeep {
-    sweeps: Option<queue_worker::Sweeps>,
+    sweeps: Option<sweeps::Sweeps>,
     callbacks: Option<Callbacks>,
     /// How long objects of a run may be needed.
     kept: Duration,
@@ -142,16 +145,21 @@ impl Workers {
             let mut ready = Vec::new();
             for deployment in Deployment::all(&app, &settings)? {
                 let Deployment { own, names, runtime, .. } = &deployment;
-                schema::prepare_within(&own.database.pool, settings.durability, settings.wait_for_database)
-                    .await?;
+                if own.database.address().shard.index == 0 {
+                    prepare(own, &settings).await?;
+                }
                 if let Some(name) = app.name {
                     owner::claim(own, names, name, runtime.definition().name).await?;
                 }
                 ready.push(deployment.located(&settings).await?);
             }
             let mut workers = Workers { all: Vec::new(), grace: settings.grace };
+            let mut siblings = Siblings::default();
             for deployment in ready {
-                match Running::of(deployment, &settings).await {
+                if deployment.own.database.address().shard.index == 0 {
+                    siblings = Siblings::default();
+                }
+                match Running::of(deployment, &settings, siblings.clone()).await {
                     Ok(running) => workers.all.push(running),
                     Err(error) => {
                         workers.stop().await;
@@ -172,10 +180,11 @@ impl Workers {
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
     ) -> Result<Self, StartError> {
-        schema::prepare_within(&own.database.pool, settings.durability, settings.wait_for_database).await?;
+        prepare(&own, settings).await?;
         let upkeep =
             Upkeep { sweeps: None, callbacks: None, kept: objects_kept(Duration::ZERO, Duration::ZERO) };
-        let running = Running::begin(settings, own, names, functions, handler, upkeep).await?;
+        let running =
+            Running::begin(settings, own, names, functions, handler, upkeep, Siblings::default()).await?;
         Ok(Workers { all: vec![running], grace: settings.grace })
     }
 
@@ -202,10 +211,11 @@ impl Workers {
 }
 
 impl Running {
-    async fn of(deployment: Deployment, settings: &Settings) -> Result<Self, StartError> {
+    async fn of(deployment: Deployment, settings: &Settings, siblings: Siblings) -> Result<Self, StartError> {
         let Deployment { own, names, functions, runtime, upkeep, .. } = deployment;
         if !is_child() {
-            return Running::begin(settings, own, names, functions, Arc::new(runtime), upkeep).await;
+            return Running::begin(settings, own, names, functions, Arc::new(runtime), upkeep, siblings)
+                .await;
         }
         if isolated::is_child_of(&isolated::identity(&names, &own)) {
             isolated::be_child(&runtime).await;
@@ -224,12 +234,14 @@ impl Running {
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
         Upkeep { sweeps, callbacks, kept }: Upkeep,
+        siblings: Siblings,
     ) -> Result<Self, StartError> {
         let database = &own.database;
         let mut functions: BTreeMap<_, _> =
             functions.into_iter().map(|one| (names.of(&one.name), one)).collect();
         own.stage.record().await?;
         schema::register(&database.pool, functions.keys().cloned().collect(), kept).await?;
+        lock(&database.registered).extend(functions.keys().cloned());
         let runtime = sweeps.as_ref().map(|sweeps| &sweeps.runtime);
         let subject = Arc::new(metrics::Subject {
             database: database.clone(),
@@ -254,9 +266,10 @@ impl Running {
             let worker = Arc::new(QueueWorker {
                 queue: Queue { pool: database.quick.clone(), lease: settings.lease },
                 stage: own.stage.clone(),
-                sent: database.sent(&names),
+                database: database.clone(),
+                inbox: database.inbox(&names),
                 functions,
-                share: Share::of(database.capacity.clone(), limit),
+                share: Share::of(own.shards[0].capacity.clone(), limit, siblings),
                 health,
                 identity: isolated::identity(&names, &own).into(),
                 handler,
@@ -292,6 +305,14 @@ impl Running {
         let how = ended.wait_for(Option::is_some).await;
         how.ok().and_then(|how| how.clone()).unwrap_or(Ended::Stopped)
     }
+}
+
+/// Creates the tables of all shards, and checks them.
+async fn prepare(own: &Connected, settings: &Settings) -> Result<(), StartError> {
+    for shard in &own.shards {
+        schema::prepare_within(&shard.pool, settings.durability, settings.wait_for_database).await?;
+    }
+    Ok(identity::record(&own.shards).await?)
 }
 
 /// The limits of workers that run these functions. Warns of functions that never fit.

@@ -80,7 +80,7 @@ impl Postgres {
         self.process = Some(command.spawn().expect("PostgreSQL starts"));
         let began = Instant::now();
         while !self.answers() {
-            assert!(began.elapsed() < READY, "{}", fs::read_to_string(self.log()).unwrap_or_default());
+            assert!(began.elapsed() < READY, "{}", self.said());
             sleep(Duration::from_millis(50));
         }
     }
@@ -124,6 +124,11 @@ impl Postgres {
     /// The port that the server listens on.
     pub fn port(&self) -> u16 {
         self.port
+    }
+
+    /// Its log so far.
+    pub fn said(&self) -> String {
+        fs::read_to_string(self.log()).unwrap_or_default()
     }
 
     /// Runs SQL. Returns the result, with a line for each row.

@@ -4,7 +4,7 @@
 use std::{
     io,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -24,6 +24,7 @@ pub struct Proxy {
     answers: Arc<AtomicU64>,
     lost: Arc<AtomicU64>,
     every: Arc<AtomicU64>,
+    marked: Arc<Mutex<Option<&'static str>>>,
 }
 
 impl Proxy {
@@ -35,19 +36,25 @@ impl Proxy {
             answers: Arc::default(),
             lost: Arc::default(),
             every: Arc::default(),
+            marked: Arc::default(),
         };
+        let marked = proxy.marked.clone();
         let (answers, lost, every) = (proxy.answers.clone(), proxy.lost.clone(), proxy.every.clone());
         tokio::spawn(async move {
             while let Ok((here, _)) = listener.accept().await {
                 let Ok(there) = TcpStream::connect(("127.0.0.1", port)).await else { continue };
                 let _ = (here.set_nodelay(true), there.set_nodelay(true));
                 let ((from_here, to_here), (from_there, to_there)) = (here.into_split(), there.into_split());
-                tokio::spawn(carry(from_here, to_there, || false));
+                tokio::spawn(carry(from_here, to_there, |_| false));
                 let (answers, lost, every) = (answers.clone(), lost.clone(), every.clone());
-                let is_lost = move || {
+                let marked = marked.clone();
+                let is_lost = move |bytes: &[u8]| {
+                    let mut marked = marked.lock().expect("nobody panics with it");
+                    let is_marked =
+                        marked.take_if(|text| String::from_utf8_lossy(bytes).contains(*text)).is_some();
                     let (number, every) =
                         (answers.fetch_add(1, Ordering::Relaxed) + 1, every.load(Ordering::Relaxed));
-                    let is_lost = every > 0 && number.is_multiple_of(every);
+                    let is_lost = is_marked || every > 0 && number.is_multiple_of(every);
                     lost.fetch_add(u64::from(is_lost), Ordering::Relaxed);
                     is_lost
                 };
@@ -62,6 +69,11 @@ impl Proxy {
         self.every.store(answers, Ordering::Relaxed);
     }
 
+    /// Loses the next answer that contains a text.
+    pub fn lose_next_with(&self, text: &'static str) {
+        *self.marked.lock().expect("nobody panics with it") = Some(text);
+    }
+
     /// How many answers were lost.
     pub fn lost(&self) -> u64 {
         self.lost.load(Ordering::Relaxed)
@@ -71,12 +83,12 @@ impl Proxy {
 async fn carry(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    is_lost: impl Fn() -> bool,
+    is_lost: impl Fn(&[u8]) -> bool,
 ) -> io::Result<()> {
     let mut bytes = vec![0; 64 * 1024];
     loop {
         let read = from.read(&mut bytes).await?;
-        if read == 0 || is_lost() {
+        if read == 0 || is_lost(&bytes[..read]) {
             // Dropping both ends closes the connection.
             return to.shutdown().await;
         }

@@ -56,6 +56,8 @@ pub mod hazard {
         async fn risk(x: u64, sleep_ms: u64, kind: String) -> u64 {
             match &*kind {
                 "abort" => std::process::abort(),
+                "return" => {}
+                "block" => std::thread::sleep(Duration::MAX),
                 "spin" => {
                     // After a pause, it runs on the thread that drives the timers.
                     super::pause(Duration::from_millis(sleep_ms)).await;
@@ -163,6 +165,29 @@ pub mod odd {
         async fn measure(text: String) -> usize {
             text.len()
         }
+    }
+}
+
+pub mod count {
+    //! A chain of short calls, each with an event.
+
+    use jointlambda::prelude::*;
+
+    jointlambda::workflow! {
+        const HOME: Cloud = Cloud::server("home");
+
+        /// Returns the number of its steps.
+        #[workflow(max_turns = 100_000_000)]
+        pub async fn count(steps: u64) -> u64 {
+            let mut x = 0;
+            while x < steps {
+                x = add(x).await;
+            }
+            x
+        }
+
+        #[function(isolate)]
+        async fn add(x: u64) -> u64 { x + 1 }
     }
 }
 

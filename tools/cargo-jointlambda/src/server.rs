@@ -1,7 +1,7 @@
 //! The files for a deployment on a server of your own: the program, the files that start it with systemd,
 //! Compose or Kubernetes, and the SQL for its tables and roles. Terraform is not involved.
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_settings::database::{self, Url};
@@ -96,11 +96,11 @@ pub(crate) fn add(
     files.add(format!("{folder}/{ENTRY_FILE}"), terraform::text(&entry));
     let address = first_address(parts);
     let address = database::from_variable(address, &variable).unwrap_or_else(|| address.to_owned());
-    let schema = Url::of(&address).and_then(Url::schema);
-    files.add(
-        format!("{top}/{SCHEMA_FILE}"),
-        database::in_schema(program.schema.as_deref().unwrap_or_default(), schema),
-    );
+    // One file serves all shards.
+    let schemas: BTreeSet<_> =
+        database::urls(&address).into_iter().map(|url| Url::of(url)?.schema()).collect();
+    let sql = |schema| database::in_schema(program.schema.as_deref().unwrap_or_default(), schema);
+    files.add(format!("{top}/{SCHEMA_FILE}"), schemas.into_iter().map(sql).collect::<String>());
     Ok(notes)
 }
 
@@ -110,8 +110,18 @@ pub(crate) fn next(out: &Path, parts: &[Part<'_>], bin: &str) -> Vec<String> {
     let folder = top.join(short(&id_of(parts)));
     let (program, file) = (shown(&folder.join(bin)), shown(&folder.join(FILE)));
     let schema = shown(&top.join(SCHEMA_FILE));
-    let database = for_psql(first_address(parts));
-    vec![format!("psql -v ON_ERROR_STOP=1 -f {schema} {database}"), format!("{program} --settings {file}")]
+    let (address, psql) = (first_address(parts), format!("psql -v ON_ERROR_STOP=1 -f {schema}"));
+    let mut commands = match database::from_variable(address, &variable) {
+        Some(list) if database::urls(&list).len() > 1 => {
+            vec![format!(
+                "for url in $(echo \"{address}\"); do {psql} {}; done",
+                without_own_parameters("url", &list)
+            )]
+        }
+        _ => database::urls(address).into_iter().map(|url| format!("{psql} {}", for_psql(url))).collect(),
+    };
+    commands.push(format!("{program} --settings {file}"));
+    commands
 }
 
 /// The id of what one program serves: that of its deployment, or a digest of all its deployments.
@@ -133,10 +143,10 @@ fn first_address<'p>(parts: &[Part<'p>]) -> &'p str {
 /// another role.
 fn for_psql(address: &str) -> String {
     if let Some(name) = database::variable_in(address) {
-        // The shell cuts the parameters off, so that the password is not printed.
-        let content = database::from_variable(address, &variable).unwrap_or_default();
-        let has_own = database::OWN_PARAMETERS.iter().any(|key| content.contains(&format!("{key}=")));
-        return if has_own { format!("\"${{{name}%%\\?*}}\"") } else { format!("\"{address}\"") };
+        return without_own_parameters(
+            name,
+            &database::from_variable(address, &variable).unwrap_or_default(),
+        );
     }
     let Some((scheme, rest)) = address.split_once("://") else { return address.to_owned() };
     let (before, after) = rest.split_once('/').unwrap_or((rest, ""));
@@ -147,6 +157,12 @@ fn for_psql(address: &str) -> String {
     let parameters: Vec<_> = parameters.split('&').filter(is_known).collect();
     let address = format!("{scheme}://{servers}/{name}?{}", parameters.join("&"));
     jointlambda_text::shell_word(address.trim_end_matches('?'))
+}
+
+/// A variable with a URL, as an argument of `psql`. The shell cuts the parameters off, so that no password is printed.
+fn without_own_parameters(name: &str, content: &str) -> String {
+    let has_own = database::OWN_PARAMETERS.iter().any(|key| content.contains(&format!("{key}=")));
+    if has_own { format!("\"${{{name}%%\\?*}}\"") } else { format!("\"${name}\"") }
 }
 
 /// Marks the files of an earlier deployment for removal. Files that somebody else has put there stay.

@@ -6,52 +6,52 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use tokio_postgres::Row as Stored;
 
-use super::{Found, LIMIT, changed, count, find, signed, statements, too_large};
+use super::{Found, LIMIT, SLOT_BYTES, changed, count, signed, statements, too_large};
 use crate::{
-    coalescer::Coalescer,
-    pool::{Blob, Pool, Values, values},
+    coalescer::{Bounds, Coalescer},
+    database::Database,
+    group::{Write, Written},
+    pool::{Blob, Values, values},
 };
 use jointlambda_runtime::{
     backend::{Arrival, ArrivalMode, Arrived, Row, StoreError, rule::Counters},
     id::RowKey,
 };
 
-/// How many arrivals one statement makes.
-const MOST: usize = 64;
-/// The bytes that a slot takes besides its value.
-const SLOT_BYTES: usize = 8;
+const BOUNDS: Bounds = Bounds { items: 128, lanes: 1 };
+/// The widest row that groups write. At a wider one, the groups of all processes would wait for each other.
+const NARROW: u32 = 8;
 
 type Answer = Result<Arrived, StoreError>;
 
 /// Fills slots.
 pub(super) struct Arrivals {
-    pool: Arc<Pool>,
+    database: Arc<Database>,
     coalescer: Coalescer<RowKey, Arrival, Answer>,
 }
 
 impl Arrivals {
-    pub(super) fn new(pool: Arc<Pool>) -> Self {
-        let of_all = pool.clone();
-        let coalescer = Coalescer::new(MOST, move |key: RowKey, arrivals| {
-            let pool = of_all.clone();
-            Box::pin(async move { arrive_all(&pool, &key, arrivals).await })
+    pub(super) fn new(database: Arc<Database>) -> Self {
+        let shared = database.clone();
+        let coalescer = Coalescer::new(BOUNDS, move |key: RowKey, arrivals| {
+            let database = shared.clone();
+            async move { arrive_all(&database, &key, arrivals).await }
         });
-        Arrivals { pool, coalescer }
+        Arrivals { database, coalescer }
     }
 
     pub(super) async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Answer {
         // Only arrivals without further conditions on the row can share a statement.
         if arrival.mode == ArrivalMode::IfOpen || arrival.incarnation().is_some() || !arrival.more.is_empty()
         {
-            return arrive_alone(&self.pool, key, &arrival).await;
+            return arrive_alone(&self.database, key, &arrival).await;
         }
-        let answer = self.coalescer.ask(key.clone(), arrival).await;
-        answer.unwrap_or_else(|| Err(StoreError::Unknown("the arrival was abandoned".to_owned())))
+        self.coalescer.ask(key.clone(), arrival).await?
     }
 }
 
 /// Makes arrivals whose only condition is that their slots are free.
-async fn arrive_all(pool: &Arc<Pool>, key: &RowKey, arrivals: Vec<Arrival>) -> Vec<Answer> {
+async fn arrive_all(database: &Database, key: &RowKey, arrivals: Vec<Arrival>) -> Vec<Answer> {
     let mut answers = Vec::with_capacity(arrivals.len());
     let mut rest = &arrivals[..];
     while let [first, ..] = rest {
@@ -61,11 +61,11 @@ async fn arrive_all(pool: &Arc<Pool>, key: &RowKey, arrivals: Vec<Arrival>) -> V
             (arrival.of, arrival.first) == (first.of, first.first) && slots.insert(arrival.slot)
         };
         let (now, later) = rest.split_at(rest.iter().take_while(alike).count());
-        match arrive_alike(pool, key, now).await {
+        match arrive_alike(database, key, now).await {
             // Together they are too large, but some may fit alone.
             Err(StoreError::TooLarge { .. }) if now.len() > 1 => {
                 for arrival in now {
-                    let one = arrive_alike(pool, key, std::slice::from_ref(arrival)).await;
+                    let one = arrive_alike(database, key, std::slice::from_ref(arrival)).await;
                     answers.push(one.and_then(|mut one| one.pop().ok_or_else(changed)));
                 }
             }
@@ -79,7 +79,7 @@ async fn arrive_all(pool: &Arc<Pool>, key: &RowKey, arrivals: Vec<Arrival>) -> V
 
 /// Makes arrivals at different slots, in one statement.
 async fn arrive_alike(
-    pool: &Arc<Pool>,
+    database: &Database,
     key: &RowKey,
     arrivals: &[Arrival],
 ) -> Result<Vec<Arrived>, StoreError> {
@@ -88,6 +88,12 @@ async fn arrive_alike(
     let alone = key.as_str().len() + added;
     if alone > LIMIT {
         return Err(too_large(alone));
+    }
+    if first.of <= NARROW
+        && let Written::Filled(row) =
+            database.groups.write(key.as_str(), Write::Arrive(arrivals.to_vec())).await?
+    {
+        return After::answers(&row, arrivals);
     }
     let slots: Vec<_> = arrivals.iter().map(|arrival| i64::from(arrival.slot)).collect();
     let contents: Vec<_> = arrivals.iter().map(|arrival| Blob(arrival.value.clone())).collect();
@@ -105,25 +111,31 @@ async fn arrive_alike(
         added as i32,
         LIMIT as i32,
     ];
-    let written = pool.ask_with(statements::ARRIVE, values, added).await?;
+    let written = database.pool.ask_with(statements::ARRIVE, values, added).await?;
     let Some(written) = written.first() else {
-        let Some(found) = find(pool, key).await? else { return Err(changed()) };
+        let Some(found) = database.reads.find(key).await? else { return Err(changed()) };
         if arrivals.iter().any(|arrival| !found.row.slots.contains_key(&arrival.slot)) {
             return Err(refused(&found, added));
         }
-        leave_index(pool, key, first, &found).await?;
+        leave_index(database, key, first, &found).await?;
         return Ok(arrivals.iter().map(|arrival| found.repeated(arrival)).collect());
     };
-    let after = After::of(written)?;
-    Ok(arrivals.iter().map(|arrival| after.answer(arrival)).collect())
+    After::answers(written, arrivals)
 }
 
 /// Makes one arrival that fills several slots, or has a condition on its row.
-async fn arrive_alone(pool: &Arc<Pool>, key: &RowKey, arrival: &Arrival) -> Answer {
+async fn arrive_alone(database: &Database, key: &RowKey, arrival: &Arrival) -> Answer {
     let added: usize = arrival.slots().map(|(_, value)| value.len() + SLOT_BYTES).sum();
     let alone = key.as_str().len() + added;
     if alone > LIMIT {
         return Err(too_large(alone));
+    }
+    let is_end =
+        arrival.incarnation().is_some() && arrival.slot == 0 && !arrival.ok && arrival.more.is_empty();
+    if is_end
+        && let Written::Filled(row) = database.groups.write(key.as_str(), Write::End(arrival.clone())).await?
+    {
+        return Ok(After::of(&row)?.answer(arrival));
     }
     let slots: Vec<_> = arrival.slots().map(|(slot, _)| i64::from(slot)).collect();
     let contents: Vec<_> = arrival.slots().map(|(_, value)| Blob(value.clone())).collect();
@@ -149,11 +161,11 @@ async fn arrive_alone(pool: &Arc<Pool>, key: &RowKey, arrival: &Arrival) -> Answ
             statements::ARRIVE_TOGETHER
         }
     };
-    let written = pool.ask_with(statement, values, added).await?;
+    let written = database.pool.ask_with(statement, values, added).await?;
     if let Some(written) = written.first() {
         return Ok(After::of(written)?.answer(arrival));
     }
-    let found = find(pool, key).await?;
+    let found = database.reads.find(key).await?;
     if arrival.incarnation().is_some()
         && found.as_ref().is_none_or(|found| found.row.inc != arrival.incarnation())
     {
@@ -166,7 +178,7 @@ async fn arrive_alone(pool: &Arc<Pool>, key: &RowKey, arrival: &Arrival) -> Answ
         }
         return Err(refused(&found, added));
     }
-    leave_index(pool, key, arrival, &found).await?;
+    leave_index(database, key, arrival, &found).await?;
     Ok(found.repeated(arrival))
 }
 
@@ -177,14 +189,14 @@ fn refused(found: &Found, added: usize) -> StoreError {
 
 /// Takes a complete row out of the run index, in case the first copy of this arrival did not.
 async fn leave_index(
-    pool: &Arc<Pool>,
+    database: &Database,
     key: &RowKey,
     arrival: &Arrival,
     found: &Found,
 ) -> Result<(), StoreError> {
     if found.filled >= arrival.of && found.row.check_at.is_some() {
         let values = values![key.as_str().to_owned(), i64::from(arrival.of)];
-        pool.ask(statements::LEAVE_INDEX, values).await?;
+        database.pool.ask(statements::LEAVE_INDEX, values).await?;
     }
     Ok(())
 }
@@ -236,6 +248,11 @@ impl After {
         })
     }
 
+    fn answers(written: &Stored, arrivals: &[Arrival]) -> Result<Vec<Arrived>, StoreError> {
+        let after = After::of(written)?;
+        Ok(arrivals.iter().map(|arrival| after.answer(arrival)).collect())
+    }
+
     /// The answer to one arrival, as if the arrivals of the statement had come one after the other. So each
     /// one that filled a slot gets its own count.
     fn answer(&self, arrival: &Arrival) -> Arrived {
@@ -257,7 +274,7 @@ impl After {
             filled,
             ok,
             number: number.filter(|_| arrival.mode == ArrivalMode::Numbered),
-            row: self.row.clone().filter(|_| is_due),
+            row: self.row.as_ref().filter(|_| is_due).cloned(),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The SQL statements of the table. Each is one transaction. PostgreSQL locks the row of an update, and
 //! evaluates the condition on the row's newest version. That holds only for this row, so no condition or
 //! value reads another one.
+//!
+//! `+ 0` keeps a condition from the index of its column. For an empty table, that looks as good as the primary key.
 
 /// All columns of a row.
 macro_rules! columns {
@@ -152,15 +154,14 @@ pub(super) const ARRIVE_AT_RUN: &str = concat!(
 );
 
 /// Takes a row with at least `$2` filled slots out of the run index.
-pub(super) const LEAVE_INDEX: &str =
-    "update jl.rows set check_at = null where key = $1::text and filled >= $2::int8 and check_at is not null";
+pub(super) const LEAVE_INDEX: &str = "update jl.rows set check_at = null where key = $1::text and filled >= $2::int8 and check_at + 0 is not null";
 
 pub(super) const DUE: &str = "\
-select key from jl.rows where shard = $1::text and check_at <= $2::int8 order by check_at, key limit $3::int8";
+select key, check_at from jl.rows where shard = $1::text and check_at <= $2::int8 order by check_at, key limit $3::int8";
 
 pub(super) const POSTPONE: &str = "\
 update jl.rows set shard = $2::text, check_at = $3::int8, looked_at = $4::int8
-where key = $1::text and check_at is not null and ($5::int8 is null or inc = $5::int8)";
+where key = $1::text and check_at + 0 is not null and ($5::int8 is null or inc = $5::int8)";
 
 pub(super) const RUNS: &str = "\
 select key from jl.rows where strpos(key, '/') = 0 and key > $1::text and key < $2::text order by key limit $3::int8";
@@ -168,7 +169,7 @@ select key from jl.rows where strpos(key, '/') = 0 and key > $1::text and key < 
 pub(super) const PURGE: &str = "delete from jl.rows where key >= $1::text and key < $2::text";
 pub(super) const PURGE_RUN: &str = "delete from jl.rows where key = $1::text and inc = $2::int8";
 
-/// While a snapshot is open, finished events stay in the index, and each poll reads them all. Any role may read
+/// While a snapshot is open, finished events stay in the index, and some polls read them all. Any role may read
 /// these columns.
 pub(super) const OLD_SNAPSHOT: &str = "\
 select pid, greatest(age(backend_xmin), age(backend_xid)) as age from pg_stat_activity

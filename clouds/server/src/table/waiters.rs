@@ -1,47 +1,59 @@
-//! Wakes the clients of this process that wait for a row, when a worker of this process writes it. Without
-//! this they would learn of a run's end only at their next poll, which can double the time of a short run.
-//!
-//! A missed wake-up does no harm, because clients also poll. Nor does one too many.
+//! Gives the row of a run to the clients of this process that wait for it, when a worker of this process ends the
+//! run. They poll for the runs that end elsewhere.
 
 use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    collections::HashMap,
+    sync::{Arc, Mutex},
 };
 
-use jointlambda_runtime::id::RowKey;
 use tokio::sync::watch;
 
-/// The rows that clients wait for. Clients and workers have separate tables, so this belongs to the process.
-static WAITED_FOR: Mutex<BTreeMap<String, watch::Sender<()>>> = Mutex::new(BTreeMap::new());
+use crate::lock;
+use jointlambda_runtime::{
+    backend::{Row, Subscription},
+    id::RowKey,
+};
 
-/// Waits until [`wake`] is called with this key.
-pub(super) async fn written(key: &RowKey) {
-    // Declared first, so that it is dropped after the receiver.
-    let _leave = Leave(key);
-    let mut receiver = rows().entry(key.as_str().to_owned()).or_default().subscribe();
-    // `wake` drops the sender, which ends the wait with an error.
-    _ = receiver.changed().await;
-}
+/// The rows of one stage that clients wait for.
+#[derive(Default)]
+pub(crate) struct Waiters(Mutex<HashMap<RowKey, watch::Sender<Option<Row>>>>);
 
-/// Wakes all that wait for this row.
-pub(super) fn wake(key: &RowKey) {
-    rows().remove(key.as_str());
-}
+impl Waiters {
+    pub(super) fn subscribe(self: &Arc<Self>, key: &RowKey) -> Subscription {
+        let receiver = lock(&self.0).entry(key.clone()).or_default().subscribe();
+        Box::pin(Waiter { receiver, _leave: Leave(self.clone(), key.clone()) }.row())
+    }
 
-/// Forgets a row when its last waiter leaves.
-struct Leave<'k>(&'k RowKey);
-
-impl Drop for Leave<'_> {
-    fn drop(&mut self) {
-        let mut rows = rows();
-        if rows.get(self.0.as_str()).is_some_and(watch::Sender::is_closed) {
-            rows.remove(self.0.as_str());
-        }
+    pub(super) fn wake(&self, key: &RowKey, row: Option<&Row>) {
+        let sender = lock(&self.0).remove(key);
+        sender.inspect(|sender| _ = sender.send(row.cloned()));
     }
 }
 
-fn rows() -> MutexGuard<'static, BTreeMap<String, watch::Sender<()>>> {
-    WAITED_FOR.lock().unwrap_or_else(PoisonError::into_inner)
+struct Waiter {
+    receiver: watch::Receiver<Option<Row>>,
+    /// Dropped after the receiver.
+    _leave: Leave,
+}
+
+impl Waiter {
+    async fn row(mut self) -> Option<Row> {
+        self.receiver.changed().await.ok()?;
+        self.receiver.borrow().clone()
+    }
+}
+
+/// Forgets a row when its last waiter leaves.
+struct Leave(Arc<Waiters>, RowKey);
+
+impl Drop for Leave {
+    fn drop(&mut self) {
+        let Leave(waiters, key) = self;
+        let mut rows = lock(&waiters.0);
+        if rows.get(key).is_some_and(watch::Sender::is_closed) {
+            rows.remove(key);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -52,13 +64,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_wakes_those_that_wait_for_its_row_and_nothing_stays_behind() {
+    fn a_write_before_the_first_poll_reaches_its_subscribers_and_nothing_stays_behind() {
+        let (waiters, row) = (Arc::<Waiters>::default(), Some(Row::default()));
         let [one, other] = ["one", "other"].map(|key| RowKey::run(&RunId::derive("waiters", key)));
-        let mut waiters = [&one, &one, &other].map(|key| Box::pin(written(key)));
-        assert_eq!(waiters.each_mut().map(|waiter| waiter.now_or_never()), [None; 3]);
-        wake(&one);
-        assert_eq!(waiters.each_mut().map(|waiter| waiter.now_or_never()), [Some(()), Some(()), None]);
-        drop(waiters);
-        assert!(!rows().contains_key(other.as_str()));
+        let all = [&one, &one, &other].map(|key| waiters.subscribe(key));
+        waiters.wake(&one, row.as_ref());
+        assert_eq!(all.map(|waiter| waiter.now_or_never()), [Some(row.clone()), Some(row), None]);
+        assert!(lock(&waiters.0).is_empty());
     }
 }

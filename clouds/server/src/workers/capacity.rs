@@ -10,7 +10,10 @@ use std::{
     },
 };
 
-use tokio::sync::{self, Notify, futures::Notified};
+use tokio::{
+    sync::{self, Notify},
+    time::Instant,
+};
 
 use crate::lock;
 
@@ -20,6 +23,19 @@ pub(super) struct Room {
     pub(super) events: usize,
     pub(super) memory_mb: u64,
 }
+
+impl Room {
+    /// What is left after these loads.
+    fn beside<'l>(self, loads: impl Iterator<Item = &'l Load>) -> Room {
+        loads.fold(self, |left, load| Room {
+            events: left.events.saturating_sub(load.running.len() + load.claimed.events),
+            memory_mb: left.memory_mb.saturating_sub(load.used_mb + load.claimed.memory_mb),
+        })
+    }
+}
+
+/// Joins the shards of one workflow, which keep to its limit together. They wait for room in the order of this lock.
+pub(super) type Siblings = Arc<sync::Mutex<()>>;
 
 /// The running events of one database in this process.
 #[derive(Default)]
@@ -35,18 +51,23 @@ pub(crate) struct Capacity {
 #[derive(Default)]
 struct Load {
     limit: Room,
-    /// The memory of each running event, by the event's id.
-    running: HashMap<i64, u64>,
+    siblings: Siblings,
+    /// Room for the events that a poll in flight may bring.
+    claimed: Room,
+    /// By the event's id.
+    running: HashMap<i64, Running>,
+    /// The memory of all those.
+    used_mb: u64,
     /// Memory that others must leave free, for an event that waits for it.
     reserved_mb: u64,
     /// The number of that reservation. It must leave only earlier ones free, so that two never wait for each other.
     reserved_as: u64,
 }
 
-impl Load {
-    fn used_mb(&self) -> u64 {
-        self.running.values().sum()
-    }
+struct Running {
+    memory_mb: u64,
+    /// By then its delivery has ended, unless a function blocks it.
+    ends_by: Option<Instant>,
 }
 
 /// The part of the capacity that the workers of one workflow use.
@@ -57,18 +78,19 @@ pub(super) struct Share {
 }
 
 impl Share {
-    pub(super) fn of(capacity: Arc<Capacity>, limit: Room) -> Self {
+    pub(super) fn of(capacity: Arc<Capacity>, limit: Room, siblings: Siblings) -> Self {
         let id = fastrand::u64(..);
-        lock(&capacity.loads).insert(id, Load { limit, ..Load::default() });
+        lock(&capacity.loads).insert(id, Load { limit, siblings, ..Load::default() });
         Share { capacity, id, limit }
     }
 
-    /// Waits for the turn to take events, and until there is room for one that needs `least_mb`. Nobody else takes any
+    /// Waits for the turn to take events, and until there is room for one that needs `least_mb`. Nobody else polls
     /// while the guard lives.
     pub(super) async fn turn(&self, least_mb: u64) -> (sync::MutexGuard<'_, ()>, Room) {
+        let _first = self.load(|load| load.siblings.clone()).lock_owned().await;
         loop {
             // Do not hold up the others for room that only these workers lack.
-            self.until(|| self.running() < self.limit.events && self.room().memory_mb >= least_mb).await;
+            self.until(|| self.rooms().0.events > 0 && self.room().memory_mb >= least_mb).await;
             let turn = self.capacity.turn.lock().await;
             self.until(|| self.room().events > 0).await;
             let room = self.room();
@@ -78,33 +100,45 @@ impl Share {
         }
     }
 
+    /// Waits until there is room for an event that needs this much memory.
+    pub(super) async fn room_for(&self, memory_mb: u64) {
+        self.until(|| matches!(self.room(), room if room.events > 0 && room.memory_mb >= memory_mb)).await;
+    }
+
     /// What these workers may take now.
     pub(super) fn room(&self) -> Room {
+        let (own, shared) = self.rooms();
+        Room { events: own.events.min(shared.events), memory_mb: own.memory_mb.min(shared.memory_mb) }
+    }
+
+    /// What is left of the limits of this workflow, and of the process.
+    fn rooms(&self) -> (Room, Room) {
         let loads = lock(&self.capacity.loads);
-        let Some(own) = loads.get(&self.id) else { return Room::default() };
-        let (mut limit, mut used, mut reserved_mb) = (Room::default(), Room::default(), 0);
+        let Some(own) = loads.get(&self.id) else { return Default::default() };
+        let (mut limit, mut reserved_mb) = (Room::default(), 0);
         for load in loads.values() {
             limit = Room {
                 events: limit.events.max(load.limit.events),
                 memory_mb: limit.memory_mb.max(load.limit.memory_mb),
             };
-            used =
-                Room { events: used.events + load.running.len(), memory_mb: used.memory_mb + load.used_mb() };
             if own.reserved_mb == 0 || load.reserved_as < own.reserved_as {
                 reserved_mb = reserved_mb.max(load.reserved_mb);
             }
         }
-        let used_mb = used.memory_mb + reserved_mb;
-        Room {
-            events: limit
-                .events
-                .saturating_sub(used.events)
-                .min(own.limit.events.saturating_sub(own.running.len())),
-            memory_mb: limit
-                .memory_mb
-                .saturating_sub(used_mb)
-                .min(own.limit.memory_mb.saturating_sub(own.used_mb())),
-        }
+        limit.memory_mb = limit.memory_mb.saturating_sub(reserved_mb);
+        (
+            own.limit.beside(loads.values().filter(|load| Arc::ptr_eq(&load.siblings, &own.siblings))),
+            limit.beside(loads.values()),
+        )
+    }
+
+    /// Keeps room free while a poll runs. Otherwise hand-offs could take it, and overtake the queue for ever.
+    pub(super) async fn claim<T>(&self, room: Room, poll: impl Future<Output = T>) -> T {
+        self.load(|load| load.claimed = room);
+        let polled = poll.await;
+        self.load(|load| load.claimed = Room::default());
+        self.capacity.freed.notify_waiters();
+        polled
     }
 
     pub(super) fn reserve(&self, memory_mb: u64) {
@@ -115,23 +149,29 @@ impl Share {
         }
     }
 
-    pub(super) fn begin(&self, event: i64, memory_mb: u64) {
-        self.load(|load| load.running.insert(event, memory_mb));
+    pub(super) fn begin(&self, event: i64, memory_mb: u64, ends_by: Option<Instant>) {
+        self.load(|load| {
+            // It may still run here after its lease was lost.
+            if load.running.insert(event, Running { memory_mb, ends_by }).is_none() {
+                load.used_mb += memory_mb;
+            }
+        });
     }
 
     pub(super) fn end(&self, event: i64) {
-        self.load(|load| load.running.remove(&event));
+        self.load(|load| load.used_mb -= load.running.remove(&event).map_or(0, |one| one.memory_mb));
         self.capacity.freed.notify_waiters();
+    }
+
+    /// The ids of the events that should have ended.
+    pub(super) fn overdue(&self) -> Vec<i64> {
+        let is_overdue = |one: &Running| one.ends_by.is_some_and(|at| at < Instant::now());
+        self.load(|load| load.running.iter().filter(|(_, one)| is_overdue(one)).map(|(id, _)| *id).collect())
     }
 
     /// The ids of the running events.
     pub(super) fn events(&self) -> Vec<i64> {
         self.load(|load| load.running.keys().copied().collect())
-    }
-
-    /// Waits until there may be more room.
-    pub(super) fn freed(&self) -> Notified<'_> {
-        self.capacity.freed.notified()
     }
 
     /// Waits until no event runs.
@@ -155,7 +195,7 @@ impl Share {
 
     async fn until(&self, is_true: impl Fn() -> bool) {
         loop {
-            let freed = self.freed();
+            let freed = self.capacity.freed.notified();
             if is_true() {
                 return;
             }
@@ -186,22 +226,34 @@ mod tests {
     #[test]
     fn workers_keep_to_their_own_limits_and_together_to_the_largest() {
         let capacity = Arc::<Capacity>::default();
-        let small = Share::of(capacity.clone(), Room { events: 1, memory_mb: 100 });
-        let large = Share::of(capacity, Room { events: 3, memory_mb: 1_000 });
-        small.begin(1, 100);
+        let small = Share::of(capacity.clone(), Room { events: 1, memory_mb: 100 }, Siblings::default());
+        let large = Share::of(capacity, Room { events: 3, memory_mb: 1_000 }, Siblings::default());
+        small.begin(1, 100, None);
         assert_eq!((room(&small), room(&large)), ((0, 0), (2, 900)));
         small.end(1);
-        (2..5).for_each(|event| large.begin(event, 320));
+        (2..5).for_each(|event| large.begin(event, 320, None));
         assert_eq!((room(&small), room(&large)), ((0, 40), (0, 40)));
         large.leave();
         assert_eq!(room(&small), (1, 100));
     }
 
+    #[tokio::test]
+    async fn shards_share_the_limit_of_their_workflow_and_a_poll_keeps_its_room() {
+        let capacity = Arc::<Capacity>::default();
+        let shards = Siblings::default();
+        let [one, other, large] = [(2, shards.clone()), (2, shards), (9, Siblings::default())]
+            .map(|(events, siblings)| Share::of(capacity.clone(), Room { events, memory_mb: 0 }, siblings));
+        one.begin(1, 0, None);
+        let left = || (other.room().events, large.room().events);
+        assert_eq!(one.claim(one.room(), async { left() }).await, (0, 7));
+        assert_eq!(left(), (1, 8));
+    }
+
     #[test]
     fn the_earliest_reservation_keeps_memory_from_all_others() {
         let capacity = Arc::<Capacity>::default();
-        let [one, other] =
-            [(); 2].map(|()| Share::of(capacity.clone(), Room { events: 9, memory_mb: 1_000 }));
+        let [one, other] = [(); 2]
+            .map(|()| Share::of(capacity.clone(), Room { events: 9, memory_mb: 1_000 }, Siblings::default()));
         one.reserve(800);
         assert_eq!((room(&one), room(&other)), ((9, 1_000), (9, 200)));
         other.reserve(700);

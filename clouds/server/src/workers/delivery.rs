@@ -14,6 +14,8 @@ use jointlambda_runtime::{
 
 /// The part of a delivery's time that is reserved to commit a failure.
 const MARGIN: Duration = Duration::from_millis(200);
+/// After this time, an event that was handed off counts as one that has waited.
+const FRESH_FOR: Duration = Duration::from_millis(20);
 /// The waits before the next delivery; see the provider's `redelivered_after_s`.
 const AGAIN: Backoff =
     Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(60), jitter_percent: 20 };
@@ -38,7 +40,13 @@ pub(crate) async fn deliver(handler: &dyn Handler, function: &str, event: &Event
     }
     let attempt = event.attempt.saturating_add(event.lost).saturating_add(1);
     let delivery = Delivery { attempt, remaining: time.saturating_sub(MARGIN) };
-    let handled = catch_panic(function, handler.handle(function, event.envelope.clone(), delivery));
+    let handled = match event.handed_off_at {
+        Some(at) if at.elapsed() < FRESH_FOR => {
+            handler.handle_own(function, event.envelope.clone(), delivery)
+        }
+        _ => handler.handle(function, event.envelope.clone(), delivery),
+    };
+    let handled = catch_panic(function, handled);
     let handled = tokio::time::timeout(time, handled).await;
     let out_of_time =
         || Fault::OutOfTime { function: function.to_owned(), given_ms: time.as_millis() as u64 };

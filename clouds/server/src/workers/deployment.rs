@@ -2,8 +2,8 @@
 
 use super::{
     Served, StartError, Upkeep,
-    queue_worker::Sweeps,
     settings::{Settings, Source},
+    sweeps::Sweeps,
 };
 use crate::{Connected, address, database::Database, renamed};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use jointlambda_runtime::{
     runtime::Runtime,
     untyped::AnyWorkflow,
 };
-use jointlambda_settings::database::Url;
+use jointlambda_settings::database::{Url, urls};
 
 pub(super) struct Deployment {
     pub(super) own: Connected,
@@ -34,7 +34,7 @@ pub(super) struct Deployment {
 }
 
 impl Deployment {
-    /// The deployments of the workflows that have functions or rows on this server.
+    /// The deployments of the workflows that have functions or rows on this server: one for each shard.
     pub(super) fn all(app: &AnyApp, settings: &Settings) -> Result<Vec<Self>, SettingsError> {
         deployment::check_app(app, if let Source::Toml(text) = &settings.source { text } else { "" })?;
         let (mut all, mut elsewhere) = (Vec::new(), None);
@@ -46,12 +46,16 @@ impl Deployment {
                         Some(address) => address::trusted(address, "the argument of `Settings::database`")?,
                         None => address::of(&deployed.clouds[here])?,
                     };
-                    all.push(Deployment::on(
-                        Database::at(address, settings.connections),
-                        workflow,
-                        deployed,
-                        settings,
-                    )?);
+                    let shards = Database::all(address, settings.connections);
+                    for served in 0..shards.len() {
+                        all.push(Deployment::on(
+                            shards.clone(),
+                            served,
+                            workflow,
+                            deployed.clone(),
+                            settings,
+                        )?);
+                    }
                 }
                 Err(mistake) if settings.cloud.is_some() || !deployed.clouds.iter().any(is_server) => {
                     elsewhere = Some(mistake)
@@ -74,7 +78,8 @@ impl Deployment {
             Source::Toml(text) => (Deployed::by_settings(text, workflow.definition)?, None),
             Source::Database(address) => {
                 // The settings of clouds are printed and passed on, so they get only the name of the database.
-                let secret = Url::of(address).filter(|url| url.has_password);
+                let urls: Vec<_> = urls(address).into_iter().filter_map(Url::of).collect();
+                let secret = urls.first().filter(|_| urls.iter().any(|url| url.has_password));
                 let public = secret
                     .map_or_else(|| address.clone(), |url| format!("postgres://localhost/{}", url.name));
                 (Deployed::on_database(&public, workflow.definition)?, secret.and(Some(address)))
@@ -92,11 +97,12 @@ impl Deployment {
         };
         let Deployment { own, workflow, mut deployed, .. } = self;
         deployed.clouds = clouds;
-        Ok(Deployment::on(own.database, workflow, deployed, settings)?)
+        Ok(Deployment::on(own.shards, own.database.address().shard.index, workflow, deployed, settings)?)
     }
 
     fn on(
-        database: Arc<Database>,
+        shards: Vec<Arc<Database>>,
+        served: usize,
         workflow: AnyWorkflow,
         deployed: Deployed,
         settings: &Settings,
@@ -112,7 +118,7 @@ impl Deployment {
         }
         let here = which(clouds, settings.cloud.as_deref())?;
         let names = Names::of_deployment(definition, clouds);
-        let own = Connected::to(database, &clouds[here], names.clone());
+        let own = Connected::to(shards, Some(served), &clouds[here], names.clone());
         let backends = all_backends(settings, definition, clouds, here, &own)?;
         let kept = objects_kept(options.deadline_of(definition), options.retention);
         let is_public = definition.public_callbacks && !options.keys.is_empty();

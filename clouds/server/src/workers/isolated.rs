@@ -187,9 +187,9 @@ pub(crate) fn is_child() -> bool {
 
 /// Names the workers of one deployment on one cloud and in one schema, among all that a program starts.
 pub(super) fn identity(names: &Names, Connected { backend, database, .. }: &Connected) -> String {
-    let Address { config, schema, .. } = database.address();
+    let Address { config, schema, shard, .. } = database.address();
     format!(
-        "{} {} {:?} {:?} {schema:?}",
+        "{} {} {:?} {:?} {schema:?} {shard}",
         names.of(SWEEPER),
         backend.name,
         config.get_hosts(),
@@ -231,6 +231,7 @@ async fn handle(handler: &dyn Handler) -> io::Result<()> {
         attempt: request.attempt,
         lost: request.lost,
         given_up: None,
+        handed_off_at: None,
         age: Duration::from_millis(request.age_ms),
     };
     let time = Duration::from_millis(request.time_ms);

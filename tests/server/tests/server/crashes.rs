@@ -14,6 +14,8 @@ use jointlambda_server_tests::{
 };
 use tokio::time::{sleep, timeout};
 
+use crate::held::until;
+
 pub(crate) const SUMS: &str = env!("CARGO_BIN_EXE_sums-server");
 /// How many runs are in flight at a time.
 const AT_ONCE: usize = 64;
@@ -71,33 +73,38 @@ pub(crate) async fn is_tidy(server: &Postgres, runs: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_runs_end_once_while_workers_and_the_database_are_killed() {
     const RUNS: u64 = 1_000;
-    let mut server = Postgres::start(Disk::Waits);
-    let address = server.address();
+    let mut servers = [Postgres::start(Disk::Waits)];
+    let address = servers[0].address();
+    all_end_under_kills(&mut servers, address, RUNS).await;
+    is_tidy(&servers[0], RUNS).await;
+}
+
+/// Kills workers and each of the servers, by how many runs have started.
+pub(crate) async fn all_end_under_kills(servers: &mut [Postgres], address: String, count: u64) {
+    const KILLS: u64 = 12;
     let start = || Program::start(SUMS, &address, LEASE);
     let mut workers = [start(), start()];
-    let runs = tokio::spawn(all_end(address.clone(), RUNS, 3));
-    let (mut kills, mut crashes) = (0, 0);
-    while !runs.is_finished() {
-        sleep(Duration::from_millis(fastrand::u64(300..1_500))).await;
-        // The test is about runs that end, so kills and crashes must end too.
-        match kills + crashes {
-            18.. => {}
-            number if number % 6 == 5 => {
-                server.crash();
-                server.begin();
-                crashes += 1;
-            }
-            _ => {
-                let victim = fastrand::usize(..workers.len());
-                workers[victim].kill();
-                workers[victim] = start();
-                kills += 1;
-            }
+    let runs = tokio::spawn(all_end(address.clone(), count, 3));
+    let client = client::<Sums>(&address);
+    for kill in 0..KILLS {
+        let run = client.run_id(&format!("run {}", (kill + 1) * count / (KILLS + 2)));
+        while client.status(&run).await.is_err() && !runs.is_finished() {
+            sleep(Duration::from_millis(10)).await;
+        }
+        if kill % 4 == 1 {
+            let server = &mut servers[kill as usize / 4 % servers.len()];
+            server.crash();
+            server.begin();
+        } else {
+            let victim = fastrand::usize(..workers.len());
+            workers[victim].kill();
+            workers[victim] = start();
         }
     }
-    are_right(runs.await.expect("all ended well"), RUNS, 3).await;
-    assert!(kills > 0 && crashes > 0, "{kills} kills and {crashes} crashes are too few");
-    is_tidy(&server, RUNS).await;
+    are_right(runs.await.expect("all ended well"), count, 3).await;
+    for server in servers {
+        until(server, "select not exists (select from jl.events)").await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 use std::{process::Command, time::Duration};
 
 use jointlambda::RunId;
-use jointlambda_runtime::backend::{Invoked, NewRow, StoreError};
+use jointlambda_runtime::backend::{Arrival, Invoked, NewRow, StoreError};
 use jointlambda_runtime::id::{Digest, Incarnation, ObjectKey, ObjectsOf, RowKey};
 use jointlambda_server::{SCHEMA, Settings, Workers};
 use jointlambda_server_tests::{
@@ -110,6 +110,9 @@ async fn a_role_needs_the_rights_that_the_schema_names_and_no_others() {
             let (key, new) = row();
             let why = match (table, right) {
                 ("rows", "delete") => denied(backend.table.purge(&run, 1).await),
+                ("rows", "update") => {
+                    denied(backend.table.arrive(&key, Arrival::at(0, 1, 0)).await.map(drop))
+                }
                 ("rows", _) => denied(backend.table.create(&key, new).await.map(drop)),
                 ("objects", "select") => denied(backend.objects.get(&object, 1).await.map(drop)),
                 ("objects", "insert") => denied(backend.objects.put(&object, "x".into()).await),

@@ -1,0 +1,66 @@
+//! Sweeps late runs, removes expired rows, and warns of runs without workers. Any number of processes can do this at once.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use crate::{expiry, presence, stage::Stage};
+use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
+use jointlambda_runtime::{Exporter, error::chain, runtime::Runtime};
+
+/// How often to warn of open runs that have no worker.
+const WARN_EVERY: Duration = Duration::from_secs(10 * 60);
+
+/// The sweeps of late runs.
+pub(super) struct Sweeps {
+    pub(super) runtime: Runtime,
+    /// Receives ended runs, if the settings name a collector.
+    pub(super) exporter: Option<Arc<dyn Exporter>>,
+    pub(super) every: Duration,
+}
+
+impl Sweeps {
+    pub(super) async fn run(self, stage: Arc<Stage>) {
+        // Each can take minutes, and must not wait for the other.
+        futures_util::future::join(expire(self.every, &stage), sweep(self, &stage)).await;
+    }
+}
+
+async fn sweep(sweeps: Sweeps, stage: &Stage) {
+    let Sweeps { runtime, exporter, every } = sweeps;
+    let mut warned_at = None::<Instant>;
+    loop {
+        pause(every).await;
+        let time = Duration::from_secs(SWEEPER_TIMEOUT_S);
+        let swept = match &exporter {
+            Some(exporter) => runtime.sweep_and_export(time, &**exporter).await,
+            None => runtime.sweep_for(time).await,
+        };
+        if let Err(fault) = swept {
+            tracing::warn!(function = SWEEPER, why = chain(&fault), "failed to sweep");
+        }
+        if let Err(fault) = runtime.sweep_other_versions(every).await {
+            tracing::warn!(why = chain(&fault), "failed to sweep the runs of other versions");
+        }
+        if warned_at.is_none_or(|at| at.elapsed() > WARN_EVERY)
+            && presence::warn_of_stranded_runs(stage).await.is_ok()
+        {
+            warned_at = Some(Instant::now());
+        }
+    }
+}
+
+async fn expire(every: Duration, stage: &Stage) {
+    loop {
+        pause(every).await;
+        if let Err(error) = expiry::remove_expired(&stage.pool).await {
+            tracing::warn!(why = chain(&error), "failed to remove expired rows: the next pass tries again");
+        }
+    }
+}
+
+/// A random pause, so that processes that started together do not sweep together.
+async fn pause(mean: Duration) {
+    tokio::time::sleep(mean.mul_f64(0.5 + fastrand::f64())).await;
+}
