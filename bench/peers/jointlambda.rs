@@ -51,10 +51,7 @@ async fn main() {
     load::serve(move |shape, steps| {
         let (client, key) = (client.clone(), number.fetch_add(1, Ordering::Relaxed).to_string());
         let size = if shape == Shape::Chain { (steps, 0) } else { (0, steps) };
-        async move {
-            let run = client.start(&key, size).await.expect("the run starts");
-            client.result(&run).await.expect("the run has a result")
-        }
+        async move { client.run(&key, size).await.expect("the run has a result") }
     })
     .await;
     workers.stop().await;

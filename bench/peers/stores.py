@@ -1,5 +1,5 @@
-"""The stores of the measured systems: a PostgreSQL, or a server of Restate. Each runs alone and with its own default
-settings, except for the number of Restate's partitions. So each syncs all its writes to disk."""
+"""The stores of the measured systems: a PostgreSQL, or a server of Restate or Temporal. Each runs alone and with its own
+default settings, except for the number of Restate's partitions. So each syncs all its writes to disk."""
 
 import json
 import os
@@ -118,7 +118,58 @@ class Postgres:
         return int(self.ask("select pg_database_size('peers')"))
 
 
-class Restate:
+class DistantPostgres(Postgres):
+    """A PostgreSQL behind a proxy that adds 1 ms to each round trip."""
+
+    def __init__(self, folder, peers):
+        super().__init__(folder, peers)
+        self.command = [peers.parent / "release" / "delay", str(self.port)]
+
+    def __enter__(self):
+        super().__enter__()
+        self.proxy = subprocess.Popen(self.command, stdout=subprocess.PIPE)
+        self.front = int(self.proxy.stdout.readline())
+        return self
+
+    def __exit__(self, *_):
+        self.proxy.kill()
+        self.proxy.wait()
+        super().__exit__()
+
+    def arguments(self):
+        return [self.address().replace(f":{self.port}/", f":{self.front}/")]
+
+
+class Server:
+    """A store that is one process, with its files in `data`."""
+
+    def start(self, command, environment=None):
+        with open(self.folder / "log", "w") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment)
+        self.pid = self.process.pid
+        end = time.monotonic() + 60
+        while not self.is_ready():
+            if self.process.poll() is not None or time.monotonic() > end:
+                self.__exit__()
+                last = (self.folder / "log").read_text().strip().splitlines()[-3:]
+                raise StoreError(f"the server of {type(self).__name__} does not start: {' '.join(last)}")
+            time.sleep(0.2)
+        return self
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        try:
+            self.process.wait(timeout=30)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()
+
+    def kept_bytes(self):
+        files = (self.folder / "data").rglob("*")
+        return sum(file.stat().st_blocks * 512 for file in files if file.is_file())
+
+
+class Restate(Server):
     """A Restate server with two partitions, one for each processor."""
 
     ADMIN, INGRESS, NODE = 9070, 8080, 5122
@@ -139,25 +190,7 @@ class Restate:
         command = [self.package / "bin" / "restate-server", "--no-logo", "--listen-mode", "tcp", "--node-name", "n1"]
         command += ["--bind-ip", "127.0.0.1", "--advertised-host", "127.0.0.1", "--base-dir", self.folder / "data"]
         environment = {**os.environ, "RESTATE_DEFAULT_NUM_PARTITIONS": "2", "DO_NOT_TRACK": "1"}
-        with open(self.folder / "log", "w") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment)
-        self.pid = self.process.pid
-        end = time.monotonic() + 60
-        while not self.is_ready():
-            if self.process.poll() is not None or time.monotonic() > end:
-                self.__exit__()
-                last = (self.folder / "log").read_text().strip().splitlines()[-3:]
-                raise StoreError(f"the server of Restate does not start: {' '.join(last)}")
-            time.sleep(0.2)
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
-        try:
-            self.process.wait(timeout=30)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
+        return self.start(command, environment)
 
     def is_ready(self):
         try:
@@ -183,6 +216,29 @@ class Restate:
             lines = answer.read().decode().splitlines()
         return sum(int(line.split()[-1]) for line in lines if line.startswith(metric))
 
-    def kept_bytes(self):
-        files = (self.folder / "data").rglob("*")
-        return sum(file.stat().st_blocks * 512 for file in files if file.is_file())
+
+class Temporal(Server):
+    """Temporal's development server. It stores in a file of SQLite, and does not count its syncs."""
+
+    def __init__(self, folder, peers):
+        self.folder, self.port = folder, free_port()
+        self.program = shutil.which("temporal", path=f"{peers}/temporal/bin{os.pathsep}{os.environ['PATH']}")
+
+    def __enter__(self):
+        if self.program is None:
+            raise StoreError("the command `temporal` is not installed")
+        (self.folder / "data").mkdir(parents=True)
+        command = [self.program, "server", "start-dev", "--headless", "--ip", "127.0.0.1", "--port", str(self.port)]
+        command += ["--db-filename", self.folder / "data" / "db"]
+        return self.start([*command, "--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=full"])
+
+    def is_ready(self):
+        return f":{self.port}\n" in (self.folder / "log").read_text()
+
+    def arguments(self):
+        return [f"127.0.0.1:{self.port}"]
+
+    def syncs(self):
+        return float("nan")
+
+    logged_bytes = syncs
