@@ -83,7 +83,9 @@ impl<'p> Subject<'p> {
     /// Runs under a schedule. Returns the trial, or what went wrong.
     fn attempt(&self, schedule: &Schedule) -> Result<Trial, String> {
         let faults = schedule.0.len();
-        let bound = self.fault_free.len() * (1 + REDONE * faults) + 60 * faults;
+        // A short call reads its row only after a fault.
+        let reads = self.fault_free.iter().filter(|&&operation| operation == Operation::Begin).count();
+        let bound = (self.fault_free.len() + reads) * (1 + REDONE * faults) + 60 * faults;
         match attempt_runs(self.parts, &self.runs, schedule) {
             // As many crashes as deliveries can use up one event, so that the run fails. Fewer cannot.
             Ok(trial) if crashes(schedule) < DELIVERIES && !trial.failures.is_empty() => {
