@@ -40,6 +40,15 @@ pub(super) struct View {
     to: usize,
 }
 
+/// Bills a read that its caller drops before it has reached the table, as a real cloud does.
+struct SentRead<'c>(&'c LocalCloud);
+
+impl Drop for SentRead<'_> {
+    fn drop(&mut self) {
+        self.0.meter.read(self.0.provider.prices(), 0);
+    }
+}
+
 impl View {
     pub(super) fn new(clouds: Arc<Clouds>, caller: Caller, to: usize) -> Self {
         View { clouds, caller, to }
@@ -206,8 +215,10 @@ impl Table for View {
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
         let half = self.half_table();
         self.sent(key.as_str().len());
-        queue::sleep(half).await;
         count(&self.cloud().meter.table_gets, 1);
+        let sent = SentRead(self.cloud());
+        queue::sleep(half).await;
+        std::mem::forget(sent);
         let row = self.read(key)?;
         queue::sleep(half).await;
         Ok(row)
