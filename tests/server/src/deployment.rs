@@ -2,6 +2,11 @@
 
 use std::{
     net::{SocketAddr, TcpListener},
+    ops::Range,
+    sync::{
+        LazyLock,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -58,9 +63,14 @@ where
     result.await.expect("it ends").expect("it returns")
 }
 
-/// An address on loopback where nobody listens.
+/// An address on loopback where nobody listens. The system does not assign its port, so no connection takes that
+/// before a server has started, or while it is down.
 pub fn free_address() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("loopback has free ports")
+    const PORTS: Range<u32> = 30_000..32_768;
+    static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| fastrand::u32(PORTS).into());
+    let mut ports = PORTS.map(|_| PORTS.start + NEXT.fetch_add(1, Relaxed) % PORTS.len() as u32);
+    let free = ports.find_map(|port| TcpListener::bind(("127.0.0.1", port as u16)).ok()?.local_addr().ok());
+    free.expect("loopback has free ports")
 }
 
 /// Workers of a test: what is lost is found soon, and the disk may forget.
