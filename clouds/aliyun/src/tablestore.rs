@@ -40,7 +40,7 @@ use self::{
     wire::{Refused, Test, unclear},
 };
 use super::client::Client;
-use jointlambda_deploy::{batch_get, detached, poll_backoff::PollBackoff, table_clock::TableClock};
+use jointlambda_deploy::{batch_get, poll_backoff::PollBackoff, table_clock::TableClock};
 use jointlambda_providers::{Provider, deployed::INDEX_SUFFIX};
 use jointlambda_runtime::{
     backend::{
