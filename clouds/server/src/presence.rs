@@ -22,11 +22,13 @@ on conflict (key) do update set expires_at = excluded.expires_at";
 const LEAVE: &str = "delete from jl.rows where key = $1::text";
 
 /// Skips from each part of the run index to the next, without reading its rows. A part begins with its deployment.
+/// With `min`, a plan that was made for an empty table would read the whole index.
 const DEPLOYMENTS: &str = "\
 with recursive parts(part) as (
-    select min(shard) from jl.rows where check_at is not null
+    (select shard from jl.rows where check_at is not null order by shard limit 1)
     union all
-    select (select min(shard) from jl.rows where check_at is not null and shard > part) from parts where part is not null)
+    select (select shard from jl.rows where check_at is not null and shard > part order by shard limit 1)
+    from parts where part is not null)
 select part from parts where part is not null";
 
 const HAS_WORKERS: &str = "\

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jointlambda::runs::Which;
 use jointlambda_server::{SCHEMA, Workers};
 use jointlambda_server_tests::{
     deployment::{client, deployed, run, settings},
@@ -30,10 +31,16 @@ fn burst(address: &str) -> String {
 async fn plans_for_empty_tables_do_not_scan_full_ones() {
     let server = counting();
     let pooler = PgBouncer::before(&server, "pool_mode = transaction");
+    // A sweep would pass over the rows of an insert that is not committed yet. A list makes its requests instead.
+    let never = Duration::from_secs(24 * 3600);
     server.ask(SCHEMA);
     for address in [server.address(), pooler.address()] {
         server.ask("truncate jl.rows, jl.events; analyze jl.rows, jl.events");
-        let workers = Workers::start::<Count>(settings(&address).concurrency(2)).await.expect("they start");
+        let workers = Workers::start::<Count>(settings(&address).concurrency(2).sweeps(never, never))
+            .await
+            .expect("they start");
+        let list = async || client::<Count>(&address).list(Which::Open, 10).await.expect("it lists them");
+        list().await;
         run(&client::<Count>(&address), "before", 20).await;
         server.ask(
             "insert into jl.rows (key, bytes, expires_at, shard, check_at)
@@ -41,6 +48,7 @@ async fn plans_for_empty_tables_do_not_scan_full_ones() {
             select pg_stat_statements_reset()",
         );
         run(&client::<Count>(&address), "after", 3).await;
+        list().await;
         server.ask(&burst(&address));
         until(&server, "select count(*) < 49950 from jl.events").await;
         workers.stop().await;
