@@ -53,6 +53,7 @@
 //! | [`waits`] | a wait that clients answer, that times out or is cancelled; when sweeps look at it and at its run; a redrive of that run | the wait needs one answer; a sweep does not crash between moving the next look at a run and reading the run again; a run is redriven once |
 //! | [`limited`] | a fan-out with a limit: two branches may be under way at once | four branches, which arrive in one row; a sweep is one step |
 //! | [`chunks`] | branches that one event brings; they arrive together unless one of them has arrived alone | three branches, which arrive in one row; a sweep is one step |
+//! | [`quorum`] | one row on three stores: moves, late writes, its index entries, expiry, purge, a store that comes back empty | two slots, filled one at a time; no row becomes full or is postponed; a sweep comes before a row expires |
 //! | [`versions`] | runs of two deployments in one table | a run is one call; nothing else happens while a sweep looks at a run |
 //!
 //! # What is left out
@@ -101,6 +102,7 @@ mod model;
 mod mutation;
 mod platform;
 pub mod properties;
+pub mod quorum;
 mod redrive;
 mod reduce;
 pub mod shapes;

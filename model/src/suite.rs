@@ -10,6 +10,7 @@ use crate::{
     limited::Limited,
     losers::Losers,
     model::Protocol,
+    quorum::{Quorum, Request},
     shapes::{
         ALL, BRANCH, CHAIN, CHOICE, Cloud, EMPTY, GATHER, LATE, LINE, LINES, LONG, MAP_IMPURE, MAP_PURE,
         NodeIndex, RACE, Shape,
@@ -371,7 +372,27 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
     let others = others.chain(waits.into_iter().map(Waits::check));
     let others = others.chain(limited().into_iter().map(Limited::check));
     let others = others.chain(chunks().into_iter().map(Chunks::check));
-    protocols.chain(others)
+    protocols.chain(others).chain(quorums(is_long).into_iter().map(Quorum::check))
+}
+
+/// One row of a quorum. Long checks have one more suspicion, or more concurrency.
+pub fn quorums(is_long: bool) -> Vec<Quorum> {
+    use Request::*;
+    let of = |requests, suspicions: u8| Quorum::of(requests, suspicions + u8::from(is_long));
+    vec![
+        of(&[Create, Create, Read], 1),
+        of(&[Arrive(0), Arrive(0), Arrive(1)], 1),
+        of(&[Create, ArriveIfOpen(0), Arrive(1)], 1),
+        Quorum { late_writes: true, sweeps: true, ..of(&[Create, Create], 2) },
+        Quorum { late_writes: true, ..of(&[Create, ArriveIfOpen(0)], 2) },
+        Quorum { late_writes: true, ..of(&[Arrive(0), Arrive(1)], 2) },
+        Quorum { wipes: true, ..of(&[Create, Arrive(0)], 2) },
+        Quorum { sequential: 1, sweeps: true, ..of(&[Start, Mark(0), Mark(1)], 2) },
+        Quorum { sequential: 1, ..of(&[Start, Purge, Start], 2) },
+        Quorum { sequential: 1, ticks: 2, ..of(&[Start, Start, Start], 1) },
+        Quorum { sequential: 1, ticks: 2, ..of(&[Start, Mark(0), Start], 1) },
+        Quorum { sequential: 2 - usize::from(is_long), ticks: 2, ..Quorum::of(&[Start, Purge, Start], 1) },
+    ]
 }
 
 /// All short checks of the protocol within one run.
