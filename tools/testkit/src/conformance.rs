@@ -228,6 +228,23 @@ pub async fn run(checks: Vec<Check>, subject: &Subject) -> Report {
     report
 }
 
+/// Runs the checks of tables and objects on a quorum. `backend` must be of its provider with the smallest rows.
+///
+/// A quorum refuses to purge while a store is down. And if a busy machine makes a store seem down, it may tell no
+/// caller that it was first. So in real time, a check needs two `tries`.
+pub async fn run_on_quorum(backend: Backend, nonce: &str, is_one_down: bool, tries: u32) -> Report {
+    let (subject, mut report) = (Subject::new(backend, nonce).with_slack(512), Report::default());
+    for _ in 0..tries {
+        let mut left: Vec<_> = table().into_iter().chain(objects()).collect();
+        left.retain(|check| {
+            !(report.passed.contains(&check.name) || is_one_down && check.name.contains("purged"))
+        });
+        let Report { passed, failed } = run(left, &subject).await;
+        report = Report { passed: [report.passed, passed].concat(), failed };
+    }
+    report
+}
+
 /// Makes the same call from many tasks at the same time. Returns the answers in the order of the callers.
 async fn concurrently<T, F>(callers: u32, call: impl Fn(u32) -> F) -> Result<Vec<T>, Broken>
 where

@@ -6,6 +6,7 @@
 //! says what happens at which number. On virtual time a run with a schedule is deterministic: the same
 //! schedule gives the same run.
 
+mod link;
 mod operation;
 mod outages;
 mod record;
@@ -32,6 +33,7 @@ use jointlambda_runtime::{
     error::{Fault, GivenUp},
     testing::{self, Hook},
 };
+pub use link::{Link, Processes};
 pub use operation::{Action, Operation, Schedule};
 pub use outages::{FunctionsState, Outages, TableState};
 use services::Faulty;
