@@ -6,6 +6,7 @@ use jointlambda::{Client, Embedded, RunError, StartError, Status, runs::RedriveE
 use jointlambda_local::{Config, LocalClouds, Storage, virtual_time};
 use jointlambda_runtime::backend::Backend;
 use jointlambda_testing::harness::deploy;
+use jointlambda_testkit::fault::Link;
 
 use crate::unfused;
 
@@ -173,4 +174,16 @@ fn a_store_on_disk_knows_runs_of_another_home() {
         assert!(refused.to_string().contains("names a run of another deployment"), "{refused}");
         assert_eq!(clouds.run("other", 1).await.unwrap(), 2);
     }));
+}
+
+#[test]
+fn an_old_table_that_is_down_blocks_only_new_keys() {
+    virtual_time(0, async {
+        let Deployed { clouds, client } = Deployed::at("new");
+        let run = client.start("known", 1).await.unwrap();
+        let client = client.moved_from(vec![Link::before(clouds.backends().remove(0), |_| Link::Down).table]);
+        assert_eq!(client.result(&run).await.unwrap(), 2);
+        assert_eq!(client.status(&run).await.unwrap(), Status::Returned);
+        assert!(matches!(client.start("unknown", 1).await, Err(StartError::Fault(_))));
+    });
 }

@@ -173,6 +173,11 @@ impl Core {
                 keys.extend(timers.due(band, Timestamp::MAX, most - keys.len()).await?);
             }
         }
+        // A run that changes its band may be in both. A full list stays full, as that shows that there are more.
+        if keys.len() < most {
+            keys.sort_unstable();
+            keys.dedup();
+        }
         Ok(keys)
     }
 

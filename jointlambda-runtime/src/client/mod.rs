@@ -172,7 +172,12 @@ impl Core {
     ) -> BoxFuture<'a, Result<Option<OtherDeployment>, Fault>> {
         Box::pin(async move {
             for rows in self.old_rows() {
-                if let Some(row) = rows.unexpired_run(run).await? {
+                let old = rows.unexpired_run(run).await;
+                // A run of this table does not wait for an old one that is down.
+                if old.is_err() && self.rows().unexpired_run(run).await?.is_some() {
+                    return Ok(None);
+                }
+                if let Some(row) = old? {
                     let (theirs, ours) = (record_of(&row)?.deployment, self.runtime.deployment);
                     return Ok(Some(OtherDeployment { theirs, ours }));
                 }
