@@ -97,6 +97,11 @@ macro_rules! shape_tests {
         }
 
         #[test]
+        fn survives_outages_on_a_quorum() {
+            $(crate::quorum::survive_some_outages(&crate::trial::Runs::of::<$workflow>(vec![$input]));)+
+        }
+
+        #[test]
         fn survives_faults_where_a_plan_has_it() {
             $(crate::elsewhere::survive_some_single_faults::<$workflow>($input);)+
         }

@@ -63,6 +63,7 @@ mod process_clocks;
 mod protocol;
 mod pure;
 mod purging;
+mod quorum;
 mod redriving;
 mod redundancy;
 mod release_930fd55;

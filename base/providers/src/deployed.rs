@@ -56,6 +56,10 @@ pub const CALLBACKS_TIMEOUT_S: u64 = 30;
 pub const DESCRIBE: &str = "--describe";
 /// The variable with the [`Placement`] of a deployed program, as JSON.
 pub const PLACEMENT: &str = "JOINTLAMBDA_PLACEMENT";
+/// The variable with the quorum of a deployed program, as JSON.
+pub const QUORUM: &str = "JOINTLAMBDA_QUORUM";
+/// What a process logs while a store of its quorum fails. Alarms count these lines.
+pub const STORE_AVOIDED: &str = "avoiding a store of the quorum";
 /// The variable with the name of the function that a program runs.
 pub const FUNCTION: &str = "JOINTLAMBDA_FUNCTION";
 /// The variable with the name of the workflow that a program runs, if it has several.

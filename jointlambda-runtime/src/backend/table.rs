@@ -26,6 +26,15 @@ pub const RUN_SLOTS: u32 = 8;
 ///   After [`StoreError::Unknown`] the caller repeats the same request.
 /// - A row disappears some time after its `expires_at`, never before, and its parts may go one by one.
 /// - A row larger than the provider's limit is refused with [`StoreError::TooLarge`], and changes nothing.
+///
+/// A table over several stores keeps bodies, slots, counters and conditions linearizable. The protocol must not
+/// depend on more than this:
+/// - At most one caller is told [`Created::New`] or [`Arrived::fresh`]. Perhaps none is, as after a lost response.
+/// - A write that ended in an error may take effect much later, and [`Arrival::more`] only in part.
+/// - An arrival names only an incarnation that the table has returned or confirmed.
+/// - The run index may list a row again, in the band that it was created in, or at the earlier of two times.
+/// - A [batch row](RowKey::is_batch) may be lost, or exist twice.
+/// - While a store is down, `get` may write, `runs` may miss rows, and `purge` fails.
 #[async_trait]
 #[expect(clippy::disallowed_methods, reason = "its defaults are made of its other methods")]
 pub trait Table: Send + Sync {

@@ -1,0 +1,196 @@
+//! [`Table`] in terms of the protocol.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, join_all, try_join_all},
+};
+use jointlambda_runtime::{
+    backend::{
+        Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, Row, Subscription, Table, Timestamp,
+    },
+    id::{DeploymentId, Incarnation, ObjectsOf, RowKey, RunId},
+};
+
+use crate::{
+    ALL, FIRST, INDEXED_UNDER, Quorum, Result, SECOND,
+    index::retire,
+    state::{Effect, Request},
+    store::Failure,
+    walk::Done,
+};
+
+#[async_trait]
+impl Table for Quorum {
+    async fn create(&self, key: &RowKey, row: NewRow) -> Result<Created> {
+        if key.is_batch() {
+            return self.at_any(|table| table.create(key, row.clone())).await;
+        }
+        let is_start = row.run.is_some();
+        let done = self.request(key, &Request::Create(row)).await?;
+        if let Effect::Fresh(_) = done.effect {
+            return Ok(Created::New);
+        }
+        if is_start && done.epoch > 0 && self.avoided() != Some(FIRST) {
+            // That store may have missed the run, and accepted this start. Otherwise a sweep removes it.
+            _ = retire(self.epoch(key, 0), FIRST, &done).await;
+        }
+        Ok(Created::Exists(done.state.into_row().unwrap_or_default()))
+    }
+
+    async fn get(&self, key: &RowKey) -> Result<Option<Row>> {
+        if key.is_batch() {
+            return self.at_any(|table| table.get(key)).await;
+        }
+        Ok(self.request(key, &Request::Read).await?.state.into_row())
+    }
+
+    async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>> {
+        if keys.iter().any(RowKey::is_batch) {
+            return try_join_all(Vec::from_iter(keys.iter().map(|key| self.get(key)))).await;
+        }
+        self.read_many(keys, &Request::Read)
+            .await
+            .into_iter()
+            .map(|done| Ok(done?.state.into_row()))
+            .collect()
+    }
+
+    async fn arrive(&self, key: &RowKey, mut arrival: Arrival) -> Result<Arrived> {
+        if key.is_batch() {
+            return self.at_any(|table| table.arrive(key, arrival.clone())).await;
+        }
+        // The runtime sizes an arrival for its cloud, and another store may take fewer slots at once.
+        loop {
+            let mut rest =
+                arrival.more.split_off(arrival.more.len().min(self.slots_per_write() - 1)).into_iter();
+            let Done { state, effect, .. } = self.request(key, &Request::Arrive(arrival.clone())).await?;
+            let (Effect::Fresh(_), Some((slot, value))) = (effect, rest.next()) else {
+                return Ok(state.into_arrived(&arrival, effect));
+            };
+            arrival = Arrival { slot, value, more: rest.collect(), ..arrival };
+        }
+    }
+
+    async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>> {
+        self.due_rows(part, now, limit).await
+    }
+
+    async fn deployments(&self) -> Result<Vec<DeploymentId>> {
+        // Functions on AWS may not scan the index. That is no failure of the store.
+        let lists = self.ask_all(|store| self.table(store).deployments().map(Ok).boxed()).await?;
+        let (lists, failed): (Vec<_>, Vec<_>) =
+            lists.into_iter().map(|(_, list)| list).partition(Result::is_ok);
+        if let Some(error) = failed.into_iter().next().filter(|_| lists.len() < 2) {
+            return error;
+        }
+        let all: BTreeSet<_> = lists.into_iter().flatten().flatten().collect();
+        Ok(all.into_iter().filter(|id| *id != INDEXED_UNDER).collect())
+    }
+
+    async fn has_workers(&self, deployment: DeploymentId) -> Result<Option<bool>> {
+        let reports = self.ask_all(|store| self.table(store).has_workers(deployment)).await?;
+        let count = |said| reports.iter().filter(|(_, report)| *report == Some(said)).count();
+        let stores = self.stores.iter().filter(|store| !store.is_lost).count();
+        Ok((count(true) > 0 || count(false) == stores).then(|| count(true) > 0))
+    }
+
+    async fn warnings(&self) -> Vec<(String, String)> {
+        let all = self.ask_all(|store| self.table(store).warnings().map(Ok).boxed()).await;
+        all.unwrap_or_default().into_iter().flat_map(|(_, warnings)| warnings).collect()
+    }
+
+    async fn postpone(&self, key: &RowKey, look: Look) -> Result<()> {
+        self.move_timer(key, look).await
+    }
+
+    async fn runs(&self, after: Option<&RowKey>, limit: usize) -> Result<Page> {
+        match self.run_rows(after, limit).await {
+            Err(Failure::Down(..)) => self.run_rows(after, limit).await,
+            page => page,
+        }
+        .map_err(|failure| self.error(failure))
+    }
+
+    async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<()> {
+        self.purge_everywhere(run, inc).await.map_err(|failure| self.error(failure))
+    }
+
+    async fn changed(&self, key: &RowKey) {
+        self.table(self.in_order(SECOND)[0]).changed(key).await;
+    }
+
+    fn subscribe(&self, key: &RowKey) -> Option<Subscription> {
+        // One copy may be stale, so it only wakes the reader.
+        Some(self.table(SECOND).subscribe(key)?.map(|_| None).boxed())
+    }
+
+    fn now(&self) -> Timestamp {
+        self.known_time().unwrap_or_else(|| self.table(FIRST).now())
+    }
+
+    fn known_time(&self) -> Option<Timestamp> {
+        ALL.into_iter().filter_map(|store| self.table(store).known_time()).min()
+    }
+
+    fn ahead_ms(&self) -> i64 {
+        let known =
+            ALL.into_iter().map(|store| self.table(store)).filter(|table| table.known_time().is_some());
+        known.map(Table::ahead_ms).min().unwrap_or(0)
+    }
+
+    async fn ask_time(&self) -> Result<()> {
+        let [one, other, _] = self.in_order(FIRST);
+        let both = join_all([one, other].map(|store| self.ask(store, self.table(store).ask_time()))).await;
+        both.into_iter().reduce(Result::or).unwrap_or(Ok(())).map_err(|failure| self.error(failure))
+    }
+
+    async fn warm(&self) {
+        let [one, other, _] = self.in_order(FIRST);
+        join_all([one, other].map(|store| self.ask(store, self.table(store).warm().map(Ok).boxed()))).await;
+    }
+}
+
+impl Quorum {
+    /// Batch rows decide nothing, so they stay in the first store that responds.
+    async fn at_any<'r, T: Send>(
+        &'r self,
+        request: impl Fn(&'r dyn Table) -> BoxFuture<'r, Result<T>>,
+    ) -> Result<T> {
+        let [one, other, _] = self.in_order(FIRST);
+        match self.ask(one, request(self.table(one))).await {
+            Err(Failure::Down(..)) => self.ask(other, request(self.table(other))).await,
+            response => response,
+        }
+        .map_err(|failure| self.error(failure))
+    }
+
+    /// The run row is not deleted, because a caller that is moving it would bring it back. It moves to an epoch
+    /// where it is empty.
+    async fn purge_everywhere(&self, run: &RunId, inc: Timestamp) -> Result<(), Failure> {
+        let (key, of) = (RowKey::run(run), Incarnation::of(run, inc));
+        let stores: Vec<_> = ALL.into_iter().filter(|&store| !self.stores[store].is_lost).collect();
+        // Nothing is removed unless all stores are up.
+        for &store in &stores {
+            self.epoch(&key, 0).read(store).await?;
+        }
+        for &store in &stores {
+            self.ask(store, self.stores[store].backend.objects.delete_run(&of, ObjectsOf::Run)).await?;
+            self.ask(store, self.table(store).purge(run, inc)).await?;
+        }
+        for number in 0..self.request(&key, &Request::Purge(inc)).await?.epoch {
+            let epoch = self.epoch(&key, number);
+            for &store in &stores {
+                if epoch.stores().contains(&store)
+                    && let copy = epoch.read(store).await?.state
+                    && copy.is_run(inc)
+                {
+                    epoch.blank(store, &copy, copy.expires_at).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
