@@ -112,6 +112,7 @@ pub struct Url<'a> {
     /// Whether it has a password.
     pub has_password: bool,
     has_host: bool,
+    hosts: &'a str,
     parameters: &'a str,
 }
 
@@ -129,7 +130,17 @@ impl<'a> Url<'a> {
         let has = |key: &str| parameters.split('&').any(|one| one.to_lowercase().starts_with(key));
         let (has_password, has_host) =
             (user.contains(':') || has("password"), !hosts.is_empty() || has("host="));
-        Some(Url { name, has_password, has_host, parameters })
+        Some(Url { name, has_password, has_host, hosts, parameters })
+    }
+
+    /// Its servers, each as `HOST:PORT`.
+    pub(crate) fn servers(self) -> Vec<String> {
+        let parameter = |key: &str| self.parameters.split('&').find_map(|one| one.strip_prefix(key));
+        let server = |host: &str| match host.rsplit_once(':') {
+            Some((_, port)) if port.parse::<u16>().is_ok() => host.to_lowercase(),
+            _ => format!("{}:{}", host.to_lowercase(), parameter("port=").unwrap_or("5432")),
+        };
+        parameter("host=").unwrap_or(self.hosts).split(',').map(server).collect()
     }
 
     /// The schema that it names, if that is a valid name.

@@ -1,12 +1,16 @@
 //! The table with the run rows of a deployment.
 
-use std::fmt;
+use std::{fmt, iter, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
 use jointlambda_providers::Provider;
 
-use crate::{CloudSettings, Endpoints};
+use crate::{
+    CloudSettings, Endpoints, FILE, Mistake,
+    quorum::{Quorum, position_of_lost},
+    resolve,
+};
 
 /// The name of the cloud that a moved table is read with; the workflow has no such cloud.
 const NAME: &str = "moved_from";
@@ -27,28 +31,85 @@ pub struct HomeTable {
     /// The address of its service, if it is not the provider's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
+    /// In a quorum: the name of the store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// If it is the first store of a quorum: the generation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u32>,
+    /// The name of a store of that quorum that is gone for good.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<String>,
+    /// The second store and the spare of that quorum.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub with: Vec<HomeTable>,
 }
 
 impl HomeTable {
     /// The table of a cloud.
     pub fn of(cloud: &CloudSettings) -> Self {
+        if let Some(Quorum { stores, generation, lost }) = cloud.quorum.as_deref() {
+            let [first, with @ ..] = stores
+                .each_ref()
+                .map(|store| HomeTable { name: Some(store.name.clone()), ..HomeTable::of(store) });
+            let lost = lost.map(|at| stores[at].name.clone());
+            return HomeTable { generation: Some(*generation), lost, with: with.into(), ..first };
+        }
         HomeTable {
             provider: cloud.provider,
             region: cloud.region.clone(),
             account: cloud.account.clone(),
             table: cloud.table.clone(),
             endpoint: cloud.endpoints.tables.clone(),
+            name: None,
+            generation: None,
+            lost: None,
+            with: Vec::new(),
         }
     }
 
-    /// Settings to read this table, and nothing else of its cloud.
+    /// Settings to read this table, and nothing else of its cloud or its quorum.
     pub fn settings(&self) -> CloudSettings {
         CloudSettings {
             account: self.account.clone(),
             table: self.table.clone(),
             endpoints: Endpoints { tables: self.endpoint.clone(), ..Endpoints::default() },
-            ..CloudSettings::new(NAME, self.provider, &self.region)
+            ..CloudSettings::new(self.name.as_deref().unwrap_or(NAME), self.provider, &self.region)
         }
+    }
+
+    /// Like [`settings`](Self::settings), with its quorum in a stage.
+    pub fn settings_in(&self, stage: Option<&str>) -> CloudSettings {
+        CloudSettings { quorum: self.quorum(stage).map(Arc::new), ..self.settings() }
+    }
+
+    fn quorum(&self, stage: Option<&str>) -> Option<Quorum> {
+        let [second, spare] = &self.with[..] else { return None };
+        let stores = [self, second, spare]
+            .map(|store| CloudSettings { stage: stage.map(str::to_owned), ..store.settings() });
+        Some(Quorum {
+            generation: self.generation?,
+            lost: position_of_lost(&stores, self.lost.as_deref()).ok()?,
+            stores,
+        })
+    }
+
+    /// Checks an entry of `moved_from`.
+    pub(crate) fn check(&self) -> Result<(), Mistake> {
+        let of = |key: &str| format!("`{key}` of `[[moved_from]]` in {FILE}");
+        let is_quorum = self.generation.is_some() || self.lost.is_some() || !self.with.is_empty();
+        for table in iter::once(self).chain(&self.with) {
+            resolve::check_region(table.provider, &table.region, || of("region"))?;
+            resolve::check_table(table.provider, &table.table, || of("table"))?;
+            resolve::check_service(table.provider, table.endpoint.as_deref(), || of("endpoint"))?;
+            if is_quorum && (table.name.is_none() || self.quorum(None).is_none()) {
+                return Err(Mistake::new(
+                    format!("a quorum in `[[moved_from]]` in {FILE} is incomplete"),
+                    "it needs `generation`, two more stores in `with`, and a `name` for each; `lost` is one of these names",
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Whether two settings name the same table. A missing account matches any account.
@@ -57,12 +118,17 @@ impl HomeTable {
         let accounts = account(self).zip(account(other));
         (self.provider, &self.region, &self.table) == (other.provider, &other.region, &other.table)
             && accounts.is_none_or(|(one, other)| one == other)
+            && self.generation == other.generation
+            && self.with.iter().zip(&other.with).all(|(one, other)| one.is_same(other))
     }
 }
 
 impl fmt::Display for HomeTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` ({}, {}", self.table, self.provider, self.region)?;
+        if let Some(generation) = self.generation {
+            write!(f, ", quorum {generation}")?;
+        }
         match &self.account {
             Some(account) => write!(f, ", account {account})"),
             None => f.write_str(")"),

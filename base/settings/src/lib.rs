@@ -8,10 +8,11 @@ pub mod database;
 pub mod description;
 mod home_table;
 mod placement;
+pub mod quorum;
 mod resolve;
 mod workflow;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -64,6 +65,12 @@ pub struct File {
     /// The section of each cloud.
     #[serde(default)]
     pub clouds: Sections,
+    /// The stores that hold the rows and objects of all clouds together.
+    #[serde(default)]
+    pub quorum: Option<quorum::QuorumSection>,
+    /// Its spare, if that is no cloud.
+    #[serde(default)]
+    pub stores: BTreeMap<String, quorum::StoreSection>,
     /// Tables that held the run rows of earlier deployments.
     #[serde(default)]
     pub moved_from: Vec<HomeTable>,
@@ -247,6 +254,8 @@ pub struct CloudSettings {
     pub stage: Option<String>,
     /// The alias that its functions are invoked by. `None` invokes their current version.
     pub qualifier: Option<String>,
+    /// The quorum that holds its rows and objects.
+    pub quorum: Option<Arc<quorum::Quorum>>,
 }
 
 impl CloudSettings {
@@ -262,6 +271,7 @@ impl CloudSettings {
             endpoints: Endpoints::default(),
             stage: None,
             qualifier: None,
+            quorum: None,
         }
     }
 
@@ -275,6 +285,9 @@ impl CloudSettings {
     /// tables. For a server, the text has the names of the server and its database, because the database's
     /// address may differ between machines.
     pub fn place(&self) -> String {
+        if let Some(quorum) = &self.quorum {
+            return quorum.place();
+        }
         let account = self.account.as_ref().map(|account| format!("{account}/")).unwrap_or_default();
         format!("{}/{}/{account}{}", self.provider, self.region, self.table)
     }
@@ -328,12 +341,7 @@ impl File {
         }
         let file: Self = toml::from_str(text).map_err(wrong)?;
         check_collector(file.telemetry.sweeper.as_deref())?;
-        for table in &file.moved_from {
-            let of = |key: &str| format!("`{key}` of `[[moved_from]]` in {FILE}");
-            resolve::check_region(table.provider, &table.region, || of("region"))?;
-            resolve::check_table(table.provider, &table.table, || of("table"))?;
-            resolve::check_service(table.provider, table.endpoint.as_deref(), || of("endpoint"))?;
-        }
+        file.moved_from.iter().try_for_each(HomeTable::check)?;
         Ok(file)
     }
 }

@@ -199,7 +199,7 @@ fn settings(
 }
 
 /// The settings of a cloud that is a server, whatever provider the workflow declares.
-fn server(
+pub(crate) fn server(
     def: &Declared<'_>,
     section: &Section,
     address: &str,
@@ -315,7 +315,12 @@ pub(crate) fn check_service(
     }
 }
 
-fn check_name(row: &Row, naming: &Naming, name: &str, place: impl Fn() -> String) -> Result<(), Mistake> {
+pub(crate) fn check_name(
+    row: &Row,
+    naming: &Naming,
+    name: &str,
+    place: impl Fn() -> String,
+) -> Result<(), Mistake> {
     if naming.takes(name) {
         return Ok(());
     }

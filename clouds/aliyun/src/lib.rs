@@ -32,7 +32,7 @@ use jointlambda_runtime::backend::Backend;
 
 /// The functions with which a program uses Alibaba Cloud.
 pub const PLATFORM: Platform =
-    Platform { provider: Provider::ALIYUN, backend, logs: logs::read, locate: None };
+    Platform { provider: Provider::ALIYUN, backend, logs: logs::read, locate: None, prepare: None };
 
 /// A cloud on Alibaba Cloud, with the credentials and endpoints of the environment. It does not connect yet.
 ///

@@ -35,7 +35,8 @@ use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::Backend;
 
 /// The functions with which a program uses AWS.
-pub const PLATFORM: Platform = Platform { provider: Provider::AWS, backend, logs: logs::read, locate: None };
+pub const PLATFORM: Platform =
+    Platform { provider: Provider::AWS, backend, logs: logs::read, locate: None, prepare: None };
 
 /// The credentials that sign requests. They are never printed.
 #[derive(Clone)]

@@ -25,5 +25,5 @@ pub fn on_database(definition: &Definition, address: &str) -> Result<Vec<CloudSe
     };
     let sections: Sections =
         definition.clouds.iter().map(|def| (def.name.to_owned(), section(def.name))).collect();
-    Ok(resolve(&sections, &declared(definition), "the settings")?)
+    Ok(resolve((&sections, &Default::default()), &declared(definition), "the settings")?)
 }

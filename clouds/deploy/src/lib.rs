@@ -7,6 +7,7 @@
 
 pub mod account;
 mod app;
+mod backends;
 pub mod batch_get;
 pub mod callbacks;
 mod client;
@@ -33,6 +34,7 @@ use std::{env, process::ExitCode, sync::Arc, time::Duration};
 
 pub use self::{
     app::check_app,
+    backends::{Backends, Platform, Prepare, backends},
     client::{Deployed, Locate},
     database::on_database,
     error::SettingsError,
@@ -41,11 +43,11 @@ pub use self::{
 };
 use jointlambda_providers::{
     Provider,
-    deployed::{ALLOW_HTTP, PLACEMENT, Placement},
+    deployed::{ALLOW_HTTP, PLACEMENT, Placement, QUORUM},
 };
 use jointlambda_runtime::{
     app::AnyApp,
-    backend::{Backend, Table},
+    backend::Table,
     definition::{
         CloudDef, CloudIndex, Definition, FunctionDef,
         fusion_plan::{Needs, Processes},
@@ -60,11 +62,14 @@ pub use jointlambda_providers::deployed::{
     CALLBACKS, CALLBACKS_MEMORY_MB, CALLBACKS_TIMEOUT_S, DESCRIBE, EVENTS_AT_ONCE, FUNCTION, SECRET, SWEEPER,
     SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
 };
+pub use jointlambda_quorum as quorum;
 pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
 use jointlambda_settings::{
     Declared, File, Section, Sections, check_endpoint,
     description::{self, Description},
-    from_json, resolve_with,
+    from_json,
+    quorum::Written,
+    resolve_with,
 };
 
 /// The id of the deployment of `definition` on `clouds`, given in the order of the definition.
@@ -75,11 +80,19 @@ pub fn deployment_of(definition: &Definition, clouds: &[CloudSettings]) -> Deplo
 
 /// The settings of each cloud. An address of a database may name a variable of this process.
 fn resolve(
-    sections: &Sections,
+    (sections, quorum): (&Sections, &Written),
     declared: &[Declared<'_>],
     place: &str,
 ) -> Result<Vec<CloudSettings>, Mistake> {
-    resolve_with(sections, declared, place, &|name| env::var(name).ok())
+    let variables = |name: &str| env::var(name).ok();
+    let mut clouds = resolve_with(sections, declared, place, &variables)?;
+    quorum.apply(&mut clouds, place, &variables)?;
+    Ok(clouds)
+}
+
+/// Reads the quorum that the tool or the environment gives as JSON.
+fn quorum_of(text: Option<String>) -> Result<Written, Mistake> {
+    text.map_or_else(|| Ok(Written::default()), |text| read_json(&text, QUORUM))
 }
 
 /// The clouds as a workflow declares them.
@@ -96,7 +109,8 @@ fn declared(definition: &Definition) -> Vec<Declared<'_>> {
 /// # Errors
 /// The text is no valid `jointlambda.toml`, or does not fit the workflow.
 pub fn from_toml(text: &str, definition: &Definition) -> Result<Vec<CloudSettings>, SettingsError> {
-    Ok(resolve(&File::read(text)?.clouds, &declared(definition), FILE)?)
+    let file = File::read(text)?;
+    Ok(resolve((&file.clouds, &file.written_quorum()), &declared(definition), FILE)?)
 }
 
 /// The definition with the placement in `text`, the content of a `jointlambda.toml`. Give it to
@@ -114,10 +128,10 @@ pub fn placed(text: &str, definition: &'static Definition) -> Result<&'static De
 /// The environment is not that of a deployed function of this workflow.
 pub fn placed_by_environment(definition: &'static Definition) -> Result<&'static Definition, SettingsError> {
     let Ok(text) = env::var(PLACEMENT) else { return Ok(definition) };
-    placed_as(&placement_of(&text, PLACEMENT)?, definition, PLACEMENT)
+    placed_as(&read_json(&text, PLACEMENT)?, definition, PLACEMENT)
 }
 
-fn placement_of(text: &str, place: &str) -> Result<Placement, Mistake> {
+fn read_json<T: serde::de::DeserializeOwned>(text: &str, place: &str) -> Result<T, Mistake> {
     let wrong = |error| Mistake::new(format!("{place} cannot be read: {error}"), "correct it");
     serde_json::from_str(text).map_err(wrong)
 }
@@ -144,19 +158,19 @@ pub fn moved_from(
     text: &str,
     definition: &Definition,
 ) -> Result<Vec<Arc<dyn Table>>, SettingsError> {
-    let file = File::read(text)?;
-    let clouds = resolve(&file.clouds, &declared(definition), FILE)?;
-    let home = clouds[usize::from(definition.home)].place();
-    let names = Names::of_deployment(definition, &clouds);
-    let mut tables = Vec::new();
-    for old in file.moved_from {
-        let settings = old.settings();
-        // If the run rows are back in this table, they have not moved.
-        if settings.place() != home {
-            tables.push(backend_of(platforms, &settings, &names)?.table);
-        }
-    }
-    Ok(tables)
+    let clouds = from_toml(text, definition)?;
+    let (home, mut backends) =
+        (&clouds[usize::from(definition.home)], Backends::new(platforms, definition, &clouds));
+    let old = File::read(text)?.moved_from.into_iter().map(|mut old| {
+        // The variable with the password of a database is named after its cloud.
+        let same = clouds.iter().find(|cloud| {
+            cloud.quorum.is_some() && cloud.database().is_some_and(|url| Some(url) == old.endpoint.as_deref())
+        });
+        old.name = old.name.or_else(|| Some(same?.name.clone()));
+        old.settings_in(home.stage.as_deref())
+    });
+    // If the run rows are back in a table, they have not moved.
+    old.filter(|old| old.place() != home.place()).map(|old| backends.table(&old)).collect()
 }
 
 /// Checks that requests may go to the address in a variable of the environment. An unset variable is fine.
@@ -213,58 +227,10 @@ pub fn from_variables(
         ..Section::default()
     };
     written.insert(here.clone(), own);
-    let all = resolve(&written, &declared(definition), OTHERS)?;
+    let all = resolve((&written, &quorum_of(variable(QUORUM))?), &declared(definition), OTHERS)?;
     let index = definition.clouds.iter().position(|def| def.name == here);
     let index = index.ok_or(SettingsError::NotDeployed("JOINTLAMBDA_CLOUD"))?;
     Ok((index.into(), all))
-}
-
-/// The functions with which a program uses one provider. Each provider's crate has one of these.
-#[derive(Clone, Copy, Debug)]
-pub struct Platform {
-    /// The provider.
-    pub provider: Provider,
-    /// Makes the backend of one cloud, whose functions have these names. It does not connect yet.
-    pub backend: fn(&CloudSettings, Names) -> Result<Backend, SettingsError>,
-    /// Reads the logs of its functions.
-    pub logs: logs::ReadLogs,
-    /// Set if its stores can be renamed.
-    pub locate: Option<Locate>,
-}
-
-/// The backends of all clouds, in the order of the definition. Equal clouds share a backend.
-///
-/// # Errors
-/// A cloud has no credentials, or its provider is not in `platforms`.
-pub fn backends(
-    platforms: &[Platform],
-    definition: &Definition,
-    clouds: &[CloudSettings],
-) -> Result<Vec<Backend>, SettingsError> {
-    let names = Names::of_deployment(definition, clouds);
-    let mut backends: Vec<Backend> = Vec::with_capacity(clouds.len());
-    for (index, settings) in clouds.iter().enumerate() {
-        let same = clouds[..index].iter().position(|earlier| earlier == settings);
-        backends.push(match same {
-            Some(same) => backends[same].clone(),
-            None => backend_of(platforms, settings, &names)?,
-        });
-    }
-    Ok(backends)
-}
-
-fn backend_of(
-    platforms: &[Platform],
-    settings: &CloudSettings,
-    names: &Names,
-) -> Result<Backend, SettingsError> {
-    let platform = platforms.iter().find(|platform| platform.provider == settings.provider);
-    let not_built = || SettingsError::NotBuilt {
-        cloud: settings.name.clone(),
-        provider: settings.provider.name(),
-        feature: settings.provider.id(),
-    };
-    (platform.ok_or_else(not_built)?.backend)(settings, names.clone())
 }
 
 /// The timeout of `function` when each execution runs only this function, in whole seconds.
@@ -373,7 +339,7 @@ fn described(
     let workflow = app::selected(app)?;
     let clouds = arguments.next().map(|text| told(&text, workflow.definition)).transpose()?;
     let definition = match arguments.next() {
-        Some(text) => placed_as(&placement_of(&text, FILE)?, workflow.definition, FILE)?,
+        Some(text) => placed_as(&read_json(&text, FILE)?, workflow.definition, FILE)?,
         None => workflow.definition,
     };
     Ok(Description {
@@ -384,7 +350,7 @@ fn described(
 
 /// Reads the clouds of a workflow from a JSON object, which the tool has made from its settings file.
 fn told(text: &str, definition: &Definition) -> Result<Vec<CloudSettings>, SettingsError> {
-    Ok(resolve(&from_json(text, FILE)?, &declared(definition), FILE)?)
+    Ok(resolve((&from_json(text, FILE)?, &quorum_of(env::var(QUORUM).ok())?), &declared(definition), FILE)?)
 }
 
 #[cfg(test)]

@@ -1,8 +1,17 @@
 //! Removes expired rows and old objects, because PostgreSQL does not do so by itself.
 
-use std::sync::Arc;
+use std::{
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
 
-use crate::pool::{Pool, values};
+use tokio::time::timeout;
+
+use crate::{
+    lock,
+    pool::{Pool, values},
+};
+use jointlambda_deploy::CloudSettings;
 use jointlambda_runtime::backend::StoreError;
 
 /// How many rows one statement removes. More would make other statements wait.
@@ -22,10 +31,32 @@ const OBJECTS: &str = "\
 with gone as (
     delete from jl.objects where ctid = any(array(
         select ctid from jl.objects
-        where put_at between to_timestamp($2::int8) and now() - (select max(objects_ms) from jl.functions) * interval '1 ms'
+        where put_at between to_timestamp($2::int8) and now() - (select coalesce(max(objects_ms), 0) from jl.functions) * interval '1 ms'
         order by put_at limit $1::int8))
     returning put_at)
 select count(*), floor(extract(epoch from max(put_at)))::int8 as max from gone";
+
+/// The expiry of a quorum's spare. It may have no workers, so whoever reads its run index does this, as sweeps do.
+pub(crate) struct OfSpare(Mutex<Instant>);
+
+impl OfSpare {
+    const EVERY: Duration = Duration::from_secs(60);
+    const LONGEST: Duration = Duration::from_secs(2);
+
+    pub(crate) fn of(settings: &CloudSettings) -> Option<Self> {
+        let [.., spare] = settings.quorum.as_ref()?.stores();
+        (spare == *settings).then(|| OfSpare(Mutex::new(Instant::now())))
+    }
+
+    pub(crate) async fn remove_if_due(&self, pool: &Arc<Pool>) {
+        match (lock(&self.0), Instant::now()) {
+            (mut due_at, now) if *due_at <= now => *due_at = now + Self::EVERY,
+            _ => return,
+        }
+        // A client may lack the permission. `doctor` finds rows that stay.
+        _ = timeout(Self::LONGEST, remove_expired(pool)).await;
+    }
+}
 
 /// Removes all expired rows, and the objects that are older than any run in this database may need.
 pub(crate) async fn remove_expired(pool: &Arc<Pool>) -> Result<(), StoreError> {

@@ -72,8 +72,13 @@ use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::{Backend, Functions, Objects, Table};
 
 /// The functions with which a program uses a server.
-pub const PLATFORM: Platform =
-    Platform { provider: Provider::SERVER, backend, logs: no_logs, locate: Some(renamed::locate) };
+pub const PLATFORM: Platform = Platform {
+    provider: Provider::SERVER,
+    backend,
+    logs: no_logs,
+    locate: Some(renamed::locate),
+    prepare: Some(schema::prepare_store),
+};
 
 /// Reading logs is not supported: workers write to standard error, and each machine decides where that goes.
 fn no_logs(
@@ -115,9 +120,17 @@ impl Connected {
 
     /// `served` is the shard of workers, and `None` for a client.
     fn to(shards: Vec<Arc<Database>>, served: Option<usize>, settings: &CloudSettings, names: Names) -> Self {
-        let stages: Vec<_> = shards.iter().map(|one| Stage::new(one.pool.clone(), names.clone())).collect();
+        let stages: Vec<_> =
+            shards.iter().map(|one| Stage::new(one.pool.clone(), names.clone(), settings)).collect();
         let functions = |at: usize| functions::Functions::new(shards[at].clone(), names.clone());
-        let table = |at: usize| table::Table::new(shards[at].clone(), stages[at].clone(), names.clone());
+        let table = |at: usize| {
+            table::Table::new(
+                shards[at].clone(),
+                stages[at].clone(),
+                names.clone(),
+                expiry::OfSpare::of(settings),
+            )
+        };
         let objects = |at: usize| objects::Objects(stages[at].clone());
         let (functions, table, objects): (Arc<dyn Functions>, Arc<dyn Table>, Arc<dyn Objects>) =
             match shards.len() {

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use prometheus_client::{
     encoding::text::encode,
     metrics::{
-        counter::Counter,
+        counter::{ConstCounter, Counter},
         family::Family,
         gauge::Gauge,
         histogram::{Histogram, exponential_buckets},
@@ -20,6 +20,7 @@ use prometheus_client::{
 use tokio::time::timeout;
 
 use crate::{database::Database, error::StatementError, pool::values, presence, stage::Stage};
+use jointlambda_deploy::quorum;
 use jointlambda_runtime::{
     backend::{Measured, StoreError},
     id::DeploymentId,
@@ -89,6 +90,7 @@ pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
         Unit::Seconds,
         COUNTED.durations.clone(),
     );
+    register_quorum(&mut registry);
     let (read, mut by_database) = (Read::default(), BTreeMap::<_, Vec<_>>::new());
     for &subject in subjects {
         by_database.entry(Arc::as_ptr(&subject.database).addr()).or_default().push(subject);
@@ -112,6 +114,23 @@ pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
     let mut text = String::new();
     encode(&mut text, &registry).expect("a String takes all writes");
     text
+}
+
+fn register_quorum(registry: &mut Registry) {
+    let counts = quorum::metrics::counts();
+    if counts.failures.is_empty() {
+        return;
+    }
+    let failures = Family::<[(&str, String); 1], Counter>::default();
+    for (store, count) in counts.failures {
+        failures.get_or_create(&[("store", store.to_string())]).inc_by(count);
+    }
+    registry.register("quorum_failures", "Requests and probes of this process that a store failed", failures);
+    registry.register(
+        "quorum_moves",
+        "Rows that this process put on another pair of stores",
+        ConstCounter::new(counts.moves),
+    );
 }
 
 #[derive(Default)]
@@ -152,7 +171,7 @@ impl Read {
     }
 
     async fn add_open_runs(&self, stage: &Stage, subjects: &[&Subject]) -> Result<(), StoreError> {
-        for id in presence::deployments(stage).await? {
+        for id in presence::deployments(stage).await?.into_iter().filter(|id| *id != quorum::INDEXED_UNDER) {
             let workflow = subjects
                 .iter()
                 .find(|subject| subject.deployment == id)

@@ -3,10 +3,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use crate::pool::{Pool, Values, values};
+use crate::{
+    address,
+    database::Database,
+    pool::{Pool, Values, values},
+};
+use jointlambda_deploy::CloudSettings;
 use jointlambda_runtime::{backend::StoreError, backoff::Backoff};
 
 /// The SQL that creates the tables. It can be run again.
@@ -64,6 +70,16 @@ impl DatabaseError {
             DatabaseError::Store(StoreError::Unavailable(_) | StoreError::Throttled | StoreError::Unknown(_))
         )
     }
+}
+
+/// [`Platform::prepare`](jointlambda_deploy::Platform::prepare) for servers.
+pub(crate) fn prepare_store(settings: CloudSettings) -> BoxFuture<'static, Result<(), String>> {
+    Box::pin(async move {
+        for database in Database::all(address::of(&settings).map_err(|mistake| mistake.to_string())?, None) {
+            prepare(&database.pool, Durability::Required).await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    })
 }
 
 /// Like [`prepare`], and tries again for up to `wait` while the database does not answer.

@@ -1,5 +1,6 @@
 //! Keeps the stages in one database apart. The ids of runs and deployments do not contain the stage, so the keys of a
-//! stage's rows, objects and index entries begin with `STAGE:`.
+//! stage's rows, objects and index entries begin with `STAGE:`. Those of a quorum, which is of one stage, begin with
+//! `q-DIGEST:`.
 //!
 //! Earlier releases stored the runs of all stages without a prefix. A workflow that has run in a stage with such a
 //! release keeps its keys. The first worker records that choice in a row `s/WORKFLOW-STAGE-`.
@@ -12,8 +13,8 @@ use crate::{
     pool::{Pool, values},
     shards::identity,
 };
-use jointlambda_deploy::Names;
-use jointlambda_runtime::backend::StoreError;
+use jointlambda_deploy::{CloudSettings, Names};
+use jointlambda_runtime::{backend::StoreError, id::Digest};
 
 /// Workers record the prefix before they register functions. So functions without a record are an earlier release's.
 const PREFIX: &str = "\
@@ -29,17 +30,31 @@ pub(crate) struct Stage {
     pub(crate) pool: Arc<Pool>,
     names: Names,
     prefix: OnceCell<String>,
+    of_quorum: Option<String>,
 }
 
 impl Stage {
-    pub(crate) fn new(pool: Arc<Pool>, names: Names) -> Arc<Self> {
-        Arc::new(Stage { pool, names, prefix: OnceCell::new() })
+    pub(crate) fn new(pool: Arc<Pool>, names: Names, settings: &CloudSettings) -> Arc<Self> {
+        let digest = settings.quorum.as_ref().map(|quorum| Digest::of(quorum.place().as_bytes()).to_string());
+        Arc::new(Stage {
+            pool,
+            names,
+            prefix: OnceCell::new(),
+            of_quorum: digest.map(|digest| format!("q-{digest:.12}:")),
+        })
     }
 
     /// What its keys begin with. Without a stage that is nothing.
     pub(crate) async fn prefix(&self) -> Result<&str, StoreError> {
         // Every access to a row or an object comes through here.
         identity::check(&self.pool).await?;
+        match &self.of_quorum {
+            Some(prefix) => Ok(prefix),
+            None => self.plain_prefix().await,
+        }
+    }
+
+    async fn plain_prefix(&self) -> Result<&str, StoreError> {
         let Some(stage) = self.names.stage() else { return Ok("") };
         let read = async || {
             let values = values![self.names.family().to_owned(), format!("{stage}:").into_bytes()];
@@ -58,7 +73,7 @@ impl Stage {
     /// Records the prefix, so that it stays when functions are registered.
     pub(crate) async fn record(&self) -> Result<(), StoreError> {
         if self.names.stage().is_some() {
-            let prefix = self.prefix().await?.as_bytes().to_vec();
+            let prefix = self.plain_prefix().await?.as_bytes().to_vec();
             self.pool.ask(RECORD, values![self.names.family().to_owned(), prefix]).await?;
         }
         Ok(())

@@ -16,6 +16,7 @@ use self::{arrivals::Arrivals, reads::Found};
 pub(crate) use self::{reads::Reads, waiters::Waiters};
 use crate::{
     database::Database,
+    expiry::OfSpare,
     inbox::Inbox,
     pool::{Pool, values},
     presence,
@@ -51,11 +52,18 @@ pub(crate) struct Table {
     database: Arc<Database>,
     inbox: Arc<Inbox>,
     waiters: Arc<Waiters>,
+    expiry: Option<OfSpare>,
 }
 
 impl Table {
-    pub(crate) fn new(database: Arc<Database>, stage: Arc<Stage>, names: Names) -> Self {
+    pub(crate) fn new(
+        database: Arc<Database>,
+        stage: Arc<Stage>,
+        names: Names,
+        expiry: Option<OfSpare>,
+    ) -> Self {
         Table {
+            expiry,
             stage,
             pool: database.pool.clone(),
             arrivals: Arrivals::new(database.clone()),
@@ -132,6 +140,9 @@ impl backend::Table for Table {
     }
 
     async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError> {
+        if let Some(expiry) = &self.expiry {
+            expiry.remove_if_due(&self.pool).await;
+        }
         Ok(self.due_at(part, now, limit).await?.into_iter().map(|(_, key)| key).collect())
     }
 

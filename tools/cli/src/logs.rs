@@ -236,6 +236,7 @@ mod tests {
             backend: |_, _| panic!("logs need no backend"),
             logs: service,
             locate: None,
+            prepare: None,
         };
         let platforms: Platforms = vec![platform(Provider::AWS), platform(Provider::ALIYUN)].leak();
         let clouds = [

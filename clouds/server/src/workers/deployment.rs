@@ -9,17 +9,12 @@ use crate::{Connected, address, database::Database, renamed};
 use std::sync::Arc;
 
 use jointlambda_deploy::{
-    self as deployment, CloudSettings, Deployed, Mistake, Names, SWEEPER, SettingsError,
+    self as deployment, Backends, CloudSettings, Deployed, Mistake, Names, SWEEPER, SettingsError,
     callbacks::Callbacks, exporter,
 };
 use jointlambda_providers::{Provider, deployed::objects_kept};
 use jointlambda_runtime::{
-    Fusion,
-    app::AnyApp,
-    backend::Backend,
-    definition::{Definition, fusion_plan::Processes},
-    runtime::Runtime,
-    untyped::AnyWorkflow,
+    Fusion, app::AnyApp, definition::fusion_plan::Processes, runtime::Runtime, untyped::AnyWorkflow,
 };
 use jointlambda_settings::database::{Url, urls};
 
@@ -119,7 +114,9 @@ impl Deployment {
         let here = which(clouds, settings.cloud.as_deref())?;
         let names = Names::of_deployment(definition, clouds);
         let own = Connected::to(shards, Some(served), &clouds[here], names.clone());
-        let backends = all_backends(settings, definition, clouds, here, &own)?;
+        let backends = Backends::new(&settings.platforms, definition, clouds)
+            .with(&clouds[here], own.backend.clone())
+            .of_clouds(clouds)?;
         let kept = objects_kept(options.deadline_of(definition), options.retention);
         let is_public = definition.public_callbacks && !options.keys.is_empty();
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
@@ -179,23 +176,6 @@ fn which(clouds: &[CloudSettings], named: Option<&str>) -> Result<usize, Mistake
             format!("say which one this is, of {}", names.join(", ")),
         ),
     })
-}
-
-/// The backends of all clouds. Clouds that are this server share its connections.
-fn all_backends(
-    settings: &Settings,
-    definition: &Definition,
-    clouds: &[CloudSettings],
-    here: usize,
-    own: &Connected,
-) -> Result<Vec<Backend>, SettingsError> {
-    let mut backends = deployment::backends(&settings.platforms, definition, clouds)?;
-    for (backend, cloud) in backends.iter_mut().zip(clouds) {
-        if *cloud == clouds[here] {
-            *backend = own.backend.clone();
-        }
-    }
-    Ok(backends)
 }
 
 /// The functions that can run on this server, and its sweeper.
