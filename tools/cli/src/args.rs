@@ -402,7 +402,7 @@ pub(super) fn command(
         ]);
     let command = command.subcommand(super::doctor::command(&name));
     #[cfg(feature = "deployed")]
-    let command = command.subcommand(super::logs::command(&name));
+    let command = command.subcommands([super::logs::command(&name), super::quorum::command(&name)]);
     #[cfg(feature = "ui")]
     let command = command.subcommand(super::ui::command(&name));
     Ok(command)

@@ -1,4 +1,4 @@
-//! `doctor`: finds problems of a deployment or a store, and says how to fix them. It changes nothing.
+//! `doctor`: finds problems of a deployment or a store, and says how to fix them. It changes no run.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -29,7 +29,7 @@ const MOST_NAMED: usize = 5;
 /// Sweeps run every minute. After this long without one, the sweeper is considered dead.
 const UNSWEPT: Duration = Duration::from_secs(5 * 60);
 /// Smaller differences of clocks are not reported, in milliseconds.
-const CLOCK_OFF_MS: u64 = 10_000;
+pub(super) const CLOCK_OFF_MS: u64 = 10_000;
 
 /// `doctor`.
 #[derive(Debug, Args)]
@@ -55,7 +55,7 @@ pub(super) fn command(name: &str) -> Command {
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-struct Finding {
+pub(super) struct Finding {
     /// Set in an application, if the finding is about one workflow.
     #[serde(skip_serializing_if = "Option::is_none")]
     workflow: Option<&'static str>,
@@ -68,7 +68,7 @@ struct Finding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum About {
+pub(super) enum About {
     Settings,
     Rights,
     Stores,
@@ -91,15 +91,15 @@ enum Level {
 }
 
 impl Finding {
-    fn good(about: About, text: impl Into<String>) -> Self {
+    pub(super) fn good(about: About, text: impl Into<String>) -> Self {
         Finding { workflow: None, about, level: Level::Good, text: text.into(), todo: None }
     }
 
-    fn note(about: About, text: impl Into<String>, todo: impl Into<String>) -> Self {
+    pub(super) fn note(about: About, text: impl Into<String>, todo: impl Into<String>) -> Self {
         Finding { workflow: None, about, level: Level::Note, text: text.into(), todo: Some(todo.into()) }
     }
 
-    fn problem(about: About, text: impl Into<String>, todo: impl Into<String>) -> Self {
+    pub(super) fn problem(about: About, text: impl Into<String>, todo: impl Into<String>) -> Self {
         Finding { workflow: None, about, level: Level::Problem, text: text.into(), todo: Some(todo.into()) }
     }
 }
@@ -207,6 +207,8 @@ fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     let (seen, deadline) = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", cli.command_line("resume"), args.at.words().unwrap_or_default());
     let mut findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
+    #[cfg(feature = "deployed")]
+    findings.extend(runtime()?.block_on(crate::quorum::findings(&args.at.deployed, cli))?);
     findings.extend(
         wait_past_deadline(definition, deadline)
             .map(|text| Finding::note(About::Settings, text, LATER_DEADLINE)),

@@ -23,6 +23,8 @@ mod plan;
 mod post;
 mod program;
 mod progress;
+#[cfg(feature = "deployed")]
+mod quorum;
 mod report;
 mod run;
 #[cfg(test)]
@@ -229,6 +231,8 @@ fn with_arguments(
 fn execute(mut all: Vec<Cli>, verb: &str, matches: &ArgMatches) -> Result<ExitCode, Trouble> {
     match verb {
         "list" => list::list(&args::parse::<ListArgs>(matches)?, &all),
+        #[cfg(feature = "deployed")]
+        "quorum" => quorum::quorum(args::parse(matches)?, &all[0]),
         "doctor" => doctor::doctor(&args::parse(matches)?, &all),
         #[cfg(feature = "ui")]
         "ui" => ui::ui(&args::parse(matches)?, all),

@@ -7,8 +7,10 @@ use std::{
 };
 
 use super::{
+    Cli,
     exit::{Trouble, say},
     list::now,
+    place::At,
 };
 use jointlambda_local::Cost;
 use jointlambda_page::{Basis, Bill, Item, Run};
@@ -48,6 +50,11 @@ pub(super) fn write(
     fs::write(file, jointlambda_page::file(&run)).map_err(|error| not_written(file, &error))?;
     say(format!("the page of the run is in {}", file.display()));
     Ok(())
+}
+
+/// The estimated bill, if the settings have a quorum.
+pub(super) fn on_quorum(at: &At, cli: &Cli, report: &RunReport) -> Option<Bill> {
+    Some(jointlambda_page::bill_on_quorum(cli.definition(), report, now(), at.replicas(cli)?))
 }
 
 /// The bill that embedded clouds have counted.

@@ -152,6 +152,17 @@ impl At {
         Some(format!(" --store {}", jointlambda_text::shell_word(&store)))
     }
 
+    /// The two clouds that hold all rows, if the settings have a quorum.
+    #[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there are no settings"))]
+    pub(super) fn replicas(&self, cli: &Cli) -> Option<[usize; 2]> {
+        #[cfg(feature = "deployed")]
+        if self.deployed.target.is_some() && self.deployed.database.is_none() {
+            let file = jointlambda_settings::File::read(&self.deployed.file().ok()?.1).ok()?;
+            return file.replicas(cli.definition().clouds.iter().map(|cloud| cloud.name));
+        }
+        None
+    }
+
     /// The error for a key without a run at this place.
     pub(super) fn no_such_run(&self, key: &str) -> Trouble {
         let key = one_line(key);

@@ -157,7 +157,15 @@ pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
             .hint("give runs to learn from with `--store`, an input to try with `--input`, or figures with `--given`"));
     }
     inputs.estimate(own);
-    inputs.fuses = args.settings(cli)?.fusion != Some(false);
+    let settings = args.settings(cli)?;
+    inputs.fuses = settings.fusion != Some(false);
+    if let Some(replicas) = settings.replicas(own.clouds.iter().map(|cloud| cloud.name)) {
+        if args.quantile.is_some() {
+            return Err(Trouble::new("`--quantile` does not simulate a quorum")
+                .hint("leave it out, and plan for the mean"));
+        }
+        inputs.replicate(replicas);
+    }
     let planner = Planner::new(own, inputs.clone(), args.allowed(own)?);
     let (front, present) = (planner.front(), planner.present());
     let simulated = match (args.quantile, args.deadline) {

@@ -344,7 +344,8 @@ async fn deployed(
     };
     let report = client.report(&run).await.map_err(|error| Trouble::of(&error))?;
     if let Some(file) = &args.html {
-        page::write(file, definition, (&run, &report), ended.error(), None)?;
+        let bill = page::on_quorum(&place_of(args), cli, &report);
+        page::write(file, definition, (&run, &report), ended.error(), bill.as_ref())?;
     }
     let text = if args.json {
         json::document(definition.name, json::Instances::of(&run, &report, Some(&ended))?)?

@@ -32,7 +32,8 @@ pub(super) fn trace(args: &TraceArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     }
     let told = Told::of(&args.run, cli)?;
     if let Some(file) = &args.html {
-        page::write(file, cli.definition(), (&told.run, &told.report), told.error(), None)?;
+        let bill = page::on_quorum(&args.run.at, cli, &told.report);
+        page::write(file, cli.definition(), (&told.run, &told.report), told.error(), bill.as_ref())?;
         return Ok(ExitCode::SUCCESS);
     }
     print(&match args.json {

@@ -226,6 +226,10 @@ impl Runs for Desk {
         self.at.words().unwrap_or_default().trim().to_owned()
     }
 
+    fn replicas(&self) -> Option<[usize; 2]> {
+        self.at.replicas(&self.cli)
+    }
+
     fn all_is_cheap(&self) -> bool {
         self.at.store.is_some()
     }

@@ -44,8 +44,8 @@ pub enum Basis {
 }
 
 /// Estimates the cost of a run from its rows: an invocation for each event, a write for each outcome, and the
-/// time of the executions that decided them.
-pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>) -> Bill {
+/// time of the executions that decided them. With a quorum, both `replicas` get every request for a row.
+pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>, replicas: Option<[usize; 2]>) -> Bill {
     let mut used = vec![Used::default(); definition.clouds.len()];
     let home = usize::from(definition.home);
     if let Some(home) = used.get_mut(home) {
@@ -69,6 +69,12 @@ pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>) -> Bill {
         }
         if let (Some(began), State::Done | State::Err) = (call.began, call.state) {
             used.run(definition.clouds[cloud].cloud.provider, function, call.until.saturating_sub(began));
+        }
+    }
+    if let Some(replicas) = replicas {
+        let all = (used.iter().map(|own| own.writes).sum(), used.iter().map(|own| own.reads).sum());
+        for (cloud, own) in used.iter_mut().enumerate() {
+            (own.writes, own.reads) = if replicas.contains(&cloud) { all } else { (0.0, 0.0) };
         }
     }
     let items = definition.clouds.iter().zip(&used);

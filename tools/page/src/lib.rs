@@ -49,6 +49,16 @@ pub struct Run<'r> {
     pub now: Timestamp,
 }
 
+/// Estimates the bill of a run whose rows a quorum keeps on these two clouds.
+pub fn bill_on_quorum(
+    definition: &'static Definition,
+    report: &RunReport,
+    now: Timestamp,
+    replicas: [usize; 2],
+) -> Bill {
+    bill::estimate(definition, &Calls::of(definition, report, now), Some(replicas))
+}
+
 /// The page as one file.
 ///
 /// All text of the run is escaped. A policy in the page forbids every request, and all scripts except its
@@ -66,7 +76,7 @@ pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
         return header::header(run, &calls, actions);
     }
     let source = Source::of(run.definition, run.source);
-    let estimated = run.bill.is_none().then(|| bill::estimate(run.definition, &calls));
+    let estimated = run.bill.is_none().then(|| bill::estimate(run.definition, &calls, None));
     html! {
         (header::header(run, &calls, actions))
         div.columns {

@@ -142,3 +142,15 @@ fn a_run_that_waits_does_not_stand_still() {
     // The fan-in only waits for its calls; they are stuck.
     assert!(still(&[instance("map", &[], 1_000, &waits)]).is_some());
 }
+
+#[test]
+fn a_quorum_bills_all_writes_on_both_clouds() {
+    let call = instance(sample::ALL.nodes[0].name, &[], 1_000, &committed("ALI", 2_000, false));
+    let bill =
+        bill_on_quorum(&sample::ALL, &report("key", &Status::Returned, Some(2_000), &[call]), 4_000, [0, 1]);
+    let writes = bill.items.iter().filter(|item| item.what == "table writes");
+    assert_eq!(
+        writes.map(|item| (&*item.cloud, item.quantity)).collect::<Vec<_>>(),
+        [("AWS", 5.0), ("ALI", 5.0)]
+    );
+}

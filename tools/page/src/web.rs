@@ -43,6 +43,11 @@ pub trait Runs: Send + Sync {
     /// The place of the runs, in words.
     fn place(&self) -> String;
 
+    /// The two clouds that hold all rows, if there is a quorum.
+    fn replicas(&self) -> Option<[usize; 2]> {
+        None
+    }
+
     /// Whether listing ended runs is cheap. On deployed clouds, it reads through a whole table.
     fn all_is_cheap(&self) -> bool;
 

@@ -23,6 +23,7 @@ mod order;
 mod place;
 mod planner;
 pub mod problem;
+mod quorum;
 mod search;
 mod steps;
 

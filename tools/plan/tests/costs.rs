@@ -230,3 +230,22 @@ fn a_chunk_is_invoked_and_arrives_once() {
     let (alone, chunks) = (usd(1.0), usd(8.0));
     assert!(chunks < alone * 0.6, "{chunks} and {alone}");
 }
+
+#[test]
+fn a_quorum_bills_each_write_on_two_clouds() {
+    let of = |write_prices: [f64; 2], is_replicated| {
+        let mut inputs = Inputs::assumed(&APART, latency);
+        inputs
+            .clouds
+            .iter_mut()
+            .zip(write_prices)
+            .for_each(|(cloud, price)| cloud.prices.table_writes_per_million = price * 1e6);
+        if is_replicated {
+            inputs.replicate([0, 1]);
+        }
+        planner(&APART, inputs).present().at
+    };
+    let (alone, quorum) = (of([1.0, 1.0], false), of([1.0, 10.0], true));
+    assert_eq!(quorum.usd().round(), 11.0 * alone.usd().round());
+    assert!(alone.usd() > 1.0 && quorum.time_ms() > alone.time_ms());
+}

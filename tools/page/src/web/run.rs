@@ -49,13 +49,17 @@ pub(crate) async fn live(State(app): State<App>, Query(Of { key, shown }): Query
 }
 
 fn view(app: &App, told: &Told) -> Markup {
+    let bill = app
+        .runs
+        .replicas()
+        .map(|both| crate::bill_on_quorum(app.runs.definition(), &told.report, now(), both));
     let run = Run {
         definition: app.runs.definition(),
         id: &told.id,
         report: &told.report,
         error: told.error.as_deref(),
         value: told.value.as_deref(),
-        bill: None,
+        bill: bill.as_ref(),
         source: told.source.as_deref(),
         now: now(),
     };
