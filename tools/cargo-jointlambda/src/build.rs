@@ -1,6 +1,7 @@
 //! `cargo jointlambda build`: turns programs into files to deploy.
 
 mod modules;
+mod quorum;
 
 use std::{
     env, fs,
@@ -60,7 +61,10 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     files.add(settings::FILE, all[0].text.clone());
     for program in &programs.programs {
         let parts = programs.parts(program);
-        parts.iter().try_for_each(|part| part.described.check_backends(&program.bin))?;
+        for part in &parts {
+            part.described.check_backends(&program.bin)?;
+            notes.extend(quorum::check(*part, &program.bin)?);
+        }
         notes.extend(match program.provider.row().storage {
             _ if parts.is_empty() => Vec::new(),
             Storage::Database => server::add(&mut files, &out, program, &parts, args.prunes())?,

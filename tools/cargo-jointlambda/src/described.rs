@@ -6,7 +6,7 @@
 pub(crate) use jointlambda_providers::deployed::DESCRIBE;
 use jointlambda_providers::{
     Range, Storage,
-    deployed::{CALLBACKS, ON_LAMBDA, SWEEPER, WORKFLOW, objects_kept},
+    deployed::{CALLBACKS, ON_LAMBDA, QUORUM, SWEEPER, WORKFLOW, objects_kept},
 };
 use std::{
     collections::BTreeMap,
@@ -76,6 +76,8 @@ impl Described {
             .stdin(Stdio::null())
             .env_remove(ON_LAMBDA)
             .env_remove(WORKFLOW)
+            .env_remove(QUORUM)
+            .envs(settings.and_then(Settings::quorum).map(|quorum| (QUORUM, quorum)))
             .envs(workflow.map(|name| (WORKFLOW, name)));
         let serve = format!("is src/bin/{bin}.rs `jointlambda::serve!(…, {provider});` and nothing else?");
         let output = command.output().map_err(|error| {

@@ -4,7 +4,10 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use jointlambda_providers::deployed::KEYS;
-use jointlambda_settings::database::{self, Url};
+use jointlambda_settings::{
+    CloudSettings,
+    database::{self, Url},
+};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -49,6 +52,8 @@ struct Workers<'a> {
     arguments: Vec<&'a str>,
     /// The variable with the address of the database, password included.
     address: String,
+    /// Those of the databases in its quorum.
+    stores: Vec<String>,
     memory_mb: u32,
 }
 
@@ -201,7 +206,12 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
             .iter()
             .flat_map(|part| part.described.functions_on(cloud))
             .map(|function| function.memory_mb);
-        let variable = settings.cloud(cloud).database().and_then(database::variable_in);
+        let variable = |of: &CloudSettings| {
+            Some(
+                database::variable_in(of.database()?)
+                    .map_or_else(|| database::variable(&of.name), str::to_owned),
+            )
+        };
         let mut arguments = vec!["--settings", FILE];
         if !is_alone {
             arguments.extend(["--cloud", cloud]);
@@ -213,7 +223,8 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
                 format!("-{}", cloud.to_lowercase().replace('_', "-"))
             },
             arguments,
-            address: variable.map_or_else(|| database::variable(cloud), str::to_owned),
+            address: variable(settings.cloud(cloud)).unwrap_or_default(),
+            stores: settings.stores().iter().filter_map(variable).collect(),
             memory_mb: functions.chain([described.sweeper.memory_mb, LEAST_MB]).max().unwrap_or(LEAST_MB),
         }
     });
@@ -276,18 +287,19 @@ ENTRYPOINT [\"./{bin}\"]
 
 /// A Compose file, for workers on one machine.
 fn compose(name: &str, workers: &[Workers<'_>]) -> String {
-    let services = workers.iter().map(|Workers { suffix, arguments, address, .. }| {
-        let service = json!({
+    let services = workers.iter().map(|Workers { suffix, arguments, address, stores, .. }| {
+        let mut service = json!({
             "build": ".",
             "image": name,
             "command": arguments,
-            "environment": {
-                KEYS: format!("${{{KEYS}:-}}"),
-                address.as_str(): format!("${{{address}:?postgres://jl_run:PASSWORD@HOST/DATABASE}}"),
-            },
+            "environment": { KEYS: format!("${{{KEYS}:-}}") },
             "restart": "always",
             "stop_grace_period": format!("{STOP_S}s"),
         });
+        for address in stores.iter().chain([address]) {
+            service["environment"][address] =
+                format!("${{{address}:?postgres://jl_run:PASSWORD@HOST/DATABASE}}").into();
+        }
         (format!("workers{suffix}"), service)
     });
     let document = json!({ "name": name, "services": services.collect::<Map<_, _>>() });
@@ -298,7 +310,9 @@ fn compose(name: &str, workers: &[Workers<'_>]) -> String {
 /// A manifest for Kubernetes, for any number of workers in a cluster.
 fn kubernetes(name: &str, workers: &[Workers<'_>]) -> String {
     let mut text = note();
-    let addresses = workers.iter().map(|one| format!(" --from-literal={}=postgres://…", one.address));
+    let addresses: BTreeSet<_> =
+        workers.iter().flat_map(|one| one.stores.iter().chain([&one.address])).collect();
+    let addresses = addresses.iter().map(|address| format!(" --from-literal={address}=postgres://…"));
     text.push_str(&format!(
         "# Push the image of the Dockerfile, and name it here. The address of the database and the key are in a Secret:\n\
          # kubectl create secret generic {name}{} --from-literal={KEYS}=…\n",

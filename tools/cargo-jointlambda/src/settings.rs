@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use jointlambda_providers::{Provider, Storage};
 use jointlambda_settings::{
     CloudSettings, Declared, ErrorTexts, File, LogFormat, Placement, Section, Sections, Span, Telemetry,
-    check_clouds, for_workflow, resolve_with,
+    check_clouds, for_workflow, quorum::Written, resolve_with,
 };
 pub(crate) use jointlambda_settings::{FILE, HomeTable};
 
@@ -36,6 +36,7 @@ pub(crate) struct Settings {
     /// The settings of each cloud, by name. If another cloud stands for it, these are the settings of the
     /// other one.
     clouds: BTreeMap<String, CloudSettings>,
+    quorum: Written,
     /// Tables that held the run rows of earlier deployments.
     moved_from: Vec<HomeTable>,
     deadline: Option<Span>,
@@ -64,7 +65,7 @@ impl Settings {
         file.check_workflows(
             &app.map_or(vec![&**name], |app| app.workflows.iter().map(String::as_str).collect()),
         )?;
-        let mut sections = file.clouds;
+        let (quorum, mut sections) = (file.written_quorum(), file.clouds);
         let buckets = given(buckets, described)?;
         let declared = described.all_declared();
         let of_file = sections.values().find_map(|section| section.stage.clone());
@@ -106,13 +107,15 @@ impl Settings {
         let own = for_workflow(&text, name, &declared.iter().map(|def| def.name).collect::<Vec<_>>())?;
         let File { clouds: sections, moved_from, deadline, retention, fusion, placement, telemetry, .. } =
             File::read(&own)?;
-        let clouds = resolve_with(&sections, &declared, FILE, &variable)?;
+        let mut clouds = resolve_with(&sections, &declared, FILE, &variable)?;
+        quorum.apply(&mut clouds, FILE, &variable)?;
         let clouds = declared.iter().map(|def| def.name.to_owned()).zip(clouds).collect();
         let fuses = fusion.unwrap_or(true);
         Ok(Settings {
             text,
             sections,
             clouds,
+            quorum,
             moved_from,
             deadline,
             retention,
@@ -176,15 +179,17 @@ impl Settings {
 
     /// The variables that tell a function about its own cloud, besides what the workflow declares.
     pub(crate) fn own(&self, cloud: &str) -> impl Iterator<Item = (&'static str, &str)> {
-        let CloudSettings { account, table, bucket, endpoints, qualifier, stage, .. } = self.cloud(cloud);
+        let CloudSettings { name, account, endpoints, qualifier, stage, .. } = self.cloud(cloud);
+        // Functions add the suffix of a quorum themselves.
+        let Section { table, bucket, .. } = &self.sections[name];
         let all = [
             ("ACCOUNT", account.as_ref()),
-            ("BUCKET", Some(bucket)),
+            ("BUCKET", bucket.as_ref()),
             ("FUNCTION_ENDPOINT", endpoints.functions.as_ref()),
             ("OBJECT_ENDPOINT", endpoints.objects.as_ref()),
             ("QUALIFIER", qualifier.as_ref()),
             ("STAGE", stage.as_ref()),
-            ("TABLE", Some(table)),
+            ("TABLE", table.as_ref()),
             ("TABLE_ENDPOINT", endpoints.tables.as_ref()),
         ];
         let retention = self.retention.as_ref().map(|span| ("RETENTION", span.as_str()));
@@ -211,6 +216,22 @@ impl Settings {
     pub(crate) fn placement(&self) -> Option<String> {
         let json = || serde_json::to_string(&self.placement).expect("strings and maps serialise");
         (!self.placement.is_empty()).then(json)
+    }
+
+    /// The quorum, as compact JSON.
+    pub(crate) fn quorum(&self) -> Option<String> {
+        self.quorum
+            .quorum
+            .is_some()
+            .then(|| serde_json::to_string(&self.quorum).expect("strings and maps serialise"))
+    }
+
+    /// The stores of the quorum. Empty without one.
+    pub(crate) fn stores(&self) -> Vec<CloudSettings> {
+        self.clouds
+            .values()
+            .find_map(|cloud| Some(cloud.quorum.as_ref()?.stores().into()))
+            .unwrap_or_default()
     }
 
     /// The settings of the workflow's other clouds, as compact JSON, for functions on `cloud`.

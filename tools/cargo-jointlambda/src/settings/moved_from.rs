@@ -1,6 +1,8 @@
 //! The earlier tables of run rows that have moved. A key is unique only within one table, so clients look for
 //! it in the old tables first, as long as the file names them.
 
+use std::collections::BTreeMap;
+
 use jointlambda_settings::HomeTable;
 
 use super::{FILE, Settings, written};
@@ -66,8 +68,8 @@ impl Settings {
 fn moved_from_section(old: &HomeTable, days: u64) -> String {
     format!(
         "\n# Runs of earlier deployments are in this table, and their keys are not started again. Remove this when\n\
-         # their rows have gone: {days} days after the last of them was started.\n[[{MOVED_FROM}]]\n{}",
-        written(old)
+         # their rows have gone: {days} days after the last of them was started.\n{}",
+        written(&BTreeMap::from([(MOVED_FROM, [old])]))
     )
 }
 

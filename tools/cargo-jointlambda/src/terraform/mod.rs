@@ -132,7 +132,8 @@ pub(crate) fn environment(settings: &Settings, cloud: &str, function: &str) -> V
     let others = ("CLOUDS".to_owned(), literal(&settings.others(cloud)));
     let placement = settings.placement().map(|placement| ("PLACEMENT".to_owned(), literal(&placement)));
     let itself = [("FUNCTION".to_owned(), function.to_owned()), ("CLOUD".to_owned(), cloud.to_owned())];
-    let all = own.chain([others]).chain(placement).chain(itself);
+    let quorum = settings.quorum().map(|quorum| ("QUORUM".to_owned(), literal(&quorum)));
+    let all = own.chain([others]).chain(placement).chain(quorum).chain(itself);
     all.map(|(key, value)| (format!("JOINTLAMBDA_{key}"), Value::from(value))).collect::<Map<_, _>>().into()
 }
 

@@ -8,6 +8,7 @@ mod first_apply;
 mod harness;
 mod mistakes;
 mod new;
+mod quorum;
 mod schema;
 mod server;
 mod terraform;

@@ -6,7 +6,7 @@
 //! (alibabacloud.com/help/en/functioncompute/monitoring-data). The alert of Log Service follows the reference
 //! of Terraform's provider (`log_alert`, `log_store_index`). No alarm was ever created on a live account.
 
-use jointlambda_providers::deployed::SWEEPER;
+use jointlambda_providers::deployed::{STORE_AVOIDED, SWEEPER};
 use serde_json::{Map, Value, json};
 
 use crate::terraform::UNSIGNED;
@@ -66,13 +66,24 @@ pub(super) fn index() -> Value {
 
 /// The alert for a function in a region that has dropped an unsigned event.
 pub(super) fn unsigned() -> Value {
+    alert(HAS_ALERT, ("unsigned-events", "Events that are not signed"), UNSIGNED)
+}
+
+/// The alert for a store of the quorum that is down.
+pub(super) fn store_down() -> Value {
+    let count = "${var.in_quorum ? min(length(var.log_action_policy), 1) : 0}";
+    alert(count, ("store-down", "A store of the quorum is down"), STORE_AVOIDED)
+}
+
+/// An alert for a text in the logs.
+fn alert(count: &str, (name, title): (&str, &str), text: &str) -> Value {
     json!({
-        "count": HAS_ALERT,
+        "count": count,
         "version": "2.0",
         "type": "default",
         "project_name": "${alicloud_log_project.logs.project_name}",
-        "alert_name": "unsigned-events",
-        "alert_displayname": "Events that are not signed",
+        "alert_name": name,
+        "alert_displayname": title,
         "schedule": [{ "type": "FixedRate", "interval": "5m" }],
         "query_list": [{
             // The location of a bucket has the form `oss-REGION`.
@@ -80,7 +91,7 @@ pub(super) fn unsigned() -> Value {
             "project": "${alicloud_log_project.logs.project_name}",
             "store": "${alicloud_log_store.logs.logstore_name}",
             "store_type": "log",
-            "query": format!("\"{UNSIGNED}\""),
+            "query": format!("\"{text}\""),
             "time_span_type": "Relative",
             // Logs arrive some seconds late.
             "start": "-6m",

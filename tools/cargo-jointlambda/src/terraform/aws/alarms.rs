@@ -1,7 +1,7 @@
 //! Alarms for functions that are invoked too often or by somebody without the secret, and for a sweeper that cannot
 //! work. Source of the metrics: "Types of metrics for Lambda functions".
 
-use jointlambda_providers::deployed::{CALLBACKS, SWEEPER};
+use jointlambda_providers::deployed::{CALLBACKS, STORE_AVOIDED, SWEEPER};
 use serde_json::{Map, Value, json};
 
 use crate::terraform::UNSIGNED;
@@ -13,11 +13,24 @@ const NAMESPACE: &str = "jointlambda";
 
 /// Counts the events that the function `label` drops, in a metric with the name `metric`.
 pub(super) fn unsigned(label: &str, metric: &str) -> Value {
+    lines(label, ("unsigned", UNSIGNED), metric)
+}
+
+/// Adds the alarm for a store of the quorum that is down. The function `sweeper` asks all three every minute.
+pub(super) fn add_quorum(resources: &mut Value, sweeper: &str) {
+    // No function of a workflow has a `-` in its name.
+    let (label, metric) = ("store-down", format!("{sweeper}-store-down"));
+    resources["aws_cloudwatch_log_metric_filter"][label] = lines(SWEEPER, (label, STORE_AVOIDED), &metric);
+    resources["aws_cloudwatch_metric_alarm"][label] = alarm(&metric, (NAMESPACE, &metric), 0.into());
+}
+
+/// Counts the lines with a text in the log of the function `label`.
+fn lines(label: &str, (name, text): (&str, &str), metric: &str) -> Value {
     json!({
         "count": HAS_ALARMS,
-        "name": "unsigned",
+        "name": name,
         "log_group_name": format!("${{aws_cloudwatch_log_group.{label}.name}}"),
-        "pattern": format!("\"{UNSIGNED}\""),
+        "pattern": format!("\"{text}\""),
         "metric_transformation": [{ "namespace": NAMESPACE, "name": metric, "value": "1" }],
     })
 }

@@ -188,6 +188,9 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
     if functions.alias.is_some() {
         module["resource"]["aws_lambda_alias"] = functions.aliases.into();
     }
+    if settings.quorum().is_some() {
+        alarms::add_quorum(&mut module["resource"], &described.sweeper.name);
+    }
     if described.delays_events_on(place.cloud) {
         waits::add_queue(&mut module, &described.sweeper, &sweeper_arn);
     }
