@@ -154,6 +154,10 @@ impl Account {
 
     /// Creates the bucket.
     pub fn create_bucket(&self) {
+        self.create_bucket_named(BUCKET);
+    }
+
+    pub(crate) fn create_bucket_named(&self, name: &str) {
         // S3 takes no name for the first region.
         let place = match &*self.region {
             REGION => String::new(),
@@ -161,7 +165,7 @@ impl Account {
                 "<CreateBucketConfiguration><LocationConstraint>{region}</LocationConstraint></CreateBucketConfiguration>"
             ),
         };
-        self.ask("s3", "PUT", &format!("/{BUCKET}"), &place);
+        self.ask("s3", "PUT", &format!("/{name}"), &place);
     }
 
     /// Deploys all functions of `W` and its sweeper. Each runs `program`.

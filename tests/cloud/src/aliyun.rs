@@ -88,16 +88,21 @@ impl AliyunAccount {
     /// Like [`start`](Self::start), with options for the emulator.
     pub async fn start_with(region: &str, options: Options) -> Self {
         let account = AliyunAccount::empty(region, options).await;
+        account.create_store(INSTANCE, BUCKET).await;
+        account
+    }
+
+    /// Creates a table with its run index, and a bucket.
+    pub(crate) async fn create_store(&self, instance: &str, bucket: &str) {
         let keys = [("key", PrimaryKeyType::String)];
-        account.create_table((INSTANCE, TABLE), &keys, TIME_TO_LIVE_S).await;
+        self.create_table((instance, TABLE), &keys, TIME_TO_LIVE_S).await;
         let index = [
             ("shard", PrimaryKeyType::String),
             ("check_at", PrimaryKeyType::Integer),
             ("key", PrimaryKeyType::String),
         ];
-        account.create_table((INSTANCE, &format!("{TABLE}_due")), &index, TIME_TO_LIVE_S).await;
-        account.create_bucket(BUCKET).await;
-        account
+        self.create_table((instance, &format!("{TABLE}_due")), &index, TIME_TO_LIVE_S).await;
+        self.create_bucket(bucket).await;
     }
 
     /// Starts an account that has nothing in it.

@@ -17,11 +17,14 @@ pub mod given_up;
 pub mod golden;
 pub mod instance;
 pub mod kills;
+pub mod lasting;
 pub mod meeting;
 pub mod named;
 mod names;
 pub mod package;
 pub mod pair;
+#[path = "../../server/src/postgres.rs"]
+pub mod postgres;
 pub mod processes;
 pub mod proxy;
 pub mod receiver;

@@ -16,7 +16,7 @@ pub fn folder_of(program: &str) -> &Path {
 }
 
 /// The sources of every program with a workflow.
-const SOURCES: [&str; 13] = [
+const SOURCES: [&str; 14] = [
     "src",
     "jointlambda-macros/src",
     "jointlambda-runtime/src",
@@ -25,6 +25,7 @@ const SOURCES: [&str; 13] = [
     "clouds/aws/src",
     "clouds/deploy/src",
     "clouds/local/src",
+    "clouds/quorum/src",
     "base/providers/src",
     "tools/cli/src",
     "tools/graph/src",

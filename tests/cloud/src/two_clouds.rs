@@ -9,8 +9,11 @@ use std::{
 
 use aliyun_emulator::Options;
 use jointlambda::{Client, Workflow};
-use jointlambda_deploy::{CloudSettings, Names, from_toml};
-use jointlambda_providers::{Provider, deployed::LOG_FORMAT};
+use jointlambda_deploy::{Backends, CloudSettings, Names, from_toml};
+use jointlambda_providers::{
+    Provider,
+    deployed::{LOG_FORMAT, QUORUM},
+};
 use jointlambda_runtime::backend::Backend;
 use serde_json::json;
 
@@ -20,7 +23,7 @@ use crate::{
     aliyun::AliyunAccount,
     executions::Executions,
     gate::Gate,
-    named::WORKFLOW,
+    named::{PLATFORMS, WORKFLOW},
     tls::{Certificate, Front},
 };
 
@@ -43,6 +46,8 @@ pub struct TwoClouds {
     pub executions: Executions,
     /// The gates between the clouds.
     pub gates: Gates,
+    /// The stores of the quorum and the URL of its spare, if there is one.
+    quorum: Option<([&'static str; 3], String)>,
 }
 
 /// The gates between the functions of one cloud and the services of the other.
@@ -86,7 +91,38 @@ impl TwoClouds {
             own_functions: Gate::before(emulator.function_compute()),
         };
         ali.invoke_at(&gates.own_functions.url);
-        TwoClouds { standin, aws, ali, executions: Executions::default(), gates }
+        TwoClouds { standin, aws, ali, executions: Executions::default(), gates, quorum: None }
+    }
+
+    /// Starts two clouds, and initialises a quorum of `stores` for `W`. `SPARE` is the database at `spare`.
+    pub async fn with_quorum<W: Workflow>(stores: [&'static str; 3], spare: String) -> Self {
+        let clouds = TwoClouds { quorum: Some((stores, spare)), ..TwoClouds::start().await };
+        let (mut backends, settings) = clouds.reach::<W>();
+        for CloudSettings { table, bucket, .. } in &settings {
+            if let Some((instance, _)) = table.split_once('/') {
+                clouds.ali.create_store(instance, bucket).await;
+            } else {
+                clouds.aws.create_table(table).await;
+                clouds.aws.create_bucket_named(bucket);
+            }
+        }
+        backends
+            .quorum(&settings[0])
+            .expect("it is built")
+            .expect("it is set")
+            .init()
+            .await
+            .expect("the stores are new");
+        clouds
+    }
+
+    fn variable_of_quorum(&self) -> Option<(String, String)> {
+        let (stores, spare) = self.quorum.as_ref()?;
+        Some(owned((
+            QUORUM,
+            &json!({ "quorum": { "stores": stores }, "stores": { "SPARE": { "database": spare } } })
+                .to_string(),
+        )))
     }
 
     /// Deploys the functions of `W` on the clouds where they may run, and a sweeper on each cloud.
@@ -149,6 +185,7 @@ impl TwoClouds {
         let others = json!({ ali: self.ali.section_as_json() }).to_string();
         variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
         variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
+        variables.extend(self.variable_of_quorum());
         variables.push(owned((LOG_FORMAT, "json")));
         variables
     }
@@ -162,18 +199,25 @@ impl TwoClouds {
         let others = json!({ aws: { "table": TABLE, "bucket": BUCKET } }).to_string();
         variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
         variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
+        variables.extend(self.variable_of_quorum());
         variables
     }
 
     /// The backends of a workflow's clouds, as a client outside both reaches them.
     pub fn backends<W: Workflow>(&self) -> Vec<Backend> {
+        let (backends, settings) = self.reach::<W>();
+        backends.of_clouds(&settings).expect("all providers are built")
+    }
+
+    fn reach<W: Workflow>(&self) -> (Backends<'static>, Vec<CloudSettings>) {
         let settings = from_toml(&self.settings::<W>(), W::definition()).expect("they are right");
         let names = Names::of_deployment(W::definition(), &settings);
         let backend = |one: &CloudSettings| match one.provider {
             Provider::AWS => self.aws.backend_of(one, names.clone()),
             _ => self.ali.backend_of(one, names.clone()),
         };
-        settings.iter().map(backend).collect()
+        let none = Backends::new(PLATFORMS, W::definition(), &settings);
+        (settings.iter().fold(none, |all, one| all.with(one, backend(one))), settings)
     }
 
     /// A client of a workflow.
@@ -184,7 +228,10 @@ impl TwoClouds {
     /// The text of `jointlambda.toml` for the workflow's clouds.
     pub fn settings<W: Workflow>(&self) -> String {
         let (aws, ali) = (cloud_of::<W>(Provider::AWS), cloud_of::<W>(Provider::ALIYUN));
-        format!("[clouds.{aws}]\n{}[clouds.{ali}]\n{}", self.aws.section(TABLE), self.ali.section())
+        let quorum =
+            |(stores, spare): &_| format!("quorum.stores = {stores:?}\nstores.SPARE.database = '{spare}'\n");
+        let quorum = self.quorum.as_ref().map(quorum).unwrap_or_default();
+        format!("{quorum}[clouds.{aws}]\n{}[clouds.{ali}]\n{}", self.aws.section(TABLE), self.ali.section())
     }
 
     /// Writes the settings to a file, and returns its path.

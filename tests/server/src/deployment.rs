@@ -1,20 +1,14 @@
 //! A workflow on one database: its clients, and the workers of a test.
 
-use std::{
-    net::{SocketAddr, TcpListener},
-    ops::Range,
-    sync::{
-        LazyLock,
-        atomic::{AtomicU32, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::time::Duration;
 
 use jointlambda::{Client, RunId, Workflow};
 use jointlambda_deploy::{CloudSettings, Names, on_database};
 use jointlambda_runtime::runtime::Options;
 use jointlambda_server::{Connected, Durability, Settings, backend};
 use tokio::time::{sleep, timeout};
+
+pub use crate::postgres::free_address;
 
 /// How long a run may take on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(300);
@@ -61,16 +55,6 @@ where
 {
     let result = timeout(TIMEOUT, async { client.result(&start(client, key, input).await).await });
     result.await.expect("it ends").expect("it returns")
-}
-
-/// An address on loopback where nobody listens. The system does not assign its port, so no connection takes that
-/// before a server has started, or while it is down.
-pub fn free_address() -> SocketAddr {
-    const PORTS: Range<u32> = 30_000..32_768;
-    static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| fastrand::u32(PORTS).into());
-    let mut ports = PORTS.map(|_| PORTS.start + NEXT.fetch_add(1, Relaxed) % PORTS.len() as u32);
-    let free = ports.find_map(|port| TcpListener::bind(("127.0.0.1", port as u16)).ok()?.local_addr().ok());
-    free.expect("loopback has free ports")
 }
 
 /// Workers of a test: what is lost is found soon, and the disk may forget.

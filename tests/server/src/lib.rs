@@ -2,6 +2,8 @@
 
 pub mod certificates;
 pub mod deployment;
+#[path = "../../cloud/src/gate.rs"]
+pub mod gate;
 pub mod pgbouncer;
 pub mod postgres;
 pub mod program;

@@ -3,16 +3,20 @@
 
 use std::{
     env, fs,
+    net::{SocketAddr, TcpListener},
+    ops::Range,
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::{
+        LazyLock,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
     thread::sleep,
     time::{Duration, Instant},
 };
 
 use tempfile::TempDir;
-
-use crate::deployment::free_address;
 
 /// How long the server may take to start or to recover.
 const READY: Duration = Duration::from_secs(120);
@@ -98,6 +102,14 @@ impl Postgres {
         if let Some(mut process) = self.process.take() {
             process.wait().expect("it was started here");
         }
+    }
+
+    /// Stops or continues all its processes. Their connections stay open.
+    pub fn set_frozen(&self, is_frozen: bool) {
+        let Some(id) = self.process.as_ref().map(|process| process.id().to_string()) else { return };
+        let signal = if is_frozen { "-STOP" } else { "-CONT" };
+        Command::new("kill").args([signal, &id]).status().expect("kill starts");
+        Command::new("pkill").args([signal, "-P", &id]).status().expect("pkill starts");
     }
 
     /// Starts a standby of this server, which accepts no writes.
@@ -191,12 +203,25 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.set_frozen(false);
+        }
         if let Some(mut process) = self.process.take() {
             // The server's child processes end with it, and its folder is deleted.
             let _ = process.kill();
             let _ = process.wait();
         }
     }
+}
+
+/// An address on loopback where nobody listens. The system does not assign its port, so no connection takes that
+/// before a server has started, or while it is down.
+pub fn free_address() -> SocketAddr {
+    const PORTS: Range<u32> = 30_000..32_768;
+    static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| fastrand::u32(PORTS).into());
+    let mut ports = PORTS.map(|_| PORTS.start + NEXT.fetch_add(1, Relaxed) % PORTS.len() as u32);
+    let free = ports.find_map(|port| TcpListener::bind(("127.0.0.1", port as u16)).ok()?.local_addr().ok());
+    free.expect("loopback has free ports")
 }
 
 /// The address of a server on loopback.

@@ -251,3 +251,36 @@ pub mod versions {
     version!(one, 1);
     version!(two, 2);
 }
+
+pub mod drawn {
+    //! A workflow on two servers whose first call gives another number at each execution.
+
+    use std::{env, fs::File, io::Write as _};
+
+    use jointlambda::prelude::*;
+
+    /// The variable with the file where later calls record the number that they got.
+    pub const SEEN: &str = "DRAWN_SEEN";
+
+    jointlambda::workflow! {
+        const A: Cloud = Cloud::server("a");
+        const B: Cloud = Cloud::server("b");
+
+        /// Returns the number as two branches saw it.
+        #[workflow]
+        pub async fn drawn(key: String) -> (u64, u64) {
+            let number = draw().await;
+            join!(record(key.clone(), number), record(key, number))
+        }
+
+        #[function(on = A, failover = [B], memory = 16, timeout = "5s")]
+        async fn draw() -> u64 { fastrand::u64(..) }
+
+        #[function(on = B, failover = [A], memory = 16, timeout = "5s")]
+        async fn record(key: String, number: u64) -> u64 {
+            let file = File::options().create(true).append(true).open(env::var(SEEN).expect("it is set"));
+            file.and_then(|mut file| file.write_all(format!("{key} {number}\n").as_bytes())).expect("it can be written");
+            number
+        }
+    }
+}

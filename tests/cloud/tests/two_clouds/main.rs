@@ -4,6 +4,7 @@
 mod command;
 mod examples;
 mod faults;
+mod quorum;
 #[path = "../../../trace/received.rs"]
 mod received;
 mod runs;

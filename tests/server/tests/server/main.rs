@@ -16,6 +16,7 @@ mod identity;
 mod leases;
 mod poison;
 mod pooled;
+mod quorum;
 mod refusals;
 mod scale;
 mod service;
