@@ -4,6 +4,7 @@ mod budget;
 mod central;
 mod cost;
 mod orchestrator;
+mod outage;
 mod paper;
 mod shapes;
 mod waits;
@@ -44,6 +45,9 @@ struct Args {
     /// Print JSON lines instead of a table.
     #[arg(long)]
     json: bool,
+    /// Where `outage` writes its chart.
+    #[arg(long, value_name = "FILE", default_value = "outage.svg")]
+    svg: PathBuf,
     /// One measurement in this process. `bench` starts itself with this, because peak memory is counted for a
     /// whole process.
     #[arg(long, value_enum, hide = true)]
@@ -68,6 +72,8 @@ enum Section {
     /// The paper's workflows and figures beside ours: as written, as planned, on one cloud, and with a central
     /// orchestrator, in virtual time.
     Paper,
+    /// Runs start at a steady rate while a whole cloud is lost: with a quorum and without, in virtual time.
+    Outage,
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -137,6 +143,7 @@ fn main() {
         Section::Central => return central::table(),
         Section::Cost => return cost::table(),
         Section::Ways => return ways::table(),
+        Section::Outage => return outage::show(&args.svg),
         Section::Paper => return paper::table(),
     }
     let stores = args.store.map_or(vec![Store::Memory, Store::Disk], |store| vec![store]);
