@@ -35,7 +35,6 @@ fn each_generation_gets_its_own_stores_beside_the_earlier_ones() {
     let (aws, ali) = (project.json("aws/main.tf.json"), project.json("aliyun/main.tf.json"));
     assert_eq!(stores(&aws, "table"), ["tab", "tab-q1", "tab-q2"]);
     assert_eq!(stores(&ali, "instance"), ["ins", "insq1", "insq2"]);
-    assert_eq!(stores(&ali, "in_quorum"), [Value::Null, true.into(), true.into()]);
     let tables = &aws["module"]["functions-bbbb2222-ap-northeast-1"]["table_arns"];
     assert_eq!(tables.as_array().unwrap(), &["${module.store-ap-northeast-1-bbbb2222.table_arn}"]);
     let policy = project.json("aliyun/bbbb2222/main.tf.json")["resource"]["alicloud_ram_policy"].to_string();

@@ -66,19 +66,18 @@ pub(super) fn index() -> Value {
 
 /// The alert for a function in a region that has dropped an unsigned event.
 pub(super) fn unsigned() -> Value {
-    alert(HAS_ALERT, ("unsigned-events", "Events that are not signed"), UNSIGNED)
+    alert(("unsigned-events", "Events that are not signed"), UNSIGNED)
 }
 
-/// The alert for a store of the quorum that is down.
+/// The alert for a store of the quorum that is down. Without a quorum it never fires.
 pub(super) fn store_down() -> Value {
-    let count = "${var.in_quorum ? min(length(var.log_action_policy), 1) : 0}";
-    alert(count, ("store-down", "A store of the quorum is down"), STORE_AVOIDED)
+    alert(("store-down", "A store of the quorum is down"), STORE_AVOIDED)
 }
 
 /// An alert for a text in the logs.
-fn alert(count: &str, (name, title): (&str, &str), text: &str) -> Value {
+fn alert((name, title): (&str, &str), text: &str) -> Value {
     json!({
-        "count": count,
+        "count": HAS_ALERT,
         "version": "2.0",
         "type": "default",
         "project_name": "${alicloud_log_project.logs.project_name}",

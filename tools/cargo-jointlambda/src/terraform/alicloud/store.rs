@@ -30,17 +30,13 @@ const INSTANCE_TYPE: &str = "${lookup(var.instance_types, var.region, var.instan
 /// The arguments that the root passes to the module, besides its own variables.
 pub(crate) fn arguments(described: &Described, settings: &Settings, cloud: &str) -> Value {
     let (instance, table) = table_of(settings, cloud);
-    let mut arguments = json!({
+    json!({
         "instance": instance,
         "table": table,
         "bucket": settings.cloud(cloud).bucket,
         "object_days": described.object_days(),
         "row_seconds": described.object_days() * DAY_S,
-    });
-    if settings.quorum().is_some() {
-        arguments["in_quorum"] = true.into();
-    }
-    arguments
+    })
 }
 
 /// The instance of a cloud, and the table in it.
@@ -80,7 +76,6 @@ pub(crate) fn module() -> Value {
             "bucket": { "type": "string", "description": "The name of the bucket, and of the log project." },
             "object_days": { "type": "number", "description": "After how many days an object expires." },
             "row_seconds": { "type": "number", "description": "How long after its last write a column expires." },
-            "in_quorum": { "type": "bool", "description": "Whether rows are in a quorum.", "default": false },
             "keep_data": { "type": "bool", "description": "Whether data is protected from being destroyed." },
             "kms_key_ids": { "type": "map(string)", "description": "Keys that encrypt objects, by bucket." },
             "log_action_policy": { "type": "string", "description": "What notifies of events that are not signed." },
