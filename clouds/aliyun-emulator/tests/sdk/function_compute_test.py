@@ -226,52 +226,54 @@ emulator("clock", {"advance_ms": 3000 * 1000})
 until(lambda: len(seen("later")) == 1)
 
 # Faults: duplicate and delayed deliveries, a system error, functions that are down, a lost answer.
-rule = {"service": "function_compute", "target": "told", "times": 1}
+# A function of its own: a late report to "told" would use up a rule.
+create("faulty")
+rule = {"service": "function_compute", "target": "faulty", "times": 1}
 emulator("faults", {**rule, "operation": "Deliver", "action": "duplicate", "copies": 2})
-invoke("told", {"mark": "thrice"}, "Async")
+invoke("faulty", {"mark": "thrice"}, "Async")
 until(lambda: len(seen("thrice")) == 3)
 emulator("faults", {**rule, "operation": "Deliver", "action": "delay", "ms": 3600 * 1000})
-invoke("told", {"mark": "order", "n": 1}, "Async")
+invoke("faulty", {"mark": "order", "n": 1}, "Async")
 until(lambda: all(rule["times"] == 0 for rule in emulator("faults")))
-invoke("told", {"mark": "order", "n": 2}, "Async")
+invoke("faulty", {"mark": "order", "n": 2}, "Async")
 until(lambda: len(seen("order")) == 1)
 emulator("clock", {"advance_ms": 3600 * 1000})
 until(lambda: len(seen("order")) == 2)
 assert [entry["event"]["n"] for entry in seen("order")] == [2, 1]
 emulator("faults", {**rule, "operation": "Deliver", "times": 5, "action": "error", "status": 500, "code": "InternalServerError"})
-invoke("told", {"mark": "system"}, "Async")
+invoke("faulty", {"mark": "system"}, "Async")
 for _ in range(5):
     time.sleep(0.1)
     emulator("clock", {"advance_ms": 60 * 1000})
 until(lambda: len(seen("system")) == 1)
 emulator("faults", {**rule, "operation": "InvokeFunction", "times": None, "for_ms": 60_000, "action": "error", "status": 503, "code": "ServiceUnavailable"})
-fails(lambda: invoke("told", {"mark": "down"}, "Async"), "ServiceUnavailable", 503)
+fails(lambda: invoke("faulty", {"mark": "down"}, "Async"), "ServiceUnavailable", 503)
 emulator("clock", {"advance_ms": 60_000})
-invoke("told", {"mark": "up"}, "Async")
+invoke("faulty", {"mark": "up"}, "Async")
 emulator("faults", {**rule, "operation": "InvokeFunction", "action": "drop_after"})
-refused(lambda: invoke("told", {"mark": "lost"}, "Async"), Exception)
+refused(lambda: invoke("faulty", {"mark": "lost"}, "Async"), Exception)
 until(lambda: len(seen("lost")) == 1 and len(seen("up")) == 1)
 assert seen("down") == []
 
 # Errors, as the SDK reports them. Damaged answers to events that were accepted all the same.
 for status, code in ((403, "AccessDenied"), (404, "FunctionNotFound"), (413, "EntityTooLarge"), (429, "ResourceExhausted"), (500, "InternalServerError")):
     emulator("faults", {**rule, "operation": "InvokeFunction", "action": "error", "status": status, "code": code, "message": "m"})
-    fails(lambda: invoke("told", {"mark": "refused"}, "Async"), code, status)
+    fails(lambda: invoke("faulty", {"mark": "refused"}, "Async"), code, status)
 assert seen("refused") == []
 for part, at, begins in (("truncated", 6, b'{"even'), ("body", 2, b'{"dvent": ')):
     emulator("faults", {**rule, "operation": "InvokeFunction", "action": "corrupt", "part": part, "at": at})
-    status, _, body = invoke("told", {"mark": part})
+    status, _, body = invoke("faulty", {"mark": part})
     assert status == 200 and body[:10] == begins and len(seen(part)) == 1, body
 emulator("faults", {**rule, "operation": "InvokeFunction", "action": "corrupt", "part": "cut"})
-refused(lambda: invoke("told", {"mark": "cut"}), Exception)
+refused(lambda: invoke("faulty", {"mark": "cut"}), Exception)
 assert len(seen("cut")) == 1
 emulator("clock", {"skew_ms": 20 * 60 * 1000})
-fails(lambda: invoke("told", {"mark": "skewed"}, "Async"), "AccessDenied", 403)
+fails(lambda: invoke("faulty", {"mark": "skewed"}, "Async"), "AccessDenied", 403)
 emulator("clock", {"skew_ms": 0})
 
-configure("told", max_async_retry_attempts=1)
-fc.delete_async_invoke_config("told", models.DeleteAsyncInvokeConfigRequest())
-fails(lambda: fc.delete_async_invoke_config("told", models.DeleteAsyncInvokeConfigRequest()), "AsyncConfigNotExists", 404)
+configure("faulty", max_async_retry_attempts=1)
+fc.delete_async_invoke_config("faulty", models.DeleteAsyncInvokeConfigRequest())
+fails(lambda: fc.delete_async_invoke_config("faulty", models.DeleteAsyncInvokeConfigRequest()), "AsyncConfigNotExists", 404)
 
 # Keys: unknown, with a wrong secret, and temporary.
 fails(lambda: invoke("worker", {}, sdk=client("wrong")), "SignatureNotMatch", 403)
