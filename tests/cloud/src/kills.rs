@@ -94,14 +94,14 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
     }
     let mut killed = [0; 2];
     let killing = async {
-        let mark = clouds.mark();
+        let (mark, mut next_at) = (clouds.mark(), load.begun_per_kill);
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             if open.load(SeqCst) <= load.runs / LEFT_ALONE {
                 continue;
             }
             let begun: u64 = clouds.executions.counts().values().sum();
-            if killed.iter().sum::<u64>() >= begun / load.begun_per_kill {
+            if begun < next_at {
                 continue;
             }
             let programs = load.programs.clone();
@@ -116,6 +116,8 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
                 .collect();
             if let Some((cloud, pid)) = fastrand::choice(&all) {
                 killed[*cloud as usize] += u64::from(processes::kill(*pid));
+                // Missed kills are not made up for: they would hit each sweeper, while all runs wait for one.
+                next_at = begun + load.begun_per_kill;
             }
         }
     };
