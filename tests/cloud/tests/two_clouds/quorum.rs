@@ -32,7 +32,13 @@ async fn survives_the_loss_of(order @ [lost, _]: [&'static str; 2]) {
         env::var("QUORUM_RUNS").map_or((3, 5), |runs| (runs.parse().expect("it is a number"), 60));
     let (clouds, _spare) = start(order).await;
     let backend = clouds.backends::<Lasting>().remove(0);
-    run_on_quorum(backend.clone(), "all", false, 2).await.assert_passed();
+    // The suite takes minutes on ministack. So the second order of the stores gets it only with `QUORUM_RUNS`.
+    let conforms = async |nonce, is_one_down| {
+        if lost == "AWS" || env::var_os("QUORUM_RUNS").is_some() {
+            run_on_quorum(backend.clone(), nonce, is_one_down, 2).await.assert_passed();
+        }
+    };
+    conforms("all", false).await;
     clouds.deploy::<Lasting>(ON_AWS.as_ref(), ON_ALI.as_ref()).await;
     let (client, mark) = (clouds.client::<Lasting>(), clouds.mark());
     let run = async |key: String, is_held, branches| {
@@ -71,7 +77,7 @@ async fn survives_the_loss_of(order @ [lost, _]: [&'static str; 2]) {
             .buffer_unordered(3)
             .collect()
             .await;
-        run_on_quorum(backend, "two", true, 2).await.assert_passed();
+        conforms("two", true).await;
         (first, rest)
     };
     let ((held, held_for), ((first, first_after), rest)) = tokio::select! {
