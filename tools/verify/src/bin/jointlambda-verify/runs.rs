@@ -6,7 +6,7 @@ use jointlambda::{Client, Failure, RunError, RunId};
 use jointlambda_verify::{Case, JlVerify, On};
 
 /// How often a request is made before its failure counts.
-const TRIES: u32 = 4;
+const TRIES: u32 = 5;
 /// How long a run may take. All deliveries of a failing event take an assumed 7 minutes.
 const PATIENCE: Duration = Duration::from_secs(12 * 60);
 
@@ -15,11 +15,13 @@ pub(crate) async fn retried<T, F: Future<Output = T>>(
     request: impl Fn() -> F,
     may_be_lost: impl Fn(&T) -> bool,
 ) -> T {
-    for _ in 1..TRIES {
-        let response = request().await;
+    for tried in 1..TRIES {
+        let (began, response) = (tokio::time::Instant::now(), request().await);
         if !may_be_lost(&response) {
             return response;
         }
+        // A slow service gets a rest. Wrong credentials fail at once, and are reported at once.
+        tokio::time::sleep((began.elapsed() * tried).min(Duration::from_secs(10))).await;
     }
     request().await
 }
