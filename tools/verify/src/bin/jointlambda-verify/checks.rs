@@ -83,12 +83,9 @@ pub(crate) async fn all(
     }
     say("Some runs must fail, which takes the platform several minutes.");
     join_all(each.iter().map(async |checks| {
-        tokio::join!(
-            checks.contracts(),
-            checks.runs_that_return(),
-            checks.runs_that_fail(),
-            checks.events(&forger, &names)
-        );
+        // Alone, because a forged run must be looked at before a sweep repairs it.
+        checks.events(&forger, &names).await;
+        tokio::join!(checks.contracts(), checks.runs_that_return(), checks.runs_that_fail());
         checks.unchecked();
     }))
     .await;
