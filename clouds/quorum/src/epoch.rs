@@ -40,7 +40,7 @@ impl Pair {
     pub(crate) fn is_behind_for(&self, request: &Request) -> bool {
         let (head, lacks_body) = (&self.head.state, self.head.body != self.tail.body);
         let mut missing = self.missing_slots();
-        // Whoever sees the body must see all arrivals that found the row open.
+        // A caller that sees the body must see all arrivals that found the row open.
         let came_first = |slot: &Slot| slot.if_open && self.tail.state.body.is_some();
         match request {
             Request::Read => missing.any(|(_, slot)| came_first(slot)),

@@ -336,7 +336,7 @@ impl<'q> Walk<'q> {
                 return Ok(Step::Done(next, effect));
             }
             self.epoch().check_size(&next)?;
-            // Whoever began the last epoch has sealed those before it, for as long as its run lives.
+            // The caller that began the last epoch has sealed those before it, for as long as its run lives.
             let from = last.filter(|_| self.since == 0 || next.expires_at <= lived_until).unwrap_or(0);
             let Some(open) = (from..self.passed.len()).find(|&epoch| !self.passed[epoch].1.is_sealed) else {
                 return self.propose(from, next, effect).await;

@@ -36,7 +36,7 @@ with gone as (
     returning put_at)
 select count(*), floor(extract(epoch from max(put_at)))::int8 as max from gone";
 
-/// The expiry of a quorum's spare. It may have no workers, so whoever reads its run index does this, as sweeps do.
+/// The expiry of a quorum's spare. It may have no workers, so each reader of its run index does this, as sweeps do.
 pub(crate) struct OfSpare(Mutex<Instant>);
 
 impl OfSpare {

@@ -302,7 +302,7 @@ impl Caller {
         if next.expires == 0 {
             return Some(response);
         }
-        // Whoever began the last epoch has sealed those before it, for as long as its row lives.
+        // The caller that began the last epoch has sealed those before it, for as long as its row lives.
         let epochs = if next.expires > carried.expires { 0 } else { last }..self.epoch;
         let open = epochs.clone().find(|&epoch| !self.passed[epoch].is_sealed);
         if let Some(epoch) = open.filter(|_| !model.has(Mutation::BeginUnsealed)) {
