@@ -4,13 +4,16 @@ use crate::{
     batches::Batches,
     bounds::{Bounds, Clock, Outage},
     check::Report,
+    children::{Children, Event},
     chunks::Chunks,
     clocks::Clocks,
     incarnations::Incarnations,
     limited::Limited,
     losers::Losers,
+    messages::Messages,
     model::Protocol,
     quorum::{Quorum, Request},
+    scripts::Scripts,
     shapes::{
         ALL, BRANCH, CHAIN, CHOICE, Cloud, EMPTY, GATHER, LATE, LINE, LINES, LONG, MAP_IMPURE, MAP_PURE,
         NodeIndex, RACE, Shape,
@@ -283,6 +286,13 @@ pub fn clocks() -> Vec<Clocks> {
     [Clocks::new(1, None)].into_iter().chain(wrong.map(|wrong| Clocks::new(2, wrong))).collect()
 }
 
+/// Checks a run with a child, and a run with a topic.
+pub fn children_and_messages() -> impl Iterator<Item = Report> {
+    let events = [Event::Cancel, Event::CancelAndRedrive, Event::FailAndRedrive, Event::TimeOut];
+    let children = events.into_iter().map(|event| Children { event, mutation: None }.check(1));
+    children.chain(std::iter::once_with(|| Messages { mutation: None }.check(1)))
+}
+
 /// The losers of two nested races.
 pub fn losers() -> Losers {
     Losers { faults: 1, mutation: None }
@@ -368,6 +378,7 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
     let others = others.chain(trees.into_iter().map(Tree::check));
     let others = others.chain(clocks().into_iter().map(Clocks::check));
     let others = others.chain(std::iter::once_with(|| losers().check()));
+    let others = others.chain(children_and_messages());
     let others = others.chain(versions().into_iter().map(Versions::check));
     let others = others.chain(waits.into_iter().map(Waits::check));
     let others = others.chain(limited().into_iter().map(Limited::check));

@@ -1,0 +1,48 @@
+//! Children and messages keep their promises, and each wrong version of them is found.
+
+use jointlambda_model::{children, messages, scripts::Scripts, suite};
+
+#[test]
+fn children_and_messages_hold() {
+    let mut shown = Vec::new();
+    for report in suite::children_and_messages() {
+        println!("{report}");
+        assert!(report.violated.is_empty(), "{report}");
+        shown.extend(report.shown);
+    }
+    assert!(shown.contains(&children::BOTH_REDRIVEN) && shown.contains(&messages::REFUSED));
+}
+
+#[test]
+fn each_mutant_of_children_is_found() {
+    use children::{Event::*, Mutation::*, *};
+    for (wrong, event, property) in [
+        (LeavesIndexAtEnd, FailAndRedrive, PARENT_CONTINUES),
+        (KeyOfCurrentIncarnation, FailAndRedrive, ONE_CHILD),
+        (CancelsOnlyExisting, Cancel, NO_ORPHAN),
+        (CancelsOnlyExisting, TimeOut, NO_ORPHAN),
+        (IgnoresSeal, Cancel, NO_ORPHAN),
+        (RedriveKeepsRun, FailAndRedrive, NO_STALE_END),
+        (NotifiesFirstRun, FailAndRedrive, PARENT_CONTINUES),
+        (ReportsOwnCancellation, CancelAndRedrive, NO_STALE_END),
+    ] {
+        let report = Children { event, mutation: Some(wrong) }.hunt(1, property);
+        assert!(report.violates(property), "{wrong:?}: {report}");
+    }
+}
+
+#[test]
+fn each_mutant_of_messages_is_found() {
+    use messages::{Mutation::*, *};
+    for (wrong, property) in [
+        (NoRowForId, STORED_ONCE),
+        (PassesClosed, NONE_LOST),
+        (NoSecondReadOfLink, RUN_CONTINUES),
+        (OldestWaitCounts, RUN_CONTINUES),
+        (ReadsBeforeRegistering, RUN_CONTINUES),
+        (TimeoutConsumes, READ_IN_ORDER),
+    ] {
+        let report = Messages { mutation: Some(wrong) }.hunt(0, property);
+        assert!(report.violates(property), "{wrong:?}: {report}");
+    }
+}
