@@ -36,10 +36,10 @@ macro_rules! app {
 
         impl $crate::App for $name {
             fn any_app() -> $crate::private::AnyApp {
-                $crate::private::AnyApp {
-                    name: ::core::option::Option::Some(::core::stringify!($name)),
-                    workflows: ::std::vec![$($crate::private::AnyWorkflow::of::<$workflow>()),+],
-                }
+                $crate::private::AnyApp::new(
+                    ::core::option::Option::Some(::core::stringify!($name)),
+                    ::std::vec![$($crate::private::AnyWorkflow::of::<$workflow>()),+],
+                )
             }
         }
 

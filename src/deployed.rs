@@ -23,7 +23,9 @@ pub const PLATFORMS: &[Platform] = &[
 /// The settings are invalid or do not fit the workflow, the credentials for a cloud are missing, or the
 /// program was built without the cloud's feature.
 pub fn client<W: Workflow>(settings: &str) -> Result<Client<W>, SettingsError> {
-    Ok(Deployed::by_settings(settings, W::definition())?.client(AnyWorkflow::of::<W>(), PLATFORMS)?.cast())
+    Ok(Deployed::by_settings(settings, AnyWorkflow::of::<W>())?
+        .client(AnyWorkflow::of::<W>(), PLATFORMS)?
+        .cast())
 }
 
 /// Defines the `main` that a platform runs: `jointlambda::serve!(VideoAnalytics, aws);` in

@@ -77,6 +77,7 @@
 //! ```
 //!
 //! - [`signal`](Client::signal) sends a signal to a waiting run.
+//! - [`send`](Client::send) sends a message to a run by its key, and [`show`](Client::show) reads its state.
 //! - [`cancel`](Client::cancel) ends a run, and starts nothing more.
 //! - [`redrive`](Client::redrive) continues a failed run, and keeps what was committed.
 //! - [`resume`](Client::resume) continues a run that stopped half-way.
@@ -178,6 +179,8 @@ pub use jointlambda_macros::workflow;
 /// | `catch(f(x)).await` | a panic, a timeout or a crash as an `Err`; `.within("1h")` adds a time limit |
 /// | `sleep("3 days").await`, `sleep_until(time).await` | a durable timer |
 /// | `let (ticket, answer) = callback::<T>();` | a signal: send the ticket, then `answer.within("3 days").await` |
+/// | `let mut messages = TOPIC.open();` | the messages of a [`Topic`]: `messages.next().await` |
+/// | [`child::<W>(input)`](child()) | another workflow, as a run of its own |
 ///
 /// Nothing is replayed, so the code between calls need not be deterministic. It must not block. A variable that is
 /// used after a call is serialised, so it must implement `Serialize` and `Deserialize`, or be a shared borrow of such a
@@ -228,11 +231,13 @@ pub use jointlambda_local::{
 pub use jointlambda_runtime::{
     App, Client, Cloud, Error, ErrorChain, Failed, Fusion, Options, Result, RunError, StartError, Status,
     Travel, Workflow,
+    child::{Child, child},
     current::{CurrentCall, call},
     envelope::Failure,
     id::RunId,
     select,
     state::state,
+    topic::{Messages, Topic},
 };
 /// ```
 /// # use jointlambda::prelude::*;
@@ -318,8 +323,10 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        InstanceReport, InstanceState, PurgeError, RedriveError, RunList, RunReport, RunSummary, SignalError,
-        UnseenCloud, Which,
+        ChildReport, InstanceReport, InstanceState, OpenFanOut, ParentRun, PurgeError, RedriveError, RunList,
+        RunReport, RunSummary, SendError, Shown, SignalError, UnseenCloud, Which,
+        child::{ChildRun, Detach},
+        topic::Next,
     };
 }
 

@@ -66,6 +66,8 @@ pub(crate) struct WorkflowArgs {
     pub(crate) version: Option<WithSpan<String>>,
     pub(crate) public_callbacks: Option<WithSpan<()>>,
     pub(crate) deadline_ms: Option<WithSpan<u64>>,
+    pub(crate) is_child: bool,
+    pub(crate) show: Vec<Ident>,
 }
 
 /// A cloud that a key may name.
@@ -145,6 +147,8 @@ const WORKFLOW: &[Key] = &[
     key("version", "version = \"2\""),
     key("callbacks", "callbacks = public"),
     key("deadline", "deadline = \"400d\""),
+    key("child", "child"),
+    key("show", "show(stage, total)"),
 ];
 
 pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> FunctionArgs {
@@ -183,6 +187,8 @@ pub(crate) fn workflow(args: TokenStream, diagnostics: &mut Diagnostics) -> Work
             "max_calls" => workflow.max_calls = entry.value("a whole number", value::whole, diagnostics),
             "deadline" => workflow.deadline_ms = entry.value(value::DURATION, value::duration, diagnostics),
             "version" => workflow.version = entry.value("a text", value::text, diagnostics),
+            "child" => workflow.is_child = entry.flag(diagnostics).is_some(),
+            "show" => workflow.show = entry.variables(diagnostics),
             _ => workflow.public_callbacks = entry.value("`public`", value::public, diagnostics),
         }
     }
@@ -415,8 +421,21 @@ impl Entry {
         let expected = "a list of names of clouds";
         let list = self.value(expected, value::list, diagnostics);
         let Some(list) = list else { return Vec::new() };
+        self.names(list.value, expected, diagnostics)
+    }
+
+    fn variables(&self, diagnostics: &mut Diagnostics) -> Vec<Ident> {
+        let expected = "names of variables in parentheses";
+        let Shape::List(list) = &self.shape else {
+            self.wrong(expected, self.key.example, diagnostics);
+            return Vec::new();
+        };
+        self.names(list.stream(), expected, diagnostics)
+    }
+
+    fn names(&self, list: TokenStream, expected: &str, diagnostics: &mut Diagnostics) -> Vec<Ident> {
         let mut names = Vec::new();
-        for tokens in value::between_commas(list.value) {
+        for tokens in value::between_commas(list) {
             match tokens.as_slice() {
                 [TokenTree::Ident(name)] => names.push(name.clone()),
                 wrong => {

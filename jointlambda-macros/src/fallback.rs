@@ -8,7 +8,7 @@ use quote::{ToTokens, quote};
 
 use crate::{
     diagnostics::Diagnostics,
-    source::{BrokenKind, CloudItem, FnItem, Item, Role, Source, camel_case},
+    source::{BrokenKind, CloudItem, FnItem, Item, OtherItem, Role, Source, camel_case},
     validate::repeated,
 };
 
@@ -42,6 +42,12 @@ fn items(source: &Source, without_body: bool) -> TokenStream {
                 (written, repeated_fns.iter().any(|(_, at)| at + 1 == fns))
             }
             Item::Broken(broken) => (confined(&broken.tokens), false),
+            // The hidden body may be all that uses an import.
+            Item::Other(OtherItem { tokens, .. })
+                if without_body && syn::parse2::<syn::ItemUse>(tokens.clone()).is_ok() =>
+            {
+                (quote!(#[allow(unused_imports)] #tokens), false)
+            }
             Item::Other(other) => (other.tokens.clone(), false),
         };
         tokens.extend(if again { quote!(const _: () = { #written };) } else { written });
@@ -123,7 +129,7 @@ fn stand_in(source: &Source, error: Option<TokenStream>) -> TokenStream {
         (None, _) => {
             let empty = |(vis, ident): &(TokenStream, Ident)| {
                 let implemented = empty_impl(ident, &quote!(()), &quote!(()));
-                quote!(#[allow(dead_code)] #vis struct #ident {} #implemented)
+                quote!(#[allow(dead_code)] #vis struct #ident {} #implemented impl ::jointlambda::Child for #ident { const NAME: &'static str = ""; })
             };
             types.iter().map(empty).collect()
         }

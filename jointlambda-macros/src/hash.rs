@@ -78,6 +78,12 @@ fn sources(text: &mut String, model: &Model) {
     _ = writeln!(text, "bounds {max_turns} {max_branches} {max_calls}");
     _ = writeln!(text, "version {version:?}");
     _ = writeln!(text, "workflow {} {}", normal::signature(sig), normal::block(body));
+    if model.workflow.is_child {
+        text.push_str("child\n");
+    }
+    for name in &model.workflow.show {
+        _ = writeln!(text, "show {name}");
+    }
     for Subroutine { sig, body, .. } in &model.subroutines {
         _ = writeln!(text, "subroutine {} {}", normal::signature(sig), normal::block(body));
     }

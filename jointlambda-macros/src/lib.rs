@@ -164,9 +164,11 @@ fn expand_valid(source: &source::Source) -> Result<TokenStream, Diagnostics> {
 
 /// Generates the code for one workflow. It is the same as in a module without the others.
 fn expand_workflow(source: &source::Source, workflow: usize) -> Result<TokenStream, Diagnostics> {
-    let (mut diagnostics, mut left_out) = (Diagnostics::new(), HashSet::new());
+    let (mut diagnostics, mut left_out, mut is_parent) = (Diagnostics::new(), HashSet::new(), false);
     loop {
-        let Some(model) = resolve::resolve(source, workflow, &left_out) else { return Err(diagnostics) };
+        let Some(model) = resolve::resolve(source, workflow, &left_out, is_parent) else {
+            return Err(diagnostics);
+        };
         let lowered = lower::lower(&model, &mut diagnostics).filter(|_| diagnostics.is_empty());
         let Some(lowered) = lowered else {
             diagnostics.hide_body_from_rustc();
@@ -174,10 +176,11 @@ fn expand_workflow(source: &source::Source, workflow: usize) -> Result<TokenStre
         };
         // A function that nothing calls is not deployed. rustc warns that it is unused.
         let uncalled = lowered.uncalled(&model);
-        if uncalled.is_empty() {
+        if uncalled.is_empty() && (is_parent || lowered.children.is_empty()) {
             return Ok(expand::expand(&model, &lowered));
         }
         left_out.extend(uncalled);
+        is_parent = !lowered.children.is_empty();
     }
 }
 

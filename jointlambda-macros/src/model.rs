@@ -21,6 +21,10 @@ pub(crate) struct Model {
     pub(crate) by_name: HashMap<String, usize>,
     /// The names of the constants that are declared beside them, clouds left out.
     pub(crate) constants: Vec<String>,
+    /// Those with `#[topic]`.
+    pub(crate) topics: Vec<Ident>,
+    /// Whether the module imports jointlambda's `child`. Otherwise one that is not awaited is the user's own.
+    pub(crate) imports_child: bool,
     /// The names of the `async fn`s beside them that are no functions of the workflow.
     pub(crate) helpers: Vec<String>,
     /// The names of all workflow functions of the module.
@@ -162,6 +166,10 @@ pub(crate) struct Workflow {
     pub(crate) public_callbacks: bool,
     /// `deadline = "…"`.
     pub(crate) deadline_ms: Option<u64>,
+    /// `child`.
+    pub(crate) is_child: bool,
+    /// `show(…)`.
+    pub(crate) show: Vec<Ident>,
 }
 
 impl Workflow {

@@ -4,7 +4,7 @@
 //! attributes. This module checks only the syntax: rules are in `validate`.
 
 use proc_macro2::{Delimiter, Ident, TokenStream, TokenTree};
-use quote::ToTokens;
+use quote::{ToTokens, quote};
 use syn::{
     Expr, ExprLit, Lit, LitStr, Signature, Token, Type, Visibility,
     parse::{ParseStream, Parser},
@@ -54,7 +54,12 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
     }
 }
 
-fn other(raw: RawItem) -> Item {
+fn other(mut raw: RawItem) -> Item {
+    let is_constant = matches!(raw.head(), Head::Const { .. });
+    let marks = raw
+        .attributes
+        .extract_if(.., |attribute| is_constant && attribute.name().is_some_and(|name| name == "topic"));
+    let is_topic = marks.count() > 0;
     let declares = match raw.head() {
         Head::Type { ident } => Some(Declares::Type(ident.clone())),
         Head::Fn { is_async, ident } => ident.map(|ident| Declares::Fn { ident: ident.clone(), is_async }),
@@ -62,7 +67,7 @@ fn other(raw: RawItem) -> Item {
         Head::Macro { ident } => Some(Declares::Macro(ident.clone())),
         Head::Other => None,
     };
-    Item::Other(OtherItem { declares, tokens: raw.to_token_stream() })
+    Item::Other(OtherItem { declares, is_topic, tokens: raw.to_token_stream() })
 }
 
 /// Removes `#[function]` and `#[workflow]` from the item's attributes and parses them. If a function has
@@ -116,7 +121,10 @@ fn arguments(marker: &Ident, content: TokenStream, diagnostics: &mut Diagnostics
 }
 
 fn function(raw: RawItem, marker: Ident, role: Role, diagnostics: &mut Diagnostics) -> Item {
-    let tokens = raw.to_token_stream();
+    // rustc does not know that `show(…)` reads variables.
+    let shows = matches!(&role, Role::Workflow(args) if !args.show.is_empty());
+    let allowed = shows.then(|| quote!(#[allow(unused_variables, unused_assignments)]));
+    let tokens = quote!(#allowed #raw);
     let (head, body) = match raw.rest.split_last() {
         Some((TokenTree::Group(body), head)) if body.delimiter() == Delimiter::Brace => (head, Some(body)),
         Some((TokenTree::Punct(end), head)) if end.as_char() == ';' => (head, None),

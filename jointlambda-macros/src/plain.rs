@@ -23,7 +23,7 @@ pub(crate) fn rewrite(source: &mut Source) {
     for item in &mut source.items {
         let tokens = match item {
             Item::Function(item) if matches!(item.role, Role::Workflow(_)) => &mut item.tokens,
-            Item::Other(OtherItem { declares: Some(Declares::Fn { ident, .. }), tokens })
+            Item::Other(OtherItem { declares: Some(Declares::Fn { ident, .. }), tokens, .. })
                 if source.subroutines.iter().any(|subroutine| subroutine.sig.ident == *ident) =>
             {
                 tokens

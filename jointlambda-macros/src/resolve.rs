@@ -29,17 +29,23 @@ const DEFAULT_MAX_CALLS: u64 = 1_000_000;
 
 /// The model of the workflow with this index, in a source without errors. Leaves out the functions in `left_out`, and clouds that nothing
 /// names. Returns `None` if the workflow's body is half typed, which rustc reports.
-pub(crate) fn resolve(source: &Source, index: usize, left_out: &HashSet<Ident>) -> Option<Model> {
+pub(crate) fn resolve(
+    source: &Source,
+    index: usize,
+    left_out: &HashSet<Ident>,
+    is_parent: bool,
+) -> Option<Model> {
     let (item, args) = source.workflows().nth(index)?;
     let placed = || source.functions().filter(|(item, _)| !left_out.contains(&item.sig.ident));
     let named = placed()
         .flat_map(|(_, args)| args.on.ident().into_iter().chain(args.choices.named()).chain(&args.failover));
     let clouds_named: Vec<_> = named.chain(args.home.ident()).cloned().collect();
-    let is_any_free = placed().any(|(_, args)| args.on.ident().is_none());
+    // A child may run on any cloud that its parent declares.
+    let keeps_all = is_parent || placed().any(|(_, args)| args.on.ident().is_none());
     // Run rows are on the first cloud unless `home` names another, even if no function is there any more.
     let is_home = |at: usize| at == 0 && args.home.ident().is_none();
     let used = source.clouds().enumerate();
-    let used = used.filter(|(at, cloud)| is_home(*at) || is_any_free || clouds_named.contains(&cloud.ident));
+    let used = used.filter(|(at, cloud)| is_home(*at) || keeps_all || clouds_named.contains(&cloud.ident));
     let clouds = used.map(|(_, item)| cloud(item)).collect::<Option<Vec<_>>>()?;
     let functions = placed()
         .map(|(item, args)| {
@@ -66,16 +72,25 @@ pub(crate) fn resolve(source: &Source, index: usize, left_out: &HashSet<Ident>) 
         Some(Declares::Constant(ident)) => Some(ident.unraw().to_string()),
         _ => None,
     });
+    let topics = source.others().filter_map(|other| match &other.declares {
+        Some(Declares::Constant(ident)) if other.is_topic => Some(ident.clone()),
+        _ => None,
+    });
     let helpers = source.others().filter_map(|other| match &other.declares {
         Some(Declares::Fn { ident, is_async: true }) => Some(ident.to_string()),
         _ => None,
     });
     let others = source.others().map(|other| other.tokens.clone());
     let reading_methods = reading_methods(others.chain([workflow.body.to_token_stream()]));
-    let mut foreign_macros = Vec::new();
+    let (mut foreign_macros, mut imports_child) = (Vec::new(), false);
     for other in source.others().filter(|other| other.declares.is_none()) {
         if let Ok(import) = syn::parse2::<syn::ItemUse>(other.tokens.clone()) {
             imported_foreign_macros(&import.tree, &mut foreign_macros);
+            let text = import.tree.to_token_stream().to_string();
+            let has = |word| {
+                text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').any(|part| part == word)
+            };
+            imports_child |= has("jointlambda") && has("child");
         }
     }
     let subroutines = crate::subroutines::of(source, item).into_iter().map(|item| Subroutine {
@@ -91,6 +106,8 @@ pub(crate) fn resolve(source: &Source, index: usize, left_out: &HashSet<Ident>) 
         workflow,
         by_name,
         constants: constants.collect(),
+        topics: topics.collect(),
+        imports_child,
         helpers: helpers.collect(),
         workflows: source.workflows().map(|(item, _)| item.sig.ident.to_string()).collect(),
         foreign_macros,
@@ -126,6 +143,8 @@ fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Work
         version: value(args.version.clone()),
         public_callbacks: args.public_callbacks.is_some(),
         deadline_ms: value(args.deadline_ms),
+        is_child: args.is_child,
+        show: args.show.clone(),
     })
 }
 

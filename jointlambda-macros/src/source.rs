@@ -63,6 +63,8 @@ pub(crate) enum Role {
 pub(crate) struct OtherItem {
     /// `None` if the item has no name, or if its name does not matter here.
     pub(crate) declares: Option<Declares>,
+    /// Whether it is a constant with `#[topic]`.
+    pub(crate) is_topic: bool,
     pub(crate) tokens: TokenStream,
 }
 

@@ -25,7 +25,9 @@ pub(crate) fn find(source: &Source) -> Vec<ItemFn> {
         source.functions().map(|(item, _)| item.sig.ident.to_string()).collect();
     while let Some((name, _)) = helpers.iter().find(|(name, (tokens, called))| {
         !suspending.contains(*name)
-            && (waits(tokens) || called.iter().any(|name| is_word(name) || suspending.contains(name)))
+            && (waits(tokens)
+                || tokens.to_string().replace(' ', "").contains("child::<")
+                || called.iter().any(|name| is_word(name) || suspending.contains(name)))
     }) {
         suspending.insert(name.clone());
     }
@@ -55,11 +57,11 @@ pub(crate) fn of<'s>(source: &'s Source, workflow: &FnItem) -> Vec<&'s ItemFn> {
     found.into_values().collect()
 }
 
-/// Whether a function has an answer to wait for.
+/// Whether a function has an answer or a message to wait for.
 fn waits(tokens: &TokenStream) -> bool {
     tokens.clone().into_iter().any(|token| match token {
         TokenTree::Ident(ident) => {
-            ["Answer", "Answers", "callback", "callbacks"].iter().any(|name| ident == name)
+            ["Answer", "Answers", "Messages", "callback", "callbacks"].iter().any(|name| ident == name)
         }
         TokenTree::Group(group) => waits(&group.stream()),
         TokenTree::Punct(_) | TokenTree::Literal(_) => false,

@@ -210,7 +210,7 @@ fn a_half_typed_function_body_does_not_hinder_the_workflow() {
     );
     validate::validate(&source, &mut diagnostics);
     assert!(diagnostics.is_empty());
-    assert!(resolve::resolve(&source, 0, &HashSet::new()).is_some());
+    assert!(resolve::resolve(&source, 0, &HashSet::new(), false).is_some());
 }
 
 #[test]

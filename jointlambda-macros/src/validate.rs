@@ -32,6 +32,7 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
     distinct_functions(source, diagnostics);
     free_type_name(source, diagnostics);
     free_words(source, diagnostics);
+    one_cursor(source, diagnostics);
     unconditional(source, diagnostics);
     regions(source, diagnostics);
     let of_keys = diagnostics.len();
@@ -128,6 +129,23 @@ fn free_words(source: &Source, diagnostics: &mut Diagnostics) {
                 name,
                 format!("in a workflow `{name}!` means the standard macro\nhelp: give this one another name"),
             );
+        }
+    }
+}
+
+/// Refuses a helper or a subroutine that opens a topic.
+fn one_cursor(source: &Source, diagnostics: &mut Diagnostics) {
+    for other in source.others().filter(|other| other.is_topic) {
+        let Some(Declares::Constant(topic)) = &other.declares else { continue };
+        let is_name = |letter: char| letter.is_alphanumeric() || letter == '_';
+        for helper in source.others() {
+            let text = helper.tokens.to_string().replace(" . ", ".");
+            let is_method =
+                text.match_indices(&format!("{topic}.open")).any(|(at, _)| !text[..at].ends_with(is_name));
+            if is_method || text.replace(' ', "").contains(&format!("::open(&{topic})")) {
+                diagnostics.error(&helper.tokens, format!("`{topic}` is opened outside of the workflow function, so its messages could be read again\n\
+                         help: open it once, at the top of the workflow function; a subroutine can take `&mut Messages<…>`"));
+            }
         }
     }
 }

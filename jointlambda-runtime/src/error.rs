@@ -150,6 +150,11 @@ impl Failed {
         Failed { message: format!("it had no outcome within {time}") }
     }
 
+    /// The failure of a child run, with its cause. As in the direct call, a panic gives only its message.
+    pub(crate) fn of_child(why: &str) -> Self {
+        Failed { message: why.split_once(" panicked: ").map_or(why, |(_, message)| message).to_owned() }
+    }
+
     /// The failure of a function that its platform gave up on, with the reason.
     pub(crate) fn of(function: &str, why: &str) -> Self {
         let panicked = format!("{function} panicked: ");

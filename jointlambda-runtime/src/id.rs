@@ -200,6 +200,11 @@ impl RowKey {
         self.0.split('/').nth(1) == Some("t")
     }
 
+    /// A row of a topic. `of` is the run's first incarnation.
+    pub(crate) fn topic(of: &Incarnation, topic: &str, row: impl fmt::Display) -> Self {
+        RowKey(format!("{of}/m/{}/{row}", Digest::of(topic.as_bytes())))
+    }
+
     /// The row that holds a stored value.
     pub fn value(of: &Incarnation, digest: &Digest) -> Self {
         RowKey(format!("{of}/v/{digest}"))

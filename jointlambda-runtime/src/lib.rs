@@ -36,9 +36,9 @@ mod dispatch;
 
 mod timer;
 
-mod handler;
-
 mod recovery;
+
+mod handler;
 
 pub mod client;
 mod sweep;
@@ -47,8 +47,9 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, OtherDeployment, PurgeError, RedriveError, RunError,
-    RunList, RunReport, RunSummary, SignalError, StartError, Status, Which,
+    ChildReport, Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, OpenFanOut, OtherDeployment, ParentRun,
+    PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SendError, Shown, SignalError,
+    StartError, Status, Which,
 };
 pub use definition::{fusion_plan::Fusion, placement};
 pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
@@ -58,14 +59,14 @@ pub use lang::private;
 pub use lang::{
     app,
     app::App,
-    current, machine,
+    child, current, machine,
     machine::{Travel, Workflow},
-    plain, state, untyped, wait,
+    plain, state, topic, untyped, wait,
     wait::{Answer, Answers, TimedOut},
 };
 pub use recovery::{
     report::{InstanceReport, InstanceState, UnseenCloud},
-    traced::{End, Exporter, Traced},
+    traced::{End, Exporter, Traced, TracedParent},
 };
 pub use runtime::{Options, Runtime, clocks::ClocksApart, pace};
 #[doc(hidden)]

@@ -13,7 +13,7 @@ use crate::{
     commit::wait::Waiting,
     definition::{CloudIndex, Definition, FunctionIndex, NodeIndex},
     error::Fault,
-    id::{Digest, Incarnation, RowKey},
+    id::{DeploymentId, Digest, Incarnation, RowKey},
     lang::{
         answers,
         current::{About, CurrentCall},
@@ -81,6 +81,8 @@ pub async fn wake_waits(runtime: &Runtime) -> usize {
 pub struct Racing {
     /// Its id, as [`CurrentCall::id`] returns it.
     pub id: String,
+    /// The deployment of its run.
+    pub deployment: DeploymentId,
     /// Its node.
     pub node: NodeIndex,
     /// The fan-in and the join row of each race around it.
@@ -98,7 +100,12 @@ pub fn racing(envelope: &Envelope, frames: &[Frame], call: &Call) -> Option<Raci
     (!races.is_empty()).then(|| {
         let row =
             RowKey::instance(&envelope.term.origin.unwrap_or(of), call.node, &path(frames, &call.turns));
-        Racing { id: Digest::of(row.as_str().as_bytes()).to_string(), node: call.node, races }
+        Racing {
+            id: Digest::of(row.as_str().as_bytes()).to_string(),
+            deployment: envelope.deployment,
+            node: call.node,
+            races,
+        }
     })
 }
 

@@ -16,7 +16,7 @@ pub struct Span {
     pub trace: TraceId,
     /// Its id within the trace.
     pub id: SpanId,
-    /// The span around it. `None` for the start of a run.
+    /// The span around it. `None` for the start of a run that is no child.
     pub parent: Option<SpanId>,
     /// The name of a function, or of a part of the protocol.
     pub name: String,

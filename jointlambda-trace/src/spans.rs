@@ -78,9 +78,10 @@ pub enum Errors {
 /// Spans contain no values, credentials, or anything else that a function received or returned, except texts
 /// of errors.
 pub fn spans(definition: &Definition, run: &Traced, options: &Options) -> Vec<Span> {
+    let (root, started_at) = run.parent.map_or((run.of, run.started_at), |parent| parent.root);
     let trace = match options.ids {
-        Ids::W3c => TraceId::of(&run.of),
-        Ids::XRay => TraceId::for_x_ray(&run.of, run.started_at),
+        Ids::W3c => TraceId::of(&root),
+        Ids::XRay => TraceId::for_x_ray(&root, started_at),
     };
     let writer = Writer { definition, run, options, trace, tree: Tree::of(definition, &run.instances) };
     let (mut spans, mut before) = (vec![writer.start()], Before::default());
@@ -150,7 +151,10 @@ impl<'t> Writer<'t> {
         let run = self.run;
         // If trace ids contain a time, the trace of the first run is unknown.
         let first = run.origin.filter(|_| self.options.ids == Ids::W3c);
-        let links = first.map(|first| Link { trace: TraceId::of(&first), span: SpanId::of_start(&first) });
+        let links = first.map(|first| Link {
+            trace: if run.parent.is_some() { self.trace } else { TraceId::of(&first) },
+            span: SpanId::of_start(&first),
+        });
         let mut attributes = vec![
             ("jointlambda.workflow", Value::from(self.definition.name.to_owned())),
             ("jointlambda.redriven", run.origin.is_some().into()),
@@ -159,7 +163,7 @@ impl<'t> Writer<'t> {
             attributes.push(("jointlambda.run.key", run.key.clone().into()));
         }
         Span {
-            parent: None,
+            parent: run.parent.map(|parent| parent.span),
             from: run.started_at,
             until: run.started_at,
             links: links.into_iter().collect(),

@@ -56,6 +56,8 @@ pub const CALLBACKS_TIMEOUT_S: u64 = 30;
 pub const DESCRIBE: &str = "--describe";
 /// The variable with the [`Placement`] of a deployed program, as JSON.
 pub const PLACEMENT: &str = "JOINTLAMBDA_PLACEMENT";
+/// The variable with the placement and the deadline of each descendant that has them in the settings, as JSON.
+pub const CHILDREN: &str = "JOINTLAMBDA_CHILDREN";
 /// The variable with the quorum of a deployed program, as JSON.
 pub const QUORUM: &str = "JOINTLAMBDA_QUORUM";
 /// What a process logs while a store of its quorum fails. Alarms count these lines.

@@ -38,6 +38,13 @@ pub struct Description {
     /// to describe, and the default is the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<App>,
+    /// The names of the workflow's descendants.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub descendants: Vec<String>,
+    /// Patterns for the names of the sweepers that it invokes, of all versions: its parents', its descendants', and its
+    /// own if it has topics.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_sweepers: Vec<String>,
 }
 
 /// An application.

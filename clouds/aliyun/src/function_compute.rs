@@ -96,14 +96,14 @@ fn taken(answer: &Answer) -> Invoked {
 
 impl Functions {
     /// Sends an event for delivery after `delay`, in whole seconds.
-    async fn send(&self, function: &str, envelope: Bytes, delay: Duration) -> Invoked {
+    async fn send(&self, name: String, envelope: Bytes, delay: Duration) -> Invoked {
         let (bytes, limit) = (envelope.len(), Provider::ALIYUN.limits().async_payload_bytes);
         if bytes > limit {
             return Invoked::Rejected(format!(
                 "an envelope of {bytes} bytes is over Function Compute's limit of {limit}"
             ));
         }
-        let name = self.names.of(function);
+
         let event = to_text(&envelope);
         let bytes = event.len();
         let answer = match self.client.send(self.request(&name, event, delay)).await {
@@ -129,11 +129,15 @@ impl backend::Functions for Functions {
     }
 
     async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
-        self.send(function, envelope, Duration::ZERO).await
+        self.send(self.names.of(function), envelope, Duration::ZERO).await
     }
 
     async fn wake_after(&self, envelope: Bytes, delay: Duration) -> Invoked {
-        self.send(SWEEPER, envelope, delay).await
+        self.send(self.names.of(SWEEPER), envelope, delay).await
+    }
+
+    async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        self.send(self.names.of_other(workflow, deployment).of(SWEEPER), envelope, Duration::ZERO).await
     }
 
     async fn warm(&self) {

@@ -110,6 +110,11 @@ impl backend::Functions for Functions {
         self.queue.send(&envelope, delay).await
     }
 
+    async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        let names = self.names.of_other(workflow, deployment);
+        Functions::new(self.clients.clone(), names, self.qualifier.clone()).invoke(SWEEPER, envelope).await
+    }
+
     async fn warm(&self) {
         // Do this in a task: a user function that has returned must not wait for a cloud that may be down.
         let (clients, qualifier) = (self.clients.clone(), self.qualifier.clone());

@@ -1,10 +1,15 @@
 //! The workflows of a program that has several.
 
-use std::env;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env,
+};
 
-use jointlambda_providers::deployed::WORKFLOW;
-use jointlambda_runtime::{app::AnyApp, untyped::AnyWorkflow};
-use jointlambda_settings::{File, Mistake, description};
+use jointlambda_providers::deployed::{CHILDREN, WORKFLOW};
+use jointlambda_runtime::{Options, app::AnyApp, untyped::AnyWorkflow};
+use jointlambda_settings::{File, Mistake, WorkflowSection, description};
+
+use crate::SettingsError;
 
 /// Checks that the workflows of a program fit together, and that `text`, the content of a `jointlambda.toml`, has
 /// settings for no others.
@@ -20,7 +25,7 @@ pub fn check_app(app: &AnyApp, text: &str) -> Result<(), Mistake> {
 /// The workflow that the environment names, or the first one.
 pub(crate) fn selected(app: &AnyApp) -> Result<AnyWorkflow, Mistake> {
     check_app(app, "")?;
-    let Some(name) = app.name.and(env::var(WORKFLOW).ok()) else { return Ok(app.workflows[0]) };
+    let Some(name) = name_of(app).and(env::var(WORKFLOW).ok()) else { return Ok(app.workflows[0]) };
     let found = app.workflows.iter().find(|workflow| workflow.definition.name == name);
     found.copied().ok_or_else(|| {
         Mistake::new(format!("{WORKFLOW} is `{name}`"), format!("name one of `{}`", names(app).join("`, `")))
@@ -38,7 +43,41 @@ pub(crate) fn described(app: &AnyApp) -> Option<description::App> {
         }
     }
     let workflows = names(app).into_iter().map(str::to_owned).collect();
-    Some(description::App { name: app.name?.to_lowercase(), workflows, clouds })
+    Some(description::App { name: name_of(app)?.to_lowercase(), workflows, clouds })
+}
+
+/// The workflows whose sweepers the functions and clients of `workflow` invoke.
+pub(crate) fn reached_by(app: &AnyApp, workflow: AnyWorkflow) -> impl Iterator<Item = &'static str> {
+    let name = workflow.definition.name;
+    let parents = app
+        .workflows
+        .iter()
+        .copied()
+        .filter(|parent| parent.children().any(|child| child.definition.name == name));
+    let descendants = workflow.children().flat_map(AnyWorkflow::family);
+    let all = parents.chain(descendants).chain(workflow.topics().map(|_| workflow));
+    all.map(|other| other.definition.name).collect::<BTreeSet<_>>().into_iter()
+}
+
+/// Adds what the environment of a deployed function says about the descendants of its workflow.
+pub(crate) fn with_children(mut options: Options, workflow: AnyWorkflow) -> Result<Options, SettingsError> {
+    let Ok(text) = env::var(CHILDREN) else { return Ok(options) };
+    let mut sections: BTreeMap<String, WorkflowSection> = crate::read_json(&text, CHILDREN)?;
+    for child in workflow.family().iter().skip(1) {
+        let WorkflowSection { deadline, placement } =
+            sections.remove(child.definition.name).unwrap_or_default();
+        let placed = crate::placed_as(&placement.unwrap_or_default(), child.definition, CHILDREN)?;
+        options = options.child(
+            placed,
+            deadline.map_or_else(|| Options::default().deadline_of(placed), |span| span.duration()),
+        );
+    }
+    Ok(options)
+}
+
+/// The name of an application, or of a workflow with children.
+fn name_of(app: &AnyApp) -> Option<&'static str> {
+    app.name.or((app.workflows.len() > 1).then(|| app.workflows[0].definition.name))
 }
 
 fn names(app: &AnyApp) -> Vec<&'static str> {

@@ -34,7 +34,16 @@ impl Deployed {
     ///
     /// # Errors
     /// The text is invalid or does not fit the workflow, or `JOINTLAMBDA_KEYS` holds no secrets.
-    pub fn by_settings(text: &str, definition: &'static Definition) -> Result<Self, SettingsError> {
+    pub fn by_settings(text: &str, workflow: AnyWorkflow) -> Result<Self, SettingsError> {
+        let mut own = Deployed::alone(text, workflow.definition)?;
+        for child in workflow.family().iter().skip(1) {
+            let Deployed { definition, options, .. } = Deployed::alone(text, child.definition)?;
+            own.options = own.options.child(definition, options.deadline_of(definition));
+        }
+        Ok(own)
+    }
+
+    fn alone(text: &str, definition: &'static Definition) -> Result<Self, SettingsError> {
         let clouds: Vec<_> = definition.clouds.iter().map(|cloud| cloud.name).collect();
         let text = jointlambda_settings::for_workflow(text, definition.name, &clouds)?;
         let definition = placed(&text, definition)?;

@@ -104,7 +104,8 @@ impl Function {
         }
         let (here, clouds) = deployment::from_environment(definition)?;
         let backends = deployment::backends(platforms, definition, &clouds)?;
-        let options = deployment::options_of_environment()?.placed(definition);
+        let options =
+            crate::app::with_children(deployment::options_of_environment()?.placed(definition), workflow)?;
         if is_public && options.keys.is_empty() {
             let what = "the public endpoint is off: without a secret anyone could forge tickets";
             return Err(

@@ -300,6 +300,8 @@ pub fn describe(
         backends: platforms.iter().map(|platform| platform.provider).collect(),
         runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
         app: None,
+        descendants: Vec::new(),
+        other_sweepers: Vec::new(),
     }
 }
 
@@ -342,8 +344,13 @@ fn described(
         Some(text) => placed_as(&read_json(&text, FILE)?, workflow.definition, FILE)?,
         None => workflow.definition,
     };
+    let names = clouds.as_ref().map(|clouds| Names::of_deployment(definition, clouds));
+    let other_sweepers =
+        names.iter().flat_map(|names| app::reached_by(app, workflow).map(|other| names.sweepers_of(other)));
     Ok(Description {
         app: app::described(app),
+        descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
+        other_sweepers: other_sweepers.collect(),
         ..describe(definition, platforms, provider, clouds.as_deref())
     })
 }

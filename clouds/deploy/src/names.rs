@@ -29,6 +29,8 @@ pub struct Names {
     /// The workflow and its stage, with a `-` after each.
     family: Arc<str>,
     stage: Option<Arc<str>>,
+    /// Whether a name may begin with a digit on all clouds.
+    takes_digit: bool,
     deployment: DeploymentId,
 }
 
@@ -39,18 +41,36 @@ impl Names {
     pub fn of_deployment(definition: &Definition, clouds: &[CloudSettings]) -> Self {
         let deployment = deployment_of(definition, clouds);
         let home = clouds.get(usize::from(definition.home));
-        let (stage, workflow) = (home.and_then(|home| home.stage.as_deref()), workflow_name(definition));
+        let takes_digit = clouds.iter().all(|cloud| cloud.provider.row().function_name.takes("0"));
+        Names::new(definition.name, home.and_then(|home| home.stage.as_deref()), takes_digit, deployment)
+    }
+
+    /// The names for another deployment in this stage, of any workflow.
+    pub fn of_other(&self, workflow: &str, deployment: DeploymentId) -> Self {
+        Names::new(workflow, self.stage(), self.takes_digit, deployment)
+    }
+
+    fn new(workflow: &str, stage: Option<&str>, takes_digit: bool, deployment: DeploymentId) -> Self {
+        let workflow = name_of_workflow(workflow);
+        let takes_first = workflow
+            .starts_with(|first: char| first.is_ascii_alphabetic() || first.is_ascii_digit() && takes_digit);
         // Some services allow no digit at the start. The prefix is added only then, so that other names stay
         // as they are.
-        let first: String = workflow.chars().take(1).collect();
-        let takes_first = |cloud: &CloudSettings| cloud.provider.row().function_name.takes(&first);
-        let before = if clouds.iter().all(takes_first) { "" } else { "w-" };
+        let before = if takes_first { "" } else { "w-" };
         let after = stage.map(|stage| format!("{stage}-")).unwrap_or_default();
         Names {
             family: format!("{before}{workflow}-{after}").into(),
             stage: stage.map(Arc::from),
+            takes_digit,
             deployment,
         }
+    }
+
+    /// A pattern for a policy: the sweepers of all versions of a workflow, in this stage.
+    pub(crate) fn sweepers_of(&self, workflow: &str) -> String {
+        let pattern =
+            format!("{}????????-{}", self.of_other(workflow, self.deployment).family, crate::SWEEPER);
+        if pattern.len() <= LONGEST_NAME { pattern } else { format!("{}*", kept(&pattern)) }
     }
 
     /// The stage, if the settings have one.

@@ -34,8 +34,8 @@ pub struct Embedded<W = Untyped> {
 struct Deployed {
     clouds: LocalClouds,
     client: Client,
-    /// The workflow's runtime on its home cloud, for sweeps.
-    sweeper: Runtime,
+    /// The runtimes of the workflow and of its descendants on the home cloud, for sweeps.
+    sweepers: Vec<Runtime>,
     sweep_every: Duration,
     /// Whether the store may hold runs of other versions.
     is_kept: bool,
@@ -162,8 +162,14 @@ impl<W> Embedded<W> {
 impl Embedded {
     /// Like [`Embedded::new`], for a workflow whose type is not known.
     pub fn of(workflow: AnyWorkflow, mut config: Config, options: Options) -> Result<Self, OpenError> {
+        add_children(workflow, &mut config);
         let deadline = options.deadline_of(workflow.definition);
-        let needed = objects_kept(deadline, options.retention);
+        let of_children = workflow
+            .family()
+            .into_iter()
+            .skip(1)
+            .map(|child| Options::default().deadline_of(child.definition));
+        let needed = objects_kept(of_children.fold(deadline, Duration::max), options.retention);
         for cloud in &mut config.clouds {
             cloud.object_lifetime = cloud.object_lifetime.max(needed);
         }
@@ -180,17 +186,25 @@ impl Embedded {
         for index in 0..workflow.definition.clouds.len() {
             let runtime = Runtime::of(workflow, clouds.backends_from(index).into(), options.clone());
             let runtime = runtime.on(index).ended_before(opened_at);
-            clouds.serve(index, Arc::new(runtime));
+            clouds.serve(index, runtime.with_children());
         }
         let sweeper = Runtime::of(workflow, clouds.backends_from(home).into(), options.clone());
-        let sweeper = sweeper.ended_before(opened_at);
+        let sweepers = sweeper.ended_before(opened_at).family();
         let sweep_every = deadline.clamp(Duration::from_secs(1), SWEEP_EVERY);
         let old = if is_kept { tables_beside(workflow.definition, &backends) } else { Vec::new() };
         let client = Client::of(workflow, backends, options).events_lost_before(opened_at).moved_from(old);
         Ok(Embedded {
             client: client.clone(),
-            deployed: Deployed { clouds, client, sweeper, sweep_every, is_kept },
+            deployed: Deployed { clouds, client, sweepers, sweep_every, is_kept },
         })
+    }
+
+    /// The same clouds with the client of this workflow, if it is a descendant of their own.
+    #[must_use]
+    pub fn for_workflow(mut self, name: &str) -> Self {
+        self.client = self.client.for_workflow(name);
+        self.deployed.client = self.client.clone();
+        self
     }
 
     /// Like [`Embedded::run`].
@@ -220,11 +234,13 @@ impl Deployed {
                     () = self.clouds.answered() => {}
                     () = self.clouds.skip_wait() => {}
                 }
-                if let Err(fault) = self.sweeper.sweep_for(pause).await {
-                    tracing::warn!(fault = chain(&fault), "the sweep failed");
+                for sweeper in &self.sweepers {
+                    if let Err(fault) = sweeper.sweep_for(pause).await {
+                        tracing::warn!(fault = chain(&fault), "the sweep failed");
+                    }
                 }
                 if self.is_kept
-                    && let Err(fault) = self.sweeper.sweep_other_versions(pause).await
+                    && let Err(fault) = self.sweepers[0].sweep_other_versions(pause).await
                 {
                     tracing::warn!(fault = chain(&fault), "failed to sweep the runs of other versions");
                 }
@@ -257,6 +273,19 @@ pub fn config_of(definition: &Definition) -> Config {
         }
     });
     Config { owner: Some(definition.name.to_owned()), ..Config::of(clouds) }
+}
+
+/// Adds the functions of a workflow's descendants to its clouds. Functions of one name share their configuration.
+pub fn add_children(workflow: AnyWorkflow, config: &mut Config) {
+    for theirs in workflow.family().iter().skip(1).flat_map(|child| config_of(child.definition).clouds) {
+        let own = config.clouds.iter_mut().find(|cloud| cloud.name == theirs.name);
+        let Some(functions) = own.and_then(|own| own.functions.as_mut()) else { continue };
+        for function in theirs.functions.into_iter().flatten() {
+            if functions.iter().all(|known| known.name != function.name) {
+                functions.push(function);
+            }
+        }
+    }
 }
 
 /// Gives each function the memory of the largest that its processes may run, as a deployment does.

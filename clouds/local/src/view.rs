@@ -164,7 +164,7 @@ impl Functions for View {
     }
 
     async fn wake_after(&self, envelope: Bytes, delay: Duration) -> Invoked {
-        if self.clouds.skips_waits {
+        if self.clouds.skips_waits && !delay.is_zero() {
             // Time is skipped, so a sweep starts the function.
             return Invoked::Accepted;
         }

@@ -52,6 +52,10 @@ impl Functions for Queue {
         self.send(self.inner.wake_after(envelope, delay)).await
     }
 
+    async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        self.send(self.inner.wake_other(workflow, deployment, envelope)).await
+    }
+
     fn wakes_waits_within(&self) -> Option<Duration> {
         self.inner.wakes_waits_within()
     }

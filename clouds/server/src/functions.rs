@@ -99,6 +99,15 @@ impl backend::Functions for Functions {
         self.send(SWEEPER, envelope, delay, Duration::ZERO).await
     }
 
+    async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        let names = self.names.of_other(workflow, deployment);
+        let event =
+            Event { function: names.of(SWEEPER), envelope, delay: Duration::ZERO, deferral: Duration::ZERO };
+        let answer = self.lanes.ask((), event).await.unwrap_or_else(error::invoked);
+        self.database.inbox(&names).sent.notify_one();
+        answer
+    }
+
     fn wakes_waits_within(&self) -> Option<Duration> {
         Some(WAKES_WITHIN)
     }

@@ -178,6 +178,10 @@ impl Functions for Sharded<functions::Functions> {
         self.of_event(&envelope).wake_after(envelope, delay).await
     }
 
+    async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        self.of_event(&envelope).wake_other(workflow, deployment, envelope).await
+    }
+
     fn wakes_waits_within(&self) -> Option<Duration> {
         self.all[0].wakes_waits_within()
     }

@@ -56,13 +56,25 @@ impl Stage {
 
     async fn plain_prefix(&self) -> Result<&str, StoreError> {
         let Some(stage) = self.names.stage() else { return Ok("") };
-        let read = async || {
-            let values = values![self.names.family().to_owned(), format!("{stage}:").into_bytes()];
-            let rows = self.pool.ask(PREFIX, values).await?;
-            let prefix = rows.first().and_then(|row| String::from_utf8(row.get(0)).ok());
-            prefix.ok_or_else(|| StoreError::Corrupt("the prefix of a stage is no text".to_owned()))
-        };
-        Ok(self.prefix.get_or_try_init(read).await?)
+        Ok(self.prefix.get_or_try_init(|| self.read_prefix(&self.names, format!("{stage}:"))).await?)
+    }
+
+    /// The prefix of a workflow. `if_new` is that of one that has never run here.
+    async fn read_prefix(&self, of: &Names, if_new: String) -> Result<String, StoreError> {
+        let rows = self.pool.ask(PREFIX, values![of.family().to_owned(), if_new.into_bytes()]).await?;
+        let prefix = rows.first().and_then(|row| String::from_utf8(row.get(0)).ok());
+        prefix.ok_or_else(|| StoreError::Corrupt("the prefix of a stage is no text".to_owned()))
+    }
+
+    /// Gives a new descendant the prefix of this workflow, which writes its rows. Returns whether both have one prefix.
+    pub(crate) async fn share_with(&self, descendant: &Names) -> Result<bool, StoreError> {
+        let Some(stage) = self.names.stage().filter(|_| self.of_quorum.is_none()) else { return Ok(true) };
+        let own = self.read_prefix(&self.names, format!("{stage}:")).await?;
+        let is_shared = self.read_prefix(descendant, own.clone()).await? == own;
+        if is_shared && own.is_empty() {
+            self.pool.ask(RECORD, values![descendant.family().to_owned(), own.into_bytes()]).await?;
+        }
+        Ok(is_shared)
     }
 
     /// A key or a part of the run index, as it is stored.

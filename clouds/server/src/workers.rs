@@ -151,8 +151,10 @@ impl Workers {
                 if let Some(name) = app.name {
                     owner::claim(own, names, name, runtime.definition().name).await?;
                 }
+                deployment.share_stage().await?;
                 ready.push(deployment.located(&settings).await?);
             }
+            Deployment::add_renamed_children(&mut ready, &settings)?;
             let mut workers = Workers { all: Vec::new(), grace: settings.grace };
             let mut siblings = Siblings::default();
             for deployment in ready {

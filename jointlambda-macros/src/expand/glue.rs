@@ -143,7 +143,7 @@ impl<'a> Glue<'a> {
         let advanced = advanced(self.lowered, &self.model.advancing_methods);
         let advanced =
             advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
-        let downcasts = self.downcasts(&copies);
+        let (downcasts, shown) = (self.downcasts(&copies), self.shown());
         let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
             #[cfg(not(rust_analyzer))]
@@ -177,10 +177,20 @@ impl<'a> Glue<'a> {
                         let #shapes = __private::Types { shapes: #shapes, answers: #answers, advanced: &[#(#advanced),*] };
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
+                    #shown
                     _ => #m.unknown_state(),
                 }
             }
         }
+    }
+
+    /// The state that says how to read the variables of `show(…)`, if there are any.
+    fn shown(&self) -> Option<TokenStream> {
+        let shown =
+            self.hoisted.iter().filter(|var| self.lowered.shown.contains(var)).map(|&var| self.witness(var));
+        let step = quote!(__private::Step::Shown(::std::vec![#(__private::shown(&#shown)),*]));
+        (!self.lowered.shown.is_empty())
+            .then(|| quote!(__private::SHOWN => ::core::result::Result::Ok(#step),))
     }
 
     /// An expression that creates a witness of a variable.

@@ -48,6 +48,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         let (name, inferred) = (&sig.ident, sig.inputs.iter().map(|_| quote!(_)));
         quote!(__private::compiles(#name as fn(#(#inferred),*) -> _))
     });
+    let links = expand_links(model, lowered);
     let (implementation, editor) = (expand_impl(model), editor::expand(model));
     quote! {
         #workflow_type
@@ -69,6 +70,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 reads: #reads,
                 vars: &[#(#vars),*],
                 retried: &[#(#retried),*],
+                links: #links,
             };
             #[cfg(not(rust_analyzer))]
             #[allow(warnings, clippy::all, trivial_casts)]
@@ -77,6 +79,30 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
             #implementation
         };
     }
+}
+
+/// The children and topics of a workflow.
+fn expand_links(model: &Model, lowered: &Lowered) -> TokenStream {
+    let is_child = model.workflow.is_child;
+    if !is_child && lowered.children.is_empty() && lowered.topics.is_empty() {
+        return quote!(__private::Links::NONE);
+    }
+    let children = lowered.children.iter().map(|(node, workflow)| {
+        let node = tables::index(*node);
+        quote_spanned!(workflow.span()=> __private::child_site::<<#workflow as __private::Sound<__COMPILES>>::Itself>(#node))
+    });
+    let topics =
+        lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
+    // A `use` in the workflow function may name a child.
+    let imports = lowered.items.iter().filter(|item| matches!(item, syn::Item::Use(_)));
+    quote!({
+        #(#[allow(unused_imports)] #imports)*
+        __private::Links {
+            is_child: #is_child,
+            children: &[#(#children),*],
+            topics: &__private::distinct([#(#topics),*]),
+        }
+    })
 }
 
 fn expand_type(model: &Model) -> TokenStream {
@@ -216,7 +242,12 @@ fn expand_impl(model: &Model) -> TokenStream {
     let (taken, given) = plain;
     let input = quote_spanned!(first=> type Input = #input;);
     let output = quote_spanned!(workflow.output.span()=> type Output = #output;);
+    let name = function.to_string();
+    let child = workflow
+        .is_child
+        .then(|| quote!(impl __private::Child for #ident { const NAME: &'static str = #name; }));
     quote! {
+        #child
         #[cfg(not(rust_analyzer))]
         impl __private::Workflow for #ident {
             #input

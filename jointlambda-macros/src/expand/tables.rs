@@ -182,6 +182,8 @@ fn wait_kind(wait: &Wait) -> String {
         Wait::PreciseTime => "PreciseTime",
         Wait::Answers => "Answers",
         Wait::Call => "Call",
+        Wait::Child => "Child",
+        Wait::Message => "Message",
     };
     format!("WaitKind::{kind}")
 }

@@ -53,6 +53,7 @@ pub(super) fn build(model: &Model, params: Vec<Pat>, body: &Block, renamed: Rena
         uses,
         prefix: String::new(),
         lent: VarSet::new(),
+        shown: VarSet::new(),
     };
     builder.out.regions.push(Region {
         parent: None,
@@ -61,6 +62,7 @@ pub(super) fn build(model: &Model, params: Vec<Pat>, body: &Block, renamed: Rena
         awaits_ok: false,
         only_sleeps: None,
     });
+    builder.find_shown(&params, body);
     let start = builder.new_state();
     builder.open(start);
     for pat in &params {
@@ -99,6 +101,8 @@ struct Builder<'a> {
     prefix: String,
     /// The variables that stand for `&mut` parameters here.
     lent: VarSet,
+    /// The variables of `show(…)` that are in scope here.
+    shown: VarSet,
 }
 
 impl Builder<'_> {
@@ -125,13 +129,29 @@ impl Builder<'_> {
         borrows.into_iter().for_each(|borrow| self.push(borrow));
     }
 
+    /// Finds the variables of `show(…)`: parameters, and those that the outermost block declares with a value.
+    fn find_shown(&mut self, params: &[Pat], body: &Block) {
+        let declared = body.stmts.iter().filter_map(|stmt| match stmt {
+            Stmt::Local(Local { pat, init: Some(_), .. }) => Some(pat),
+            _ => None,
+        });
+        for name in &self.model.workflow.show {
+            for id in params.iter().chain(declared.clone()).flat_map(|pat| self.names.of_pat(pat).binds) {
+                if self.out.vars[id].is_named(name) {
+                    self.out.vars[id].text = None;
+                    self.out.shown.insert(id);
+                }
+            }
+        }
+    }
+
     fn new_seq(&mut self) -> SeqId {
         self.out.seqs.push(Seq { ops: Vec::new(), region: self.region })
     }
 
     fn new_state(&mut self) -> StateId {
         let seq = self.new_seq();
-        self.out.states.push(State { seq, region: self.region, live_in: Default::default() })
+        self.out.states.push(State { seq, region: self.region, live_in: VarSet::new(), shown: VarSet::new() })
     }
 
     /// Continues in a state, which comes next in source order.
@@ -160,6 +180,10 @@ impl Builder<'_> {
     fn declare(&mut self, pat: &Pat) {
         for id in self.names.of_pat(pat).binds {
             self.out.vars[id].region = self.region;
+            if self.out.shown.contains(&id) {
+                self.shown.retain(|&earlier| self.out.vars[earlier].user != self.out.vars[id].user);
+                self.shown.insert(id);
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use syn::{
     visit::{self, Visit},
 };
 
-use super::unwrapped;
+use super::{children, topics, unwrapped};
 
 /// A fan-out over a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +122,7 @@ pub(super) fn is_glue(word: &str) -> bool {
 
 /// The name of a function that may belong to the language: it stands alone, or in a path that begins with
 /// `jointlambda`.
-fn named(function: &Expr) -> Option<&PathSegment> {
+pub(super) fn named(function: &Expr) -> Option<&PathSegment> {
     let Expr::Path(path) = unwrapped(function) else { return None };
     let segments = &path.path.segments;
     let is_ours = segments.len() == 1 || segments.first().is_some_and(|first| first.ident == "jointlambda");
@@ -154,6 +154,10 @@ pub(crate) enum Wait {
     Answers,
     /// A call, with a time limit.
     Call,
+    /// A child run.
+    Child,
+    /// A message.
+    Message,
 }
 
 /// The methods that take an answer, and return something to await.
@@ -162,12 +166,14 @@ pub(super) const TAKING: [&str; 2] = ["within", "first"];
 /// The methods that take an answer out of an `Option` or a list.
 pub(super) const UNPACKING: [&str; 4] = ["expect", "remove", "swap_remove", "unwrap"];
 
-/// Whether the expression is a sleep or an answer, as far as its form tells.
+/// Whether the expression is a wait, as far as its form tells.
 pub(super) fn is_wait(expr: &Expr) -> bool {
     match unwrapped(expr) {
         Expr::Path(_) | Expr::Field(_) => true,
         Expr::MethodCall(call) if TAKING.iter().any(|name| call.method == name) => true,
-        other => slept(other).is_some(),
+        other => {
+            slept(other).is_some() || children::started(other).is_some() || topics::received(other).is_some()
+        }
     }
 }
 

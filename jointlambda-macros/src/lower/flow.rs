@@ -17,7 +17,10 @@ pub(super) fn analyse(model: &Model, lowered: &mut Lowered) {
         let (next, tail) = (reach.nodes, !reach.goes_on);
         // Copies may see different branches arrive first, or different answers arrive in time.
         let waits_for_all = matches!(lowered.nodes[id].kind, NodeKind::Join { first: None, wait: None, .. });
-        let pure = waits_for_all && is_pure(lowered, resume);
+        // `show` reads variables from commits.
+        let pure = waits_for_all
+            && is_pure(lowered, resume)
+            && (lowered.shown.is_empty() || lowered.states[resume].region != RegionId::WORKFLOW);
         let node = &mut lowered.nodes[id];
         node.next = next.into_iter().collect();
         node.tail = tail;

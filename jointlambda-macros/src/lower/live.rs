@@ -24,6 +24,7 @@ pub(super) fn analyse(lowered: &mut Lowered) {
         for &state in lowered.order.iter().rev() {
             let mut live = Live { lowered, names: &names, around: Vec::new() }.seq(lowered.states[state].seq);
             live.retain(|&var| lowered.vars[var].text.is_none());
+            live.extend(&lowered.states[state].shown);
             if live != lowered.states[state].live_in {
                 lowered.states[state].live_in = live;
                 changed = true;

@@ -14,6 +14,7 @@
 mod arm;
 mod build;
 mod changes;
+mod children;
 mod constructs;
 mod downcasts;
 mod flow;
@@ -31,6 +32,7 @@ mod rename;
 mod restore;
 mod rules;
 mod subroutines;
+mod topics;
 
 use std::collections::BTreeSet;
 
@@ -79,6 +81,14 @@ pub(crate) struct Lowered {
     pub(crate) words: Vec<(Word, Expr)>,
     /// The types of the answers from outside, each once.
     pub(crate) answers: Vec<Type>,
+    /// The workflow that each child's node starts.
+    pub(crate) children: Vec<(NodeId, Type)>,
+    /// The constants of the topics that are opened.
+    pub(crate) topics: Vec<Ident>,
+    /// The cursors that a branch reads from.
+    cursors_in_branches: Vec<Expr>,
+    /// The variables of `show(…)`.
+    pub(crate) shown: VarSet,
     /// The longest wait that is written as a literal, in milliseconds.
     pub(crate) longest_wait_ms: u64,
     /// The names that mean a variable in one place, and something else in another.
@@ -109,6 +119,8 @@ pub(crate) struct State {
     pub(crate) seq: SeqId,
     pub(crate) region: RegionId,
     pub(crate) live_in: VarSet,
+    /// The variables that the commit before it keeps for `show(…)`.
+    shown: VarSet,
 }
 
 /// Straight-line glue. The last operation is the only one that always leaves.
@@ -231,6 +243,12 @@ pub(crate) struct Var {
     pub(crate) text: Option<syn::Lit>,
 }
 
+impl Var {
+    fn is_named(&self, name: &Ident) -> bool {
+        self.user.as_deref().map(|own| own.trim_start_matches("r#")) == Some(&format::unraw(name))
+    }
+}
+
 /// The workflow function itself, or the body of a branch.
 #[derive(Debug)]
 pub(crate) struct Region {
@@ -342,6 +360,7 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
         hidden::check(&params, body, &callees, &constants, diagnostics);
     }
     items::check(model, &params, &subroutines::beside(&body, &subroutines), diagnostics);
+    let topics = topics::opened(model, &body, diagnostics);
     let mut longest_wait_ms = 0;
     if diagnostics.len() == before {
         longest_wait_ms = rules::check(model, None, &mut body, diagnostics);
@@ -359,6 +378,11 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     let mut lowered = build::build(model, params, &body, renamed);
     lowered.answers = constructs::answers(&subroutines::beside(&body, &subroutines));
     lowered.longest_wait_ms = longest_wait_ms;
+    lowered.topics = topics;
+    rules::check_cursors_and_shown(model, &lowered, diagnostics);
+    if !diagnostics.is_empty() {
+        return None;
+    }
     live::analyse(&mut lowered);
     flow::analyse(model, &mut lowered);
     lines::analyse(model, &mut lowered);

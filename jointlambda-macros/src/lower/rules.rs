@@ -12,6 +12,7 @@ use syn::{
 
 use super::{
     build::{block_suspends, suspends},
+    children,
     constructs::{is_catch, is_fan_out, is_join, is_sleep},
     format::macro_name,
 };
@@ -33,7 +34,7 @@ mod waits;
 
 pub(super) use chunks::check_chunks;
 pub(super) use lists::check_changes;
-pub(super) use lowered::check_borrows;
+pub(super) use lowered::{check_borrows, check_cursors_and_shown};
 pub(super) use macros::parse as parse_macros;
 
 /// Checks a body whose macros are parsed: that of the workflow function, or of a subroutine. Returns its longest
@@ -253,6 +254,9 @@ impl Checker<'_> {
         } else if is_catch(&call.func) && self.place == Place::Workflow && self.holds_a_call(call) {
             self.error(&call.func, "`catch` is not awaited\nhelp: write `catch(name(…)).await`");
             return;
+        } else if children::workflow_of(call).is_some() && self.model.imports_child {
+            self.holds_future = true;
+            self.error(&call.func, "the child run is not awaited\nhelp: write `child::<…>(input).await`; to start it without waiting, `child::<…>(input).detach(key).await`");
         } else if let Some(word) = is_sleep(&call.func) {
             let name = word.name();
             self.holds_future = true;

@@ -14,7 +14,7 @@ fn hash_text(input: &str) -> String {
     plain::rewrite(&mut source);
     validate::validate(&source, &mut diagnostics);
     assert!(diagnostics.is_empty(), "{:?}", diagnostics.into_errors());
-    let model = resolve::resolve(&source, 0, &HashSet::new())
+    let model = resolve::resolve(&source, 0, &HashSet::new(), false)
         .unwrap_or_else(|| panic!("the body cannot be parsed: {input}"));
     let lowered = lower::lower(&model, &mut diagnostics);
     match lowered {

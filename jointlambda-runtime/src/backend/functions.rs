@@ -40,6 +40,12 @@ pub trait Functions: Send + Sync {
         Invoked::Denied("this cloud delays no events".to_owned())
     }
 
+    /// Like [`wake_after`](Self::wake_after) without a delay, for the sweeper of any deployment in this stage. Parents
+    /// and children reach each other this way. The default is for a cloud where they have one handler.
+    async fn wake_other(&self, _workflow: &str, _deployment: DeploymentId, envelope: Bytes) -> Invoked {
+        self.wake_after(envelope, Duration::ZERO).await
+    }
+
     /// How long before its end every wait gets an event by [`wake_after`](Self::wake_after). `None` if such an
     /// event costs more than a sweep: then only precise waits get one.
     fn wakes_waits_within(&self) -> Option<Duration> {

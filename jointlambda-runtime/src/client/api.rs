@@ -4,15 +4,17 @@
 use std::{fmt, marker::PhantomData, sync::Arc, time::Duration};
 
 use super::{
-    Answers, Core, Locate, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SignalError,
-    StartError, Status, Which, locate::Locator, report::Versions,
+    Answers, Core, Locate, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SendError,
+    Shown, SignalError, StartError, Status, Which, locate::Locator, report::Versions, send::Message,
 };
 use crate::{
     backend::{Backend, Table},
+    definition::Definition,
     id::RunId,
     lang::{
         answers,
         machine::{Travel, Workflow},
+        topic::Topic,
         untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
     },
     recovery::traced::Traced,
@@ -86,6 +88,14 @@ impl Client {
             locator: None,
         };
         Client { core, workflow: PhantomData }
+    }
+
+    /// The client of this workflow on the same embedded clouds, if it is a descendant.
+    #[must_use]
+    pub fn for_workflow(mut self, name: &str) -> Self {
+        let found = self.core.runtime.family().into_iter().find(|one| one.definition.name == name);
+        self.core.runtime = found.unwrap_or(self.core.runtime);
+        self
     }
 
     /// Like [`Client::start`].
@@ -215,6 +225,56 @@ impl<W> Client<W> {
     #[doc(hidden)]
     pub async fn signal_encoded(&self, ticket: &Ticket, answer: &bytes::Bytes) -> Result<(), SignalError> {
         self.core.located().await?.answer(&ticket.claims(&self.core.runtime.options.keys)?, answer).await
+    }
+
+    /// Appends a message to a topic of the run that `key` names, of any version of the workflow. The run reads each
+    /// message once, in the order in which they were accepted. A message may come before the run waits for it.
+    ///
+    /// `id` is an idempotency key: the same message with the same id is `Ok` again, and changes nothing. `Ok` means that
+    /// the message is stored. A run that ends without [closing](crate::topic::Messages::next_or_close) the topic may leave it
+    /// [unread](RunReport::unread).
+    ///
+    /// # Errors
+    /// See [`SendError`]. It is safe to send again with the same id.
+    pub async fn send<T: Travel>(
+        &self,
+        key: &str,
+        topic: &Topic<T>,
+        id: &str,
+        message: T,
+    ) -> Result<(), SendError> {
+        let message = Message {
+            topic: topic.name(),
+            id,
+            shape: answers::shape_of::<T>(),
+            value: answers::encode(&message)?,
+        };
+        self.core.located().await?.send(key, message).await
+    }
+
+    /// Like [`send`](Self::send), with the name of a topic, and a message as JSON.
+    ///
+    /// # Errors
+    /// The errors of [`send`](Self::send), and [`SendError::NotOfItsType`].
+    pub async fn send_json(&self, key: &str, topic: &str, id: &str, json: &str) -> Result<(), SendError> {
+        let message = self.core.message_of(topic, id, json)?;
+        self.core.located().await?.send(key, message).await
+    }
+
+    /// Reads the variables that the workflow publishes with `#[workflow(show(…))]`. It needs no worker, and writes
+    /// nothing.
+    ///
+    /// # Errors
+    /// [`RunError::NoSuchRun`] if no run was started with its key. [`RunError::OtherDeployment`] if the run belongs to
+    /// another deployment of the workflow.
+    pub async fn show(&self, run: &RunId) -> Result<Shown, RunError> {
+        self.core.located().await?.show(run).await
+    }
+
+    /// Like [`traced`](Self::traced), with the run's descendants of this version. Each comes with its definition.
+    #[doc(hidden)]
+    pub async fn traced_tree(&self, run: &RunId) -> Result<Vec<(&'static Definition, Traced)>, RunError> {
+        self.core.located().await?.traced_tree(run).await
     }
 
     /// Cancels a run: every open part of it is decided as cancelled, so that nothing more starts, and the run

@@ -8,6 +8,7 @@ use super::{Core, RunError, Status, record_of, status_of};
 use crate::{
     backoff,
     commit::finish::Cleaner,
+    dispatch::children::has_left_children,
     id::{DeploymentId, RowKey, RunId},
     recovery::{repair::Repair, stranded::Stranded},
     runtime::actor::Actor,
@@ -26,6 +27,10 @@ impl Core {
             let mut record = record_of(&row)?;
             let actor = Actor::client_or_sweep(run.clone(), record.term);
             if row.slots.contains_key(&END) {
+                if record.deployment == self.runtime.deployment && has_left_children(&self.runtime, &row) {
+                    self.rows().mark_run(&actor, CANCEL, bytes::Bytes::new()).await?;
+                    Repair::of(&self.runtime).close(&actor, &record, None).await?;
+                }
                 // The client that cancelled the run may have crashed before it deleted what the run had stored.
                 Cleaner::of(&self.runtime).clear_ended(&actor, &row).await?;
                 return Ok(status_of(&row)?);

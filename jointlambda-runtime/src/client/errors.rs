@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use super::{MAX_REDRIVES, StartError, Status};
+use super::{MAX_REDRIVES, ParentRun, StartError, Status};
 use crate::{
     error::Fault,
     id::{DeploymentId, RunId},
@@ -63,6 +63,9 @@ pub enum PurgeError {
     /// There is no such run.
     #[error("there is no run {0}")]
     NoSuchRun(RunId),
+    /// The run is a child, and its parent still exists.
+    #[error("the run is a child of {0}: purge that one")]
+    IsChild(ParentRun),
     /// The stores failed. It is safe to purge the run again.
     #[error(transparent)]
     Fault(#[from] Fault),
@@ -95,6 +98,19 @@ pub enum RedriveError {
     /// There is no such run.
     #[error("there is no run {0}")]
     NoSuchRun(RunId),
+    /// The run is a child. Its parent would not wait for the new run.
+    #[error("the run is a child of {0}: redrive that one")]
+    IsChild(ParentRun),
+    /// A child run cannot be redriven.
+    #[error("failed to redrive the child run `{key}` of `{workflow}`: {why}")]
+    Child {
+        /// The child's workflow.
+        workflow: &'static str,
+        /// Its key.
+        key: String,
+        /// The reason.
+        why: Box<RedriveError>,
+    },
     /// The stores or functions failed. It is safe to redrive the run again.
     #[error(transparent)]
     Fault(#[from] Fault),

@@ -2,6 +2,7 @@
 
 mod api;
 mod cancel;
+mod children;
 mod errors;
 mod examine;
 mod list;
@@ -11,6 +12,8 @@ mod redrive;
 mod report;
 mod result;
 mod resume;
+mod send;
+mod show;
 mod signal;
 mod traced;
 
@@ -25,14 +28,15 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     api::Client,
+    children::{ChildReport, ParentRun},
     errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError},
     examine::Answers,
     list::{MAX_LISTED, RunList, RunSummary, Which},
     locate::Locate,
-    redrive::MAX_REDRIVES,
     report::{MAX_REPORTED, RunReport},
+    send::SendError,
+    show::{OpenFanOut, Shown},
 };
-pub use crate::dispatch::start::{MAX_KEY_BYTES, StartError};
 use crate::{
     backend::{Row, Table},
     codec,
@@ -46,6 +50,10 @@ use crate::{
         envelope::{Arrived, Ended, Failure},
         record::{CANCEL, END, RunRecord},
     },
+};
+pub use crate::{
+    dispatch::start::{MAX_KEY_BYTES, StartError},
+    store::runs::MAX_REDRIVES,
 };
 
 /// What a [`Client`] does, without the types of its workflow.

@@ -1,10 +1,11 @@
 //! Deletes what is stored for a run, before it expires.
 
-use super::{Core, PurgeError, ended, record_of, redrive::redriven_as, status_of};
+use super::{Core, ParentRun, PurgeError, ended, record_of, redrive::redriven_as, status_of};
 use crate::{
     definition::CloudIndex,
     error::Fault,
     id::{Incarnation, ObjectsOf, RunId},
+    recovery::traced,
     runtime::clocks::EVENTS_LEFT_FOR,
     store::payload::Values,
     time::Timestamp,
@@ -12,7 +13,7 @@ use crate::{
 };
 use futures_util::future::BoxFuture;
 
-/// One of the runs that a key leads to: the first run, or a redrive of it.
+/// A run to purge: the first run of a key, a redrive of it, or a descendant.
 struct Link {
     run: RunId,
     started_at: Timestamp,
@@ -23,22 +24,54 @@ impl Core {
         Box::pin(async move {
             self.check_moved::<PurgeError>(run).await?;
             let mut links = Vec::new();
-            let mut next = Some(run.clone());
-            while let Some(run) = next.take() {
-                let Some(row) = self.rows().run(&run).await? else { break };
-                let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
-                self.of_this_deployment(record_of(&row)?)?;
-                let started_at = row.inc.unwrap_or_default();
-                self.check_late(started_at.saturating_add(end.stamp.at_ms)).await?;
-                next = redriven_as(&row)?;
-                links.push(Link { run, started_at });
-            }
+            self.collect(run, &mut links).await?;
             if links.is_empty() {
                 return Err(PurgeError::NoSuchRun(run.clone()));
             }
             // The key leads to the first run, so that one is purged last.
             for link in links.iter().rev() {
                 self.purge_one(link).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Finds a run, its redrives and its descendants, and checks that all can be purged.
+    fn collect<'a>(
+        &'a self,
+        run: &'a RunId,
+        links: &'a mut Vec<Link>,
+    ) -> BoxFuture<'a, Result<(), PurgeError>> {
+        Box::pin(async move {
+            let (runtime, mut next) = (&self.runtime, Some(run.clone()));
+            while let Some(run) = next.take() {
+                let Some(row) = self.rows().run(&run).await? else { break };
+                let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
+                let (record, has_children) = (record_of(&row)?, !runtime.code.links.children.is_empty());
+                // A child of any version has its rows in the tables of its parent, but only its own version finds its children.
+                let record =
+                    if runtime.is_guest && !has_children { record } else { self.of_this_deployment(record)? };
+                if !runtime.is_guest
+                    && let Some(parent) = record.links.parent
+                    && self
+                        .rows()
+                        .run(&parent.run)
+                        .await?
+                        .is_some_and(|row| row.inc == Some(parent.started_at))
+                {
+                    return Err(PurgeError::IsChild(ParentRun::of(&parent)));
+                }
+                let started_at = row.inc.unwrap_or_default();
+                self.check_late(started_at.saturating_add(end.stamp.at_ms)).await?;
+                next = redriven_as(&row)?;
+                links.push(Link { run: run.clone(), started_at });
+                if has_children {
+                    for (guest, child) in
+                        self.children_of(&traced::traced(runtime, &run, &row, traced::MOST).await?).await?
+                    {
+                        guest.collect(&child, links).await?;
+                    }
+                }
             }
             Ok(())
         })

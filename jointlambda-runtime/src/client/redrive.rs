@@ -2,26 +2,27 @@
 
 use futures_util::future::BoxFuture;
 
-use super::{Core, RedriveError, Status, record_of, status_of};
+use super::{Core, ParentRun, RedriveError, Status, children::Needy, record_of, status_of};
 use crate::{
     backend::Row,
     codec,
     commit::finish::Cleaner,
-    dispatch::start,
+    dispatch::start::{self, NewRun},
     error::{Fault, StoreError},
     flow::bounds::check_calls,
     id::{ObjectsOf, RunId},
     recovery::{redrive, repair::Repair},
     runtime::actor::Actor,
-    store::payload::Values,
+    store::{
+        payload::Values,
+        runs::{MAX_REDRIVES, Run},
+    },
+    time::Timestamp,
     wire::{
         envelope::{CloudSet, Continuation, Term},
         record::{CANCEL, END, Link, REDRIVEN, RunRecord},
     },
 };
-
-/// How often a run can be redriven.
-pub const MAX_REDRIVES: usize = 100;
 
 /// The last run of a chain of redrives, its row, and the number of redrives.
 type Latest = (RunId, Row, usize);
@@ -30,8 +31,26 @@ impl Core {
     pub(super) fn redrive<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<RunId, RedriveError>> {
         Box::pin(async move {
             self.check_moved::<RedriveError>(run).await?;
-            let latest = self.latest(run).await?;
-            let (run, row, redrives) = latest.ok_or_else(|| RedriveError::NoSuchRun(run.clone()))?;
+            let latest = self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .ok_or_else(|| RedriveError::NoSuchRun(run.clone()))?;
+            match &latest.record.links.parent {
+                Some(parent) => Err(RedriveError::IsChild(ParentRun::of(parent))),
+                None => self.redrive_one(latest, None).await,
+            }
+        })
+    }
+
+    /// Redrives exactly this run. A child gets the `deadline` of its parent.
+    pub(super) fn redrive_one(
+        &self,
+        old: Run,
+        deadline: Option<Timestamp>,
+    ) -> BoxFuture<'_, Result<RunId, RedriveError>> {
+        Box::pin(async move {
+            let (run, row, redrives) = (old.actor.run, old.row, old.redrives);
             let status = status_of(&row)?;
             match status {
                 Status::Failed(_) | Status::Err | Status::Cancelled => {}
@@ -53,7 +72,7 @@ impl Core {
             let now = self.rows().start_time(&failed.of.redriven());
             let term = self.runtime.term_within(now, record.kept_until).ok_or(RedriveError::TooLate)?;
             // A wait of the first run may last until that run's deadline.
-            let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
+            let term = Term { deadline: deadline.unwrap_or(term.deadline).max(record.term.deadline), ..term };
             // The client that cancelled the run may have crashed before it deleted the stored values. Delete them
             // first, so that none of them is taken over.
             if status == Status::Cancelled {
@@ -64,20 +83,31 @@ impl Core {
                 .await
                 .and_then(|left| check_calls(self.runtime.definition, &[], &left).map(|()| left))
             {
-                Ok(left) if status == Status::Err && left.first_call().is_none() => {
-                    return Err(RedriveError::OwnErr);
-                }
                 Ok(left) => left,
                 // Another client may redrive the run at the same time, and be faster. Then the stored values are
                 // gone.
                 Err(_) if matches!(self.latest(&run).await, Ok(Some((latest, ..))) if latest != run) => {
-                    return self.redrive(&run).await;
+                    return if self.runtime.is_guest {
+                        Ok(failed.of.redriven())
+                    } else {
+                        self.redrive(&run).await
+                    };
                 }
                 Err(Fault::Store(StoreError::Corrupt(_))) if status == Status::Cancelled => {
                     return Err(RedriveError::Gone);
                 }
                 Err(fault) => return Err(fault.into()),
             };
+            if status == Status::Err
+                && left.first_call().is_none()
+                && self
+                    .redrive_children(&failed, &mut left.clone(), term.deadline, Needy::CausesOfErr)
+                    .await?
+                    == 0
+            {
+                return Err(RedriveError::OwnErr);
+            }
+            self.redrive_children(&failed, &mut left, term.deadline, Needy::All).await?;
             // The link comes first, so that the key leads to every run that continues. It also holds the start
             // time of the new run, so that all clients that redrive this run use the same names for what they
             // store.
@@ -91,9 +121,14 @@ impl Core {
             // A call that is made again has its full time again.
             left.begin_times(started_at, term.deadline);
             let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
-            if let Some(row) =
-                start::create(&self.runtime, &again, &record.key, record.input, left, record.kept_until)
-                    .await?
+            let new = NewRun {
+                key: &record.key,
+                input: record.input,
+                kept_until: record.kept_until,
+                parent: record.links.parent.as_deref(),
+            };
+            if let Some(row) = start::create(&self.runtime, &again, new, left).await?
+                && !self.runtime.is_guest
             {
                 // The new run may have ended since another client redrove this one.
                 if !row.slots.contains_key(&END) && !row.slots.contains_key(&CANCEL) {
@@ -126,17 +161,11 @@ impl Core {
     /// The run that continues `run`, its row, and how often the run was redriven.
     pub(super) fn latest<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Option<Latest>, Fault>> {
         Box::pin(async move {
-            let Some(mut row) = self.rows().run(run).await? else { return Ok(None) };
-            let (mut run, mut redrives) = (run.clone(), 0);
-            while let Some(next) = redriven_as(&row)? {
-                // A link without a run: the client that redrove it crashed before it created the run.
-                let Some(there) = self.rows().run(&next).await? else { break };
-                (run, row, redrives) = (next, there, redrives + 1);
-                if redrives > MAX_REDRIVES {
-                    return Err(Fault::Bound(format!("{run} has been redriven over {MAX_REDRIVES} times")));
-                }
-            }
-            Ok(Some((run, row, redrives)))
+            Ok(self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .map(|latest| (latest.actor.run, latest.row, latest.redrives)))
         })
     }
 }

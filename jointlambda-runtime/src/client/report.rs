@@ -1,13 +1,19 @@
 //! The report of a run and every instance of it, read from its rows.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use super::{Core, MAX_REDRIVES, RunError, Status, ended, record_of, redrive::redriven_as, status_of};
+use super::{
+    ChildReport, Core, MAX_REDRIVES, ParentRun, RunError, Status, children::MOST_REPORTED, ended, record_of,
+    redrive::redriven_as, status_of,
+};
 use crate::{
     id::RunId,
     recovery::report::{self, FoundInstances, InstanceReport, InstanceState, UnseenCloud},
     runtime::actor::Actor,
+    store::runs::Run,
     time::Timestamp,
     wire::trace_id::TraceId,
 };
@@ -49,6 +55,18 @@ pub struct RunReport {
     /// Whether the run belongs to another deployment of the workflow. Only that one can read its instances.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_another_version: bool,
+    /// The run that waits for this one, if it is a child.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<ParentRun>,
+    /// The runs that it has started: up to 200 in the whole tree, those that are open or have failed first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub children: Vec<ChildReport>,
+    /// The variables of `show(…)`, as in [`Shown::variables`](super::Shown::variables).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shown: BTreeMap<String, serde_json::Value>,
+    /// How many messages the run has not read, for each topic that has some.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unread: BTreeMap<String, u32>,
 }
 
 /// Whose runs a client reports on.
@@ -66,6 +84,21 @@ impl Core {
     ) -> BoxFuture<'a, Result<RunReport, RunError>> {
         Box::pin(async move {
             self.check_moved::<RunError>(run).await?;
+            let (mut report, mut room) =
+                (self.report_alone(run, versions, MAX_REPORTED).await?, MOST_REPORTED);
+            self.report_children(&mut report, &mut room).await?;
+            Ok(report)
+        })
+    }
+
+    /// The report of a run with up to `most` instances, without its children.
+    pub(super) fn report_alone<'a>(
+        &'a self,
+        run: &'a RunId,
+        versions: Versions,
+        most: usize,
+    ) -> BoxFuture<'a, Result<RunReport, RunError>> {
+        Box::pin(async move {
             let mut instances = Vec::new();
             let (mut truncated, mut unseen) = (false, Vec::new());
             let mut run = run.clone();
@@ -78,7 +111,7 @@ impl Core {
                 };
                 let is_of_another_version = record.deployment != self.runtime.deployment;
                 let actor = Actor::client_or_sweep(run.clone(), record.term);
-                let room = MAX_REPORTED.saturating_sub(instances.len()).max(1);
+                let room = most.saturating_sub(instances.len()).max(1);
                 let returned = matches!(status_of(&row)?, Status::Returned | Status::Err);
                 let told = match is_of_another_version {
                     true => FoundInstances { instances: Vec::new(), is_cut: false, unseen: Vec::new() },
@@ -108,14 +141,24 @@ impl Core {
                     _ => {
                         let ended_at =
                             ended(&row)?.map(|end| record.term.started_at.saturating_add(end.stamp.at_ms));
+                        let latest = Run { redrives, ..Run::of(run, row.clone())? };
+                        let (shown, unread) = match is_of_another_version || !unseen.is_empty() {
+                            true => Default::default(),
+                            false => (self.shown(&latest).await?.variables, self.unread(&latest).await?),
+                        };
+                        let parent = record.links.parent.as_deref();
                         return Ok(RunReport {
                             key: record.key,
+                            parent: parent.map(ParentRun::of),
+                            children: Vec::new(),
+                            shown,
+                            unread,
                             status: status_of(&row)?,
                             started_at: record.term.started_at,
                             deadline: record.term.deadline,
                             ended_at,
                             redrives,
-                            trace_id: TraceId::of(&actor.of),
+                            trace_id: TraceId::of(&parent.map_or(actor.of, |parent| parent.root.0)),
                             instances,
                             truncated,
                             bytes: record.first.len(),

@@ -330,6 +330,6 @@ fn read(runtime: &Runtime, shape: u32, json: &str) -> Result<Bytes, SignalError>
     let Ok(Step::Types(Types { answers, .. })) = (code.glue)(&mut machine) else {
         return Err(SignalError::OtherType);
     };
-    let answer = answers.iter().find(|answer| answer.has_shape(shape)).ok_or(SignalError::OtherType)?;
+    let answer = answers.iter().find(|answer| answer.id() == shape).ok_or(SignalError::OtherType)?;
     answer.read(json).map_err(|why| SignalError::NotOfItsType { why })
 }

@@ -117,7 +117,7 @@ impl<'r> Executor<'r> {
             Start::Call(start) => start,
             Start::Pure(start, _) => {
                 #[cfg(feature = "testing")]
-                crate::lang::hooks::called(index, args);
+                crate::lang::hooks::called(self.runtime.definition.name, index, args);
                 start
             }
             Start::Batch(_) => {

@@ -7,13 +7,19 @@ use crate::{
     backend::{Measured, Row},
     codec,
     error::Fault,
-    id::ObjectsOf,
+    id::{ObjectsOf, RowKey},
     runtime::{Runtime, actor::Actor},
-    store::{payload::Values, rows::Rows, runs::OnEnd, timers::Timers},
+    send::sweepers::SweeperOf,
+    store::{
+        payload::Values,
+        rows::Rows,
+        runs::{MAX_REDRIVES, OnEnd, Run},
+        timers::Timers,
+    },
     timing,
     wire::{
         envelope::{Arrived, CloudSet, Ended},
-        record::{CANCEL, END},
+        record::{CANCEL, END, RunRecord},
     },
 };
 
@@ -75,11 +81,20 @@ impl<'r> Cleaner<'r> {
     pub(crate) fn end_as(self, actor: &'r Actor, arrived: Arrived) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             timing::point!("committing", event = actor.event.0);
-            // A run that is exported keeps its timer until the export.
-            let then = if self.runtime.options.is_exported { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
+            // A run keeps its timer until it is exported, and until its parent knows.
+            let (is_exported, is_child) =
+                (self.runtime.options.is_exported, self.runtime.code.links.is_child);
+            let then = if is_exported || is_child { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
             let answer = self.rows.end_run(actor, codec::pack_row(&arrived), then).await;
             timing::point!("committed", event = actor.event.0);
             let answer = answer?;
+            if is_child && let Some(row) = self.rows.run_of(actor).await? {
+                self.notify_parent(actor, &row).await?;
+                // A cancelled run stays until its objects are deleted.
+                if !is_exported && !row.slots.contains_key(&CANCEL) {
+                    self.leave_index(actor, &row).await?;
+                }
+            }
             if answer.gone || !answer.fresh {
                 // The run has ended before, perhaps differently. That end decides what is deleted.
                 return self.is_over(actor, arrived.objects_left()).await.map(drop);
@@ -94,14 +109,17 @@ impl<'r> Cleaner<'r> {
     pub(crate) fn end_cancelled(
         self,
         actor: &'r Actor,
-        objects: CloudSet,
+        record: &RunRecord,
     ) -> BoxFuture<'r, Result<(), Fault>> {
+        let (objects, has_parent) = (record.objects, record.links.parent.is_some());
         Box::pin(async move {
             let arrived = Arrived::of(Ended::Cancelled, objects, self.runtime.stamp(actor));
             let end = codec::pack_row(&arrived);
             if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
                 self.record(&arrived.ended);
-                return self.clear(actor, end).await;
+                if !has_parent {
+                    return self.clear(actor, end).await;
+                }
             }
             let row = self.rows.run_of(actor).await?.unwrap_or_default();
             self.clear_ended(actor, &row).await
@@ -122,8 +140,24 @@ impl<'r> Cleaner<'r> {
     pub(crate) fn clear_ended(self, actor: &'r Actor, row: &'r Row) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let Some(end) = row.slots.get(&END) else { return Ok(()) };
+            self.notify_parent(actor, row).await?;
             self.clear(actor, end.clone()).await
         })
+    }
+
+    /// Wakes the wait for an ended child. A wait that opens later reads the child's end itself.
+    async fn notify_parent(self, actor: &Actor, row: &Row) -> Result<(), Fault> {
+        let child = Run::of(actor.run.clone(), row.clone()).ok();
+        let Some(wait) = child.and_then(|child| child.record.links.parent) else { return Ok(()) };
+        let Some(parent) = self.rows.follow(&wait.run, MAX_REDRIVES).await?.filter(Run::is_open) else {
+            return Ok(());
+        };
+        let sweeper = SweeperOf {
+            runtime: self.runtime,
+            workflow: &wait.workflow,
+            deployment: parent.record.deployment,
+        };
+        sweeper.wake(&parent.actor, &RowKey::join(&parent.actor.of, wait.node, &wait.path, 0, 0)).await
     }
 
     /// Removes an ended run from the run index.

@@ -326,7 +326,7 @@ impl<'r> Decider<'r> {
     pub(crate) fn fan_in(self, full: Full) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
         Box::pin(async move {
             let node = self.runtime.node(full.join.node)?;
-            self.close_waits_of_losers(&full).await;
+            self.close_waits_of_losers(&full).await?;
             match without_value(&full) {
                 None => {}
                 // Another copy may have seen one more branch, which has a value.

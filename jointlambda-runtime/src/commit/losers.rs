@@ -14,14 +14,17 @@ use serde::{Deserialize, Serialize};
 use crate::{
     backend::{Arrival, ArrivalMode},
     codec,
-    commit::{Decider, Settled, first_ok, wait::Waiting},
+    commit::{
+        Decider, Settled, first_ok,
+        wait::{Gates, Waiting},
+    },
     error::{Fault, chain},
     id::{Digest, Incarnation, RowKey},
     store::{
         instance::{Full, Instance},
-        timers::Timers,
+        timers::{Timer, Timers},
     },
-    wire::envelope::{Ended, FanIn, Frame, path},
+    wire::envelope::{Arrived, Ended, FanIn, Frame, path},
 };
 
 /// How many waits a race lists. The timer of a further one stays until its time, and is cancelled then.
@@ -114,21 +117,28 @@ impl<'r> Decider<'r> {
                 let arrival = rows.arrival(&waiting.term, slot, MOST_ENLISTED);
                 let arrival =
                     Arrival { value: codec::pack_row(&entry), mode: ArrivalMode::IfOpen, ..arrival };
-                rows.arrive(&list_of(&waiting.incarnation(), &waiting.frames[..depth], frame), &arrival)
-                    .await?;
+                let list = list_of(&waiting.incarnation(), &waiting.frames[..depth], frame);
+                if rows.arrive(&list, &arrival).await?.closed && waiting.has_child() {
+                    // The fan-in will not find this child, so sweeps keep checking whether it has lost.
+                    Timers::of(self.runtime).set(&gate, Timer::Wait, rows.now(), rows.now()).await?;
+                }
             }
             self.wait_has_lost(waiting).await
         })
     }
 
     /// Cancels the timers in the other branches of a fan-in that is due. A timer that is left does no harm, so the run
-    /// continues if this fails.
-    pub(crate) async fn close_waits_of_losers(self, full: &Full) {
+    /// continues if this fails, unless a loser may have a child.
+    pub(crate) async fn close_waits_of_losers(self, full: &Full) -> Result<(), Fault> {
         if self.runtime.races.has_waits(full.frame.join)
             && let Err(fault) = Box::pin(self.close_enlisted(full)).await
         {
+            if !self.runtime.code.links.children.is_empty() {
+                return Err(fault);
+            }
             tracing::warn!(fault = chain(&fault), "failed to cancel the timers of the losers of a race");
         }
+        Ok(())
     }
 
     async fn close_enlisted(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
@@ -137,18 +147,29 @@ impl<'r> Decider<'r> {
         let arrived = self.arrived(&actor.of, &join.frames, frame).await?;
         let all = list.slots.values().map(|slot| codec::unpack_row(slot, "a wait in a race"));
         let mut losers: Vec<Enlisted> = all.collect::<Result<_, _>>()?;
+        let is_open = |wait: &Enlisted| matches!(arrived.get(wait.branch as usize), Some(None));
+        // Children run on in a branch that has failed.
+        let has_failed = |wait: &Enlisted| {
+            !self.runtime.code.links.children.is_empty()
+                && matches!(
+                    arrived.get(wait.branch as usize),
+                    Some(Some(Arrived { ended: Ended::Failed(_), .. }))
+                )
+        };
         // The wait that made the race due keeps its timer until the run has continued.
         losers.retain(|wait| {
-            matches!(arrived.get(wait.branch as usize), Some(None))
-                && wait.gate.as_str().starts_with(&RowKey::prefix(&actor.of))
+            (is_open(wait) || has_failed(wait)) && wait.gate.as_str().starts_with(&RowKey::prefix(&actor.of))
         });
         if losers.is_empty() {
             return Ok(());
         }
         let gates = rows.get_many(&losers.iter().map(|wait| wait.gate.clone()).collect::<Vec<_>>()).await?;
         for (wait, gate) in losers.iter().zip(gates) {
-            if gate.is_some_and(|gate| gate.check_at.is_some()) {
-                Timers::of(self.runtime).cancel(&wait.gate, &actor.term, wait.spare_slot).await?;
+            if let Some(body) = gate.filter(|gate| gate.check_at.is_some()).and_then(|gate| gate.body) {
+                let has_child = codec::unpack_row::<Waiting>(&body, "a wait")?.has_child();
+                if has_child || is_open(wait) {
+                    Gates::of(self.runtime).dismiss(actor, &wait.gate, wait.spare_slot, has_child).await?;
+                }
             }
         }
         Ok(())

@@ -17,14 +17,14 @@ use crate::{
     error::{Fault, StoreError},
     id::{DeploymentId, Incarnation, RowKey, RunId},
     runtime::{Runtime, actor::Actor},
-    send::delayed,
+    send::{delayed, sweepers::SweeperOf},
     store::{
         instance::JoinRows,
         payload::Values,
         timers::{Timer, Timers},
     },
     time::Timestamp,
-    wire::envelope::{Arrived, CloudSet, Ended, Frame, Term, Value, Wait, Watch},
+    wire::envelope::{Arrived, CloudSet, Ended, Frame, Source, Term, Value, Wait, Watch, path},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -80,6 +80,21 @@ impl Waiting {
     /// What the fan-in waits for besides its branches.
     pub(crate) fn wait(&self) -> Wait {
         self.frame.fan_in.wait().unwrap_or_default()
+    }
+
+    /// Whether it waits for the end of a child run.
+    pub(crate) fn has_child(&self) -> bool {
+        matches!(self.wait().source(), Some(Source::Child { .. }))
+    }
+
+    /// Whether it waits for a child that must be cancelled if its branch loses.
+    pub(crate) fn has_racing_child(&self) -> bool {
+        self.has_child() && self.frames.iter().any(|frame| frame.fan_in.is_race())
+    }
+
+    /// The branch indexes and loop counters around it.
+    pub(crate) fn path(&self) -> Vec<u32> {
+        path(&self.frames, &self.frame.turns)
     }
 
     /// The latest end of the wait: its own time, or the deadline of the run.
@@ -182,7 +197,10 @@ impl<'r> Gates<'r> {
             if waiting.frames.iter().any(|frame| frame.fan_in.is_race())
                 && Decider::of(self.runtime).enlist(waiting).await?
             {
-                return self.close(waiting).await.map(|()| Row::default());
+                return self
+                    .dismiss(actor, &key, waiting.frame.of, waiting.has_child())
+                    .await
+                    .map(|()| Row::default());
             }
             if let Some(ticket) = waiting.watched() {
                 // Before the answer is read: a client that answers later sees the mark, and looks for this wait.
@@ -197,7 +215,9 @@ impl<'r> Gates<'r> {
             }
             match existing {
                 Some(row) => Ok(row),
-                None if waiting.wait().ticket.is_some() => self.read(waiting).await,
+                None if waiting.wait().ticket.is_some() || waiting.wait().source().is_some() => {
+                    self.read(waiting).await
+                }
                 // The call that will fill its slot has not been sent yet.
                 None => Ok(Row::default()),
             }
@@ -274,6 +294,20 @@ impl<'r> Gates<'r> {
         rows.arrive(&ticket, &Arrival { value, ..rows.arrival(&waiting.term, 0, Arrival::NEVER_FULL) })
             .await
             .map(drop)
+    }
+
+    /// Ends the wait of a branch that has lost a race. If it has a child, the sweeper does so, and cancels that first.
+    pub(crate) async fn dismiss(
+        self,
+        actor: &Actor,
+        gate: &RowKey,
+        spare_slot: u32,
+        has_child: bool,
+    ) -> Result<(), Fault> {
+        match has_child {
+            true => SweeperOf::own(self.runtime).wake(actor, gate).await,
+            false => Timers::of(self.runtime).cancel(gate, &actor.term, spare_slot).await,
+        }
     }
 
     /// Cancels the timer of a wait that has ended.

@@ -251,6 +251,10 @@ pub enum WaitKind {
     Answers,
     /// A call, but only until a given time: `catch(…).within(…)`.
     Call,
+    /// A child run: `child::<W>(…)`.
+    Child,
+    /// A message of a topic.
+    Message,
 }
 
 /// The outline of a workflow function, for drawing: a tree that follows the source.

@@ -26,7 +26,8 @@ impl Races {
             node.next.iter().for_each(|&next| later_in[usize::from(next)].extend(races));
             if let Some(wait) = definition.wait_of(index.into()) {
                 waiting.extend(races);
-                wait_for_signals |= wait == WaitKind::Answers && !races.is_empty();
+                wait_for_signals |=
+                    matches!(wait, WaitKind::Answers | WaitKind::Message) && !races.is_empty();
             }
         }
         Races { around, later_in, waiting, wait_for_signals }

@@ -2,9 +2,12 @@
 //!
 //! Everything here is idempotent: any number of copies may dispatch the same continuation.
 
+pub(crate) mod children;
 mod chunks;
 pub(crate) mod fused;
+pub(crate) mod messages;
 mod select;
+pub(crate) mod sources;
 pub(crate) mod start;
 mod waits;
 
@@ -18,6 +21,7 @@ use futures_util::{
 };
 
 pub(crate) use chunks::end_together;
+pub(crate) use waits::take_over;
 
 use crate::{
     backoff::CONCURRENCY,
@@ -113,9 +117,19 @@ pub(crate) fn continue_abandoned(
             return Ok(());
         }
         let Some((instance, settled)) = follow(decider, instance, settled).await? else { return Ok(()) };
-        // If the instance already has an outcome, the fault is in what comes after, such as the glue of a fan-in.
-        // If that code is broken for good, this fails the innermost branch around it that may fail, or the run.
-        // If a store or cloud is down, the run waits.
+        go_on_or_fail(runtime, instance, settled, attempts).await
+    })
+}
+
+/// Like [`go_on`], without another delivery. If the code that follows is broken for good, this fails the innermost
+/// branch around it that may fail, or the run. If a store or cloud is down, the run waits.
+fn go_on_or_fail(
+    runtime: &Runtime,
+    instance: Instance,
+    settled: Settled,
+    attempts: u32,
+) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
         match go_on(runtime, instance.clone(), settled).await {
             Err(FaultAt { fault, frames }) if fault.is_of_the_code() => {
                 let failure = instance.failure(runtime.node(instance.node)?, fault.to_string(), attempts);
@@ -199,6 +213,8 @@ struct Tasks {
     waits: Vec<(At, FanOut)>,
     /// Waits that end so soon that this copy waits for them.
     short: Vec<(At, FanOut)>,
+    /// Waits for children in arms of a `select!`, until it is known whether an arm above them is ready.
+    of_arms: Vec<(At, FanOut)>,
 }
 
 impl Tasks {
@@ -208,13 +224,14 @@ impl Tasks {
     }
 
     fn is_empty(&self) -> bool {
-        let Tasks { positions, outgoing, arrivals, full, waits, short } = self;
+        let Tasks { positions, outgoing, arrivals, full, waits, short, of_arms } = self;
         positions.is_empty()
             && outgoing.is_empty()
             && arrivals.is_empty()
             && full.is_empty()
             && waits.is_empty()
             && short.is_empty()
+            && of_arms.is_empty()
     }
 }
 
@@ -338,7 +355,7 @@ impl<'a> Dispatch<'a> {
             let mut done = Ok(());
             // If an event comes again, each branch that it ended before finds the fan-in due. It continues from there once, or a
             // chain of such fan-outs would double the work at each of them.
-            let mut continued = HashSet::new();
+            let (mut continued, mut rounds) = (HashSet::new(), 0);
             while !tasks.is_empty() {
                 // The row of a wait must exist before a call is sent that fills it.
                 while !tasks.positions.is_empty() || !tasks.waits.is_empty() {
@@ -354,7 +371,11 @@ impl<'a> Dispatch<'a> {
                 done = done.and(sent).and(arrived);
                 tasks.positions.extend(led_to.positions);
                 tasks.full.extend(led_to.full);
-                if tasks.full.is_empty() && tasks.positions.is_empty() && held.is_empty() {
+                if tasks.full.is_empty()
+                    && tasks.positions.is_empty()
+                    && held.is_empty()
+                    && tasks.of_arms.is_empty()
+                {
                     // Everything else has been started.
                     self.wait_in_place(&mut tasks).await;
                 }
@@ -368,9 +389,11 @@ impl<'a> Dispatch<'a> {
                 if full.is_empty() {
                     continue;
                 }
+                rounds += 1;
                 let mut fired = pin!(stream::iter(full).map(fire).buffer_unordered(CONCURRENCY));
                 while let Some(fired) = fired.next().await {
                     let followed = match fired {
+                        Ok(Some((join, settled))) if self.hands_on(rounds, &join, &settled).await => Ok(()),
                         Ok(Some((join, settled))) => self.follow(join.frames, settled, &mut tasks).await,
                         Ok(None) => Ok(()),
                         Err(stuck) => Err(stuck),

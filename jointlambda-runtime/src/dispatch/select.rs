@@ -5,14 +5,38 @@ use std::collections::HashMap;
 
 use super::Tasks;
 use crate::{
+    commit::cursor::{At, FanOut},
     definition::NodeIndex,
     wire::envelope::{FanIn, Frame, path},
 };
+
+/// The first arm of each `select!` that is ready.
+type Ready = HashMap<(NodeIndex, Vec<u32>), u32>;
 
 impl Tasks {
     /// Puts the calls of arms in their order, and takes out the tasks of arms below an arm that is ready.
     pub(super) fn hold_back(&mut self) -> Tasks {
         self.outgoing.sort_by_key(|one| arm(&one.envelope.frames).map(|(_, index)| index));
+        let first = self.ready();
+        if first.is_empty() {
+            return Tasks::default();
+        }
+        let is_below = |frames: &[Frame]| is_below(&first, frames);
+        Tasks {
+            outgoing: self.outgoing.extract_if(.., |one| is_below(&one.envelope.frames)).collect(),
+            arrivals: self.arrivals.extract_if(.., |(frames, _)| is_below(frames)).collect(),
+            full: self.full.extract_if(.., |full| is_below(&full.join.frames)).collect(),
+            ..Tasks::default()
+        }
+    }
+
+    /// Takes out those of the [children of arms](Self::of_arms) that no ready arm is above.
+    pub(super) fn startable(&mut self) -> Vec<(At, FanOut)> {
+        let first = self.ready();
+        self.of_arms.extract_if(.., |(at, _)| !is_below(&first, &at.frames)).collect()
+    }
+
+    fn ready(&self) -> Ready {
         let ready = self
             .full
             .iter()
@@ -22,18 +46,7 @@ impl Tasks {
         for (select, index) in ready.filter_map(|frames| arm(frames)) {
             first.entry(select).and_modify(|first: &mut u32| *first = index.min(*first)).or_insert(index);
         }
-        if first.is_empty() {
-            return Tasks::default();
-        }
-        let is_below = |frames: &[Frame]| {
-            arm(frames).is_some_and(|(select, index)| first.get(&select).is_some_and(|first| index > *first))
-        };
-        Tasks {
-            outgoing: self.outgoing.extract_if(.., |one| is_below(&one.envelope.frames)).collect(),
-            arrivals: self.arrivals.extract_if(.., |(frames, _)| is_below(frames)).collect(),
-            full: self.full.extract_if(.., |full| is_below(&full.join.frames)).collect(),
-            ..Tasks::default()
-        }
+        first
     }
 
     /// Puts back what [`hold_back`](Self::hold_back) took out.
@@ -41,11 +54,16 @@ impl Tasks {
         self.outgoing.extend(held.outgoing);
         self.arrivals.extend(held.arrivals);
         self.full.extend(held.full);
+        self.waits.append(&mut self.of_arms);
     }
 }
 
+fn is_below(ready: &Ready, frames: &[Frame]) -> bool {
+    arm(frames).is_some_and(|(select, index)| ready.get(&select).is_some_and(|first| index > *first))
+}
+
 /// The innermost `select!` around these frames, and the index of their arm.
-fn arm(frames: &[Frame]) -> Option<((NodeIndex, Vec<u32>), u32)> {
+pub(super) fn arm(frames: &[Frame]) -> Option<((NodeIndex, Vec<u32>), u32)> {
     let depth = frames.iter().rposition(|frame| frame.fan_in == FanIn::Select)?;
     let frame = &frames[depth];
     Some(((frame.join, path(&frames[..depth], &frame.turns)), frame.index))

@@ -28,7 +28,7 @@ use crate::{
     time::Timestamp,
     wire::{
         envelope::{CloudSet, Continuation, Failure, Stamp, Value},
-        record::{END, RunRecord},
+        record::{END, Links, Parent, RunRecord, TopicRecord},
         summary::Summary,
     },
 };
@@ -111,16 +111,7 @@ pub(crate) fn start<'a>(
         }
         let term = runtime.term_from(rows.start_time(&run));
         let actor = Actor::client_or_sweep(run, term);
-        let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
-        let first = glue(runtime, &actor, "the start", machine).and_then(|first| {
-            check_calls(runtime.definition, &[], &first)?;
-            Ok(first)
-        });
-        let first = match first {
-            // The run is created, and fails.
-            Err(fault) if fault.is_of_the_code() => Continuation::Failed(at_the_start(&fault)),
-            first => first?,
-        };
+        let first = first_continuation(runtime, &actor, input)?;
         // Large values are stored before the row is created. So first check whether the row exists.
         if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
             && let Some(row) = rows.unexpired_run(&actor.run).await?
@@ -130,26 +121,56 @@ pub(crate) fn start<'a>(
         runtime.log_clocks_apart();
         check_clock(runtime)?;
         let kept_until = rows.expires_at(&actor.term);
-        match create(runtime, &actor, key, digest, first, kept_until).await {
-            // The first continuation cannot be stored.
-            Err(fault) if fault.is_of_the_code() => {
-                let failed = Continuation::Failed(at_the_start(&fault));
-                Ok(create(runtime, &actor, key, digest, failed, kept_until).await?)
-            }
-            created => Ok(created?),
-        }
+        Ok(create_or_fail(runtime, &actor, NewRun { key, input: digest, kept_until, parent: None }, first)
+            .await?)
     })
 }
 
+/// What the row of a new run says besides its first continuation.
+#[derive(Clone, Copy)]
+pub(crate) struct NewRun<'a> {
+    pub(crate) key: &'a str,
+    pub(crate) input: Digest,
+    pub(crate) kept_until: Timestamp,
+    pub(crate) parent: Option<&'a Parent>,
+}
+
+/// Runs the first glue. If that is broken, the run is still created, and fails.
+pub(super) fn first_continuation(
+    runtime: &Runtime,
+    actor: &Actor,
+    input: Box<dyn Any + Send>,
+) -> Result<Continuation, Fault> {
+    let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
+    let first = glue(runtime, actor, "the start", machine);
+    match first.and_then(|first| check_calls(runtime.definition, &[], &first).map(|()| first)) {
+        Err(fault) if fault.is_of_the_code() => Ok(Continuation::Failed(at_the_start(&fault))),
+        first => first,
+    }
+}
+
+/// Like [`create`]. If the first continuation cannot be stored, the run fails.
+pub(super) async fn create_or_fail(
+    runtime: &Runtime,
+    actor: &Actor,
+    new: NewRun<'_>,
+    first: Continuation,
+) -> Result<Option<Row>, Fault> {
+    match create(runtime, actor, new, first).await {
+        Err(fault) if fault.is_of_the_code() => {
+            create(runtime, actor, new, Continuation::Failed(at_the_start(&fault))).await
+        }
+        created => created,
+    }
+}
+
 /// Creates the row of a run, and then dispatches its first continuation. Returns the existing row, if there is
-/// one.
+/// one. A guest dispatches nothing.
 pub(crate) fn create<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
-    key: &'a str,
-    input: Digest,
+    NewRun { key, input, kept_until, parent }: NewRun<'a>,
     mut first: Continuation,
-    kept_until: Timestamp,
 ) -> BoxFuture<'a, Result<Option<Row>, Fault>> {
     Box::pin(async move {
         let (home, values, mut objects) = (runtime.definition.home, Values::of(runtime), CloudSet::NONE);
@@ -159,6 +180,11 @@ pub(crate) fn create<'a>(
         if stored.is_some() {
             objects |= CloudSet::of(home);
         }
+        let topics = runtime.code.links.topics.iter().map(|topic| TopicRecord {
+            name: topic.name.to_owned(),
+            shape: (topic.message)().id(),
+            capacity: runtime.definition.max_turns,
+        });
         let record = RunRecord {
             deployment: runtime.deployment,
             key: key.to_owned(),
@@ -168,6 +194,7 @@ pub(crate) fn create<'a>(
             objects,
             summary: stored.is_some().then(|| Summary::of(&first)),
             first: stored.unwrap_or(Value::Inline(inline)),
+            links: Links { parent: parent.cloned().map(Box::new), topics: topics.collect() },
         };
         let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
         let created = runtime.home_rows().create_run(&actor.run, &record, &events).await?;
@@ -185,15 +212,17 @@ pub(crate) fn create<'a>(
                 }
                 Ok(Some(row))
             }
-            (None, Sent::Yes) => Ok(None),
-            (None, Sent::No) => dispatch_first(runtime, actor, first, objects).await.map(|()| None),
+            (None, Sent::No) if !runtime.is_guest => {
+                dispatch_first(runtime, actor, first, objects).await.map(|()| None)
+            }
+            (None, _) => Ok(None),
         }
     })
 }
 
 /// Dispatches the first continuation of a run. If the code that follows at once is broken, the run fails: its
 /// row already exists.
-async fn dispatch_first(
+pub(crate) async fn dispatch_first(
     runtime: &Runtime,
     actor: &Actor,
     continuation: Continuation,
@@ -226,6 +255,6 @@ fn check_clock(runtime: &Runtime) -> Result<(), StartError> {
 }
 
 /// The failure of a run whose first glue failed.
-fn at_the_start(fault: &Fault) -> Failure {
+pub(super) fn at_the_start(fault: &Fault) -> Failure {
     Failure::new("the start", Vec::new(), fault.to_string(), 1)
 }

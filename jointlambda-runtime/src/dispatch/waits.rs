@@ -5,23 +5,36 @@ use std::{mem, pin::pin, time::Duration};
 
 use futures_util::{StreamExt, future::BoxFuture, stream};
 
-use super::{Dispatch, FaultAt, Tasks, positions};
+use super::{
+    Dispatch, FaultAt, Tasks,
+    children::ChildWait,
+    go_on_or_fail, positions,
+    select::arm,
+    sources::{self, Poller},
+};
 use crate::{
     backoff::{self, CONCURRENCY},
     commit::{
+        Decider, Settled,
         cursor::{At, FanOut, Position},
         wait::{Gates, Waiting},
     },
-    definition::FunctionDef,
+    definition::{FunctionDef, WaitKind},
     error::Fault,
+    runtime::Runtime,
+    send::sweepers::{self, SweeperOf},
+    store::instance::Instance,
     time::Timestamp,
-    wire::envelope::{Arrived, Continuation},
+    wire::envelope::{Arrived, Continuation, Task},
 };
 
 /// The longest wait that a copy makes in place. A sweep is soon enough for longer ones.
 const MAX_WAIT_IN_PLACE: Duration = Duration::from_secs(2);
 /// How much time a copy needs after such a wait, to decide and start what follows.
 const TIME_AFTER_WAIT: Duration = Duration::from_millis(500);
+
+/// From how many fan-ins in a row one execution continues.
+const MAX_ROUNDS_IN_PLACE: u32 = 64;
 
 impl<'r> Dispatch<'r> {
     /// Creates the rows of all waits, and collects what follows.
@@ -30,11 +43,29 @@ impl<'r> Dispatch<'r> {
             if tasks.waits.is_empty() {
                 return Ok(());
             }
+            let mut waits = mem::take(&mut tasks.waits);
+            tasks.of_arms.extend(waits.extract_if(.., |(at, fan_out)| self.is_child_of_arm(at, fan_out)));
+            let done = self.open_all(waits, tasks).await;
+            if tasks.of_arms.is_empty() {
+                done
+            } else {
+                done.and(self.open_all(tasks.startable(), tasks).await)
+            }
+        })
+    }
+
+    fn is_child_of_arm(self, at: &At, fan_out: &FanOut) -> bool {
+        self.runtime.definition.wait_of(fan_out.frame.join) == Some(WaitKind::Child)
+            && arm(&at.frames).is_some()
+    }
+
+    fn open_all(self, waits: Vec<(At, FanOut)>, tasks: &'r mut Tasks) -> BoxFuture<'r, Result<(), FaultAt>> {
+        Box::pin(async move {
             let open = |(at, fan_out): (At, FanOut)| async move {
                 let frames = at.frames.clone();
                 self.open(at, fan_out).await.map_err(|fault| FaultAt { fault, frames })
             };
-            let waits = mem::take(&mut tasks.waits);
+
             let mut opened = pin!(stream::iter(waits).map(open).buffer_unordered(CONCURRENCY));
             let mut done = Ok(());
             while let Some(one) = opened.next().await {
@@ -66,9 +97,24 @@ impl<'r> Dispatch<'r> {
             }
         }
         let waiting = Waiting::of(self.runtime, self.actor, &at, &fan_out.frame);
-        let row = Gates::of(self.runtime).open(self.actor, &waiting).await?;
+        let child = ChildWait { runtime: self.runtime, actor: self.actor, waiting: &waiting };
+        if self.is_child_of_arm(&at, &fan_out)
+            && child.stored_launch().is_some()
+            && self.decider.wait_has_lost(&waiting).await?
+        {
+            return Ok(Tasks::default());
+        }
+        let mut row = Gates::of(self.runtime).open(self.actor, &waiting).await?;
+        let has_source = waiting.wait().source().is_some() && fan_out.branches == [Continuation::Answer];
+        if has_source {
+            row = sources::poll(self.runtime, self.actor, &waiting, row, Poller::Dispatcher).await?;
+        }
         let arrived = waiting.arrived(&row)?;
         if waiting.is_due(&arrived) {
+            // A backlog would leave a timer for each message. Another process that has filled the slot needs the timer.
+            if has_source && arrived[0].as_ref().is_some_and(|own| own.stamp.event == self.actor.event) {
+                Gates::of(self.runtime).close(&waiting).await?;
+            }
             let full = vec![self.decider.full_of(join, &fan_out.frame, &arrived)];
             return Ok(Tasks { full, ..Tasks::default() });
         }
@@ -79,6 +125,19 @@ impl<'r> Dispatch<'r> {
         let open = positions(fan_out, &at).zip(arrived).filter(is_to_start);
         let positions = open.map(|(branch, _)| branch).collect();
         Ok(Tasks { positions, ..Tasks::default() })
+    }
+
+    /// Leaves what is committed for a fan-in to the sweeper, if this execution has continued in place for long enough. A
+    /// backlog of messages, or a loop around detached runs, never has to wait. Returns whether the sweeper has it.
+    pub(super) async fn hands_on(self, rounds: u32, join: &Instance, settled: &Settled) -> bool {
+        let links = &self.runtime.code.links;
+        rounds > MAX_ROUNDS_IN_PLACE
+            && !(links.topics.is_empty() && links.children.is_empty())
+            && matches!(settled, Settled::Next(_))
+            && self.runtime.node(join.node).is_ok_and(|node| !node.pure)
+            && SweeperOf::own(self.runtime)
+                .send(self.actor, join.frames.clone(), Task::Dispatch(join.node, join.turns.clone()))
+                .await
     }
 
     /// Waits until the first of the short waits is over, and then marks all of them to be checked again.
@@ -101,8 +160,26 @@ impl<'r> Dispatch<'r> {
     pub(super) fn relay_of_waits(self, branches: &[Continuation]) -> Option<&'static FunctionDef> {
         let definition = self.runtime.definition;
         let beside = definition.functions.iter().find(|function| function.on == definition.home);
-        beside.or(definition.functions.first()).filter(|_| branches.iter().any(Continuation::waits))
+        let sweeper =
+            || (!self.runtime.code.links.children.is_empty()).then(|| sweepers::as_function(definition.home));
+        beside
+            .or(definition.functions.first())
+            .or_else(sweeper)
+            .filter(|_| branches.iter().any(Continuation::waits))
     }
+}
+
+/// Dispatches what another execution has committed for a fan-in, and [handed on](Dispatch::hands_on).
+pub(crate) fn take_over(runtime: &Runtime, join: Instance) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
+        let decider = Decider::of(runtime);
+        match decider.settled(&join).await? {
+            Some(settled) if !decider.cleaner.is_over(&join.actor, join.objects).await? => {
+                go_on_or_fail(runtime, join, settled, 1).await
+            }
+            _ => Ok(()),
+        }
+    })
 }
 
 /// When a wait for a time ends.

@@ -11,7 +11,7 @@
 use std::convert::Infallible;
 
 use crate::{
-    definition::Definition,
+    definition::{Definition, WaitKind},
     error::Fault,
     wire::{
         continuation::{Continuation, Part},
@@ -28,17 +28,19 @@ pub(crate) fn check_calls(
     frames: &[Frame],
     continuation: &Continuation,
 ) -> Result<(), Fault> {
-    let around = frames.iter().fold(1, |around: u64, frame| {
-        let turns = turns(around, &frame.turns);
-        turns.saturating_mul(u64::from(frame.of))
-    });
+    let around = repetitions(frames, &[]);
     let mut calls = 0;
     let visited: Result<(), Infallible> = continuation.visit(&mut |fan_outs, part| {
-        if let Part::Call(call) = part {
+        let counters = match part {
+            Part::Call(call) => Some(&call.turns),
+            Part::FanOut(fork) if definition.wait_of(fork.join) == Some(WaitKind::Child) => Some(&fork.turns),
+            _ => None,
+        };
+        if let Some(counters) = counters {
             let around = fan_outs.iter().fold(around, |around, fork| {
                 turns(around, &fork.turns).saturating_mul(fork.branches.len() as u64)
             });
-            calls = calls.max(turns(around, &call.turns));
+            calls = calls.max(turns(around, counters));
         }
         Ok(())
     });
@@ -50,6 +52,16 @@ pub(crate) fn check_calls(
         "a call of `{}` could be made {calls} times at one place, over its bound of {}: make fewer branches or iterations, or start a new run with at least `#[workflow(max_calls = {calls})]`, and more for each further iteration of its loops",
         definition.name, definition.max_calls
     )))
+}
+
+/// The product of the branches and iterations around a place.
+pub(crate) fn repetitions(frames: &[Frame], counters: &[u32]) -> u64 {
+    turns(
+        frames
+            .iter()
+            .fold(1, |around, frame| turns(around, &frame.turns).saturating_mul(u64::from(frame.of))),
+        counters,
+    )
 }
 
 /// Multiplies by the turns so far of each loop. A counter begins at 0.

@@ -5,6 +5,7 @@ mod call;
 mod call_info;
 mod chunks;
 mod dead_letter;
+mod family;
 mod once;
 mod pure;
 mod within;
@@ -68,8 +69,8 @@ impl Handler for Runtime {
                 Receiver::of(self).fail(instance, call, given_up).await
             }
             Task::Chunk(_) => Receiver::of(self).disband(&actor, &envelope, given_up.attempts).await,
-            // A sweep continues from the wait.
-            Task::Wake(_) => return Ok(()),
+            // A sweep does the same.
+            Task::Wake(_) | Task::Attend | Task::Dispatch(..) => return Ok(()),
             // A sweep sends the branches that the relay did not start.
             Task::Relay(_) => {
                 tracing::warn!(function, why = given_up.why, "a part of a fan-out was dead-lettered");
@@ -115,6 +116,14 @@ impl Runtime {
             Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
             Task::Relay(relay) => dispatch::relay(self, &actor, envelope, relay).await,
             Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
+            Task::Attend => family::attend(self, &actor).await,
+            Task::Dispatch(node, turns) => {
+                dispatch::take_over(
+                    self,
+                    Instance::new(&actor, envelope.frames, node, turns, envelope.objects),
+                )
+                .await
+            }
         };
         let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
         self.log_clocks_apart();
@@ -164,7 +173,7 @@ fn check_address(runtime: &Runtime, envelope: &Envelope, function: &str) -> Resu
             Some((_, call)) => runtime.callee(call.node)?.1.name,
             None => return Err(Fault::Poison("refused an envelope: it has no call".to_owned())),
         },
-        Task::Wake(_) => SWEEPER,
+        Task::Wake(_) | Task::Attend | Task::Dispatch(..) => SWEEPER,
         Task::Relay(_) => return Ok(()),
     };
     if name == function {

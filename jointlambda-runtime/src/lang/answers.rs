@@ -40,9 +40,9 @@ impl AnswerType {
         (self.shape)(shapes);
     }
 
-    /// Whether tickets for this type of answer have this shape.
-    pub(crate) fn has_shape(&self, shape: u32) -> bool {
-        (self.id)() == shape
+    /// The hash by which tickets and run rows name the type.
+    pub(crate) fn id(&self) -> u32 {
+        (self.id)()
     }
 
     /// Reads an answer from JSON, and encodes it.

@@ -3,8 +3,10 @@
 use thiserror::Error;
 
 use super::{machine::Workflow, untyped::AnyWorkflow};
+use crate::{definition::Definition, lang::untyped::with_descendants};
 
-/// The workflows of a program. `app!` declares several, and each workflow is an application of itself.
+/// The workflows of a program. `app!` declares several, and each workflow is an application of itself and
+/// its children.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is neither a workflow nor an application",
     note = "name the type that `#[workflow]` generates, or one that `jointlambda::app!` declares"
@@ -33,7 +35,7 @@ pub struct AnyApp {
 
 impl From<AnyWorkflow> for AnyApp {
     fn from(workflow: AnyWorkflow) -> Self {
-        AnyApp { name: None, workflows: vec![workflow] }
+        AnyApp::new(None, vec![workflow])
     }
 }
 
@@ -48,13 +50,19 @@ pub struct Conflict {
 }
 
 impl AnyApp {
+    /// An application of these workflows and their descendants.
+    pub fn new(name: Option<&'static str>, workflows: Vec<AnyWorkflow>) -> Self {
+        AnyApp { name, workflows: with_descendants(workflows) }
+    }
+
     /// Checks that the workflows can share one set of settings, and one database.
     ///
     /// # Errors
-    /// Two workflows have one name, or a cloud's name has two meanings.
+    /// Two workflows have one name, a cloud's name has two meanings, or a child has other clouds than its parent.
     pub fn check(&self) -> Result<(), Conflict> {
         for (at, one) in self.workflows.iter().enumerate() {
             self.workflows[..at].iter().try_for_each(|other| check_pair(other, one))?;
+            one.children().try_for_each(|child| check_child(one.definition, child.definition))?;
         }
         Ok(())
     }
@@ -74,6 +82,25 @@ fn check_pair(one: &AnyWorkflow, other: &AnyWorkflow) -> Result<(), Conflict> {
         Some(def) => Err(Conflict {
             what: format!("{both} declare the cloud `{}` differently", def.name),
             hint: "give both the same provider and region, or rename one",
+        }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that a parent can create the runs of a child, with its own backends.
+pub(crate) fn check_child(parent: &Definition, child: &Definition) -> Result<(), Conflict> {
+    let both = format!("the child `{}` and its parent `{}`", child.name, parent.name);
+    let [ours, theirs] = [parent, child].map(|of| of.clouds[usize::from(of.home)].name);
+    if ours != theirs {
+        return Err(Conflict {
+            what: format!("{both} have the homes `{theirs}` and `{ours}`"),
+            hint: "name one cloud in both, with `#[workflow(home = …)]`",
+        });
+    }
+    match child.clouds.iter().find(|cloud| parent.clouds.iter().all(|own| own.name != cloud.name)) {
+        Some(cloud) => Err(Conflict {
+            what: format!("of {both}, only the child declares the cloud `{}`", cloud.name),
+            hint: "declare it in the parent's module, too",
         }),
         None => Ok(()),
     }

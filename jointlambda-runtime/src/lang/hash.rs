@@ -43,6 +43,15 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     digest.update(FORMATS.to_be_bytes());
     digest.update(tables.hash.to_be_bytes());
     digest.update(shapes(tables, code, signatures));
+    for name in code
+        .links
+        .children
+        .iter()
+        .map(|site| site.name)
+        .chain(code.links.topics.iter().map(|topic| topic.name))
+    {
+        digest.update(format!("{name:?}"));
+    }
     let whole: [u8; 32] = digest.finalize().into();
     let (first, _) = whole.split_first_chunk().expect("a digest has more bytes than a hash");
     Definition { hash: u64::from_be_bytes(*first), ..*tables }
@@ -53,6 +62,9 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
 fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> [u8; 32] {
     let mut shapes = Shapes::new();
     signatures.iter().for_each(|add| add(&mut shapes));
+    // A child's own hash is left out, so that it can change under its parents.
+    code.links.children.iter().flat_map(|site| site.shapes).for_each(|add| add(&mut shapes));
+    code.links.topics.iter().for_each(|topic| (topic.message)().add_shape(&mut shapes));
     let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
     if let Ok(Step::Types(Types { shapes: all, answers, advanced })) = (code.glue)(&mut machine) {
         answers.iter().for_each(|answer| answer.add_shape(&mut shapes));

@@ -77,7 +77,7 @@ impl CreatedTicket {
 }
 
 type Tell = Rc<dyn Fn(CreatedTicket)>;
-type TellCall = Rc<dyn Fn(FunctionIndex, &Bytes)>;
+type TellCall = Rc<dyn Fn(&'static str, FunctionIndex, &Bytes)>;
 
 thread_local! {
     static TELL: RefCell<Option<Tell>> = const { RefCell::new(None) };
@@ -91,9 +91,9 @@ pub fn on_ticket(tell: impl Fn(CreatedTicket) + 'static) -> Subscription {
     Subscription(|| TELL.set(None), PhantomData)
 }
 
-/// Calls `tell` for each call of a `pure` function on this thread, with its encoded arguments, until the
+/// Calls `tell` for each call of a `pure` function on this thread, with its workflow and arguments, until the
 /// returned value is dropped.
-pub fn on_pure_call(tell: impl Fn(FunctionIndex, &Bytes) + 'static) -> Subscription {
+pub fn on_pure_call(tell: impl Fn(&'static str, FunctionIndex, &Bytes) + 'static) -> Subscription {
     TELL_CALL.set(Some(Rc::new(tell)));
     Subscription(|| TELL_CALL.set(None), PhantomData)
 }
@@ -115,9 +115,9 @@ impl Drop for Subscription {
     }
 }
 
-pub(crate) fn called(function: FunctionIndex, args: &Bytes) {
+pub(crate) fn called(workflow: &'static str, function: FunctionIndex, args: &Bytes) {
     if let Some(tell) = TELL_CALL.with_borrow(Clone::clone) {
-        tell(function, args);
+        tell(workflow, function, args);
     }
 }
 

@@ -30,7 +30,7 @@ use crate::{
     codec::shape::Shapes,
     definition::{Definition, NodeIndex, StateIndex, VarIndex},
     error::{Failed, Fault},
-    lang::answers::AnswerType,
+    lang::{answers::AnswerType, child::ChildSite, topic::AnyTopic},
     wire::envelope::{Call, Continuation, Frame, Value, Vars},
 };
 
@@ -63,6 +63,29 @@ pub struct Code {
     pub vars: &'static [&'static str],
     /// For each function with `retry(…)`, by its index: how its `Err`s are stored between attempts.
     pub retried: &'static [(u16, Codec)],
+    /// How its runs are connected to other runs and to clients.
+    pub links: Links,
+}
+
+/// How the runs of a workflow are connected to other runs and to clients.
+pub struct Links {
+    /// Whether other runs may start it.
+    pub is_child: bool,
+    /// The places where it starts a child.
+    pub children: &'static [ChildSite],
+    /// The topics that it opens.
+    pub topics: &'static [AnyTopic],
+}
+
+impl Links {
+    /// In no way.
+    pub const NONE: Links = Links { is_child: false, children: &[], topics: &[] };
+
+    /// The child that is started at a node.
+    pub(crate) fn child_at(&self, node: NodeIndex) -> Result<&'static ChildSite, Fault> {
+        let found = self.children.iter().find(|site| site.node == node);
+        found.ok_or_else(|| Fault::Poison(format!("node {node} starts no child run")))
+    }
 }
 
 /// The result of a state of the glue.
@@ -73,6 +96,8 @@ pub enum Step {
     Next(Continuation),
     /// The answer in the state [`SHAPES`].
     Types(Types),
+    /// The answer in the state [`SHOWN`].
+    Shown(Vec<var::Shown>),
 }
 
 /// The types that only the glue knows, and no table.
@@ -97,6 +122,9 @@ impl Step {
 
 /// The state of the glue that runs nothing and returns its types.
 pub const SHAPES: u16 = u16::MAX;
+
+/// The state that returns the variables of `show(…)`. Only a workflow with that key has it.
+pub const SHOWN: u16 = u16::MAX - 1;
 
 /// States the type of a value. It comes from the machine, whose type is an error if the workflow function has errors.
 /// Then rustc reports no mismatch here, and the user reads each error once.
@@ -170,7 +198,9 @@ impl Machine {
         loop {
             match step {
                 Step::Next(continuation) => return Ok(continuation),
-                Step::Types(_) => return Err(Fault::Poison(format!("state {} runs nothing", self.state))),
+                Step::Types(_) | Step::Shown(_) => {
+                    return Err(Fault::Poison(format!("state {} runs nothing", self.state)));
+                }
                 Step::Goto(state) => {
                     self.state = state;
                     step = (self.code.glue)(self)?;

@@ -3,6 +3,7 @@
 pub(crate) mod abandonable;
 pub(crate) mod answers;
 pub mod app;
+pub mod child;
 pub mod current;
 pub(crate) mod function;
 pub(crate) mod glue_context;
@@ -18,5 +19,6 @@ pub mod private;
 #[cfg(feature = "testing")]
 pub(crate) mod rig;
 pub mod state;
+pub mod topic;
 pub mod untyped;
 pub mod wait;

@@ -36,15 +36,17 @@ pub use crate::{
     error::{Failed, Fault},
     lang::{
         answers::AnswerType,
+        child::{Child, caught, child_site},
         hash::Hashed,
         machine::{
-            Code, Codec, Machine, Outcome, SHAPES, Start, Step, Travel, Types, Var, Workflow,
+            Code, Codec, Links, Machine, Outcome, SHAPES, SHOWN, Start, Step, Travel, Types, Var, Workflow,
             borrows::Copies,
             errors::{AnyError, Stored},
-            var::{Carried, Witness},
+            var::{Carried, Witness, shown},
         },
         plain::AllOk,
         state::{Init, InitError, make, type_made},
+        topic::{advance, any_topic, distinct, request},
         wait::{Lend, lend, read, waited},
     },
 };

@@ -9,10 +9,11 @@ use std::{
     pin::pin,
     rc::Rc,
     sync::Arc,
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
 use tokio::runtime::Handle;
 
 use crate::{error::Fault, lang::hooks::Subscription, wire::ticket::Ticket};
@@ -39,6 +40,12 @@ pub trait Rig {
 
     /// The time of the direct call, if the test sets it.
     fn now(&self) -> Option<SystemTime>;
+
+    /// The encoded message at a position of a topic, for the direct call, and the time until it arrives.
+    fn message(&self, topic: &str, position: usize) -> Option<(Duration, Bytes)>;
+
+    /// Runs the direct call of a detached run, unless one of that name has begun.
+    fn detach(&self, name: String, run: LocalBoxFuture<'static, ()>);
 }
 
 thread_local! {
@@ -51,7 +58,7 @@ pub fn use_rig(rig: Rc<dyn Rig>) -> Subscription {
     Subscription::until(|| RIG.set(None))
 }
 
-fn rig() -> Option<Rc<dyn Rig>> {
+pub(crate) fn rig() -> Option<Rc<dyn Rig>> {
     RIG.with_borrow(Clone::clone)
 }
 

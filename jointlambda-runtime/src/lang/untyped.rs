@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::machine::{Code, Travel, Workflow};
 use crate::{
     codec::{self, Dialect},
-    definition::Definition,
+    definition::{Definition, NodeIndex},
     error::Fault,
 };
 
@@ -33,6 +33,40 @@ impl AnyWorkflow {
     pub fn of<W: Workflow>() -> Self {
         AnyWorkflow { definition: W::definition(), type_name: type_name::<W>(), code: W::code() }
     }
+
+    /// The workflows that it starts as children, once for each place.
+    pub fn children(&self) -> impl Iterator<Item = AnyWorkflow> + use<> {
+        self.code.links.children.iter().map(|site| (site.workflow)())
+    }
+
+    /// The nodes of those places.
+    pub fn child_nodes(&self) -> impl Iterator<Item = NodeIndex> + use<> {
+        self.code.links.children.iter().map(|site| site.node)
+    }
+
+    /// The workflow itself, and then each of its descendants once.
+    pub fn family(self) -> Vec<AnyWorkflow> {
+        with_descendants(vec![self])
+    }
+
+    /// The names of the topics that it opens.
+    pub fn topics(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.code.links.topics.iter().map(|topic| topic.name)
+    }
+}
+
+/// Appends the descendants of some workflows that are not among them.
+pub(crate) fn with_descendants(mut all: Vec<AnyWorkflow>) -> Vec<AnyWorkflow> {
+    let mut at = 0;
+    while let Some(parent) = all.get(at) {
+        for child in parent.children() {
+            if !all.iter().any(|known| std::ptr::eq(known.code, child.code)) {
+                all.push(child);
+            }
+        }
+        at += 1;
+    }
+    all
 }
 
 /// The input of a run. A run whose workflow takes another type fails.

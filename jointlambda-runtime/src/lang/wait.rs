@@ -19,10 +19,10 @@ use crate::{
     codec::{self, travel::Travel},
     error::Fault,
     id::{DeploymentId, RunId, TicketId},
-    lang::{answers::shape_of, current::CurrentCall, glue_context::GlueContext, mailbox},
+    lang::{answers::shape_of, current::CurrentCall, glue_context::GlueContext, mailbox, topic::Requested},
     time::Timestamp,
     wire::{
-        envelope::Watch,
+        envelope::{Source, Watch},
         keys::Keys,
         ticket::{Claims, Ticket},
     },
@@ -346,8 +346,16 @@ pub trait Awaited {
 /// What the run waits for.
 pub struct Begin {
     pub(crate) until: Option<Until>,
-    pub(crate) asked: Option<Asked>,
+    pub(crate) asked: Option<Wanted>,
     pub(crate) precise: bool,
+}
+
+/// What a run waits for besides a time.
+pub(crate) enum Wanted {
+    Answers(Asked),
+    /// With the encoded [`Launch`](super::child::Launch).
+    Child(Source, Result<Bytes, Fault>),
+    Message(Requested),
 }
 
 /// The answers to wait for.
@@ -372,7 +380,7 @@ impl<T: Travel> Awaited for Answer<T> {
     type Output = T;
     fn begin(self) -> Begin {
         let asked = Asked { id: self.id.unread(), wanted: 1, of: 1, watch: self.id.last_watch() };
-        Begin { until: None, asked: Some(asked), precise: false }
+        Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
     }
     fn end(answers: Vec<Bytes>) -> Result<T, Fault> {
         Answers::<T>::end(answers)?.pop().ok_or_else(no_answer)
@@ -383,7 +391,7 @@ impl<T: Travel> Awaited for Answers<T> {
     type Output = Vec<T>;
     fn begin(self) -> Begin {
         let asked = Asked { id: self.id, wanted: self.wanted, of: self.of, watch: None };
-        Begin { until: None, asked: Some(asked), precise: false }
+        Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
     }
     fn end(answers: Vec<Bytes>) -> Result<Vec<T>, Fault> {
         Within::<Self>::end(answers)?.map_err(|TimedOut| no_answer())

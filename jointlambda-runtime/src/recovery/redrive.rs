@@ -130,8 +130,13 @@ impl Visitor for TakeOver<'_> {
 
     async fn answer(&self, _: At, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
         // The answer is not requested again, whatever the workflow did with it. The same is true of an answer
-        // that did not come in time.
-        let answered = visit.mark.arrived.clone().and_then(|arrived| ends_with(arrived.ended));
+        // that did not come in time. Only a child whose `Err` ended the run is waited for again.
+        let answered = visit
+            .mark
+            .arrived
+            .clone()
+            .filter(|arrived| !(visit.mark.gave_err && arrived.stamp.is_err))
+            .and_then(|arrived| ends_with(arrived.ended));
         let left = answered.unwrap_or(Continuation::Answer);
         visit.found.push((visit.mark.branch.clone(), Left::All(left)));
         Ok(())

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::{
     backoff::{CONCURRENCY, is_past},
     commit::{finish::Cleaner, wait::Watchers},
+    definition::WaitKind,
     error::Fault,
     id::RowKey,
     recovery::walk::{LookTimes, Purpose, RepairVisitor, Waits},
@@ -17,7 +18,7 @@ use crate::{
     time::Timestamp,
     wire::{
         envelope::{self, Envelope, Failure, Task, Term},
-        record::RunRecord,
+        record::{CANCEL, RunRecord},
     },
 };
 
@@ -182,7 +183,7 @@ impl<'r> Repair<'r> {
             }
             // After the deadline the run ends, even if parts of it cannot be read.
             if matches!(stopped, Ok(true)) || self.runtime.is_past(&actor.term).await {
-                return self.cleaner.end_cancelled(actor, record.objects).await.map(|()| true);
+                return self.cleaner.end_cancelled(actor, record).await.map(|()| true);
             }
             stopped?;
             tracing::warn!(run = %actor.run, "not stopped completely: the next sweep continues, and the deadline ends it");
@@ -199,7 +200,14 @@ impl<'r> Repair<'r> {
         until: Option<Instant>,
     ) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
-            let walk = RepairVisitor::new(self.runtime, actor, Purpose::Stop, until);
+            let mut walk = RepairVisitor::new(self.runtime, actor, Purpose::Stop, until);
+            walk.cancels_children = !self.runtime.code.links.children.is_empty()
+                && self
+                    .runtime
+                    .home_rows()
+                    .run_of(actor)
+                    .await?
+                    .is_some_and(|row| row.slots.contains_key(&CANCEL));
             let mut walking = walk.begin(record).await;
             walk.next_open_calls(&mut walking).await;
             let is_whole = walking.is_whole();
@@ -226,7 +234,12 @@ impl<'r> Repair<'r> {
                     return Failure::new("the run", Vec::new(), cause, 1);
                 };
                 let at = self.runtime.definition.node(wait).map_or("the run", |node| node.name);
-                return Failure::new(at, path, format!("{cause}, and no signal had come"), 1);
+                let missing = match self.runtime.definition.wait_of(wait) {
+                    Some(WaitKind::Child) => "this child run had not ended",
+                    Some(WaitKind::Message) => "no message had come",
+                    _ => "no signal had come",
+                };
+                return Failure::new(at, path, format!("{cause}, and {missing}"), 1);
             };
             let open_s = now.saturating_sub(*since) / 1000;
             let cause = format!("{cause}, and this call had no outcome for {open_s} s");

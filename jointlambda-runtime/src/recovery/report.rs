@@ -16,6 +16,7 @@ use crate::{
         first_ok,
     },
     definition::{CloudIndex, NodeDef},
+    dispatch::children,
     error::{Fault, StoreError},
     flow::at_most::{self, Started},
     recovery::traversal::{Limits, Traversal},
@@ -57,6 +58,9 @@ pub struct InstanceReport {
     /// many or too large for a row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunk: Option<u32>,
+    /// The key of the run that it starts, if it is `child::<W>(…)`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub child: Option<String>,
 }
 
 /// The state of an instance.
@@ -299,7 +303,12 @@ impl Visitor for Report<'_> {
         let after_branches = [&visit.mark.order[..], &[u32::MAX]].concat();
         let bytes = arrived.iter().flatten().map(Arrived::bytes).sum();
         let reported = self.instance_report(node, &instance, at.since, state);
-        self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.fan_in.chunk(), ..reported });
+        let child = children::key_in_report(self.actor, &frame, &reported.path, &arrived);
+        self.found(
+            visit,
+            after_branches,
+            InstanceReport { bytes, child, chunk: frame.fan_in.chunk(), ..reported },
+        );
         visit.mark.led = None;
         // The position that was added last is visited next: the branches come first, in their order.
         self.go_on(instance, settled, visit);
@@ -431,7 +440,17 @@ impl Report<'_> {
     ) -> InstanceReport {
         let path = path(&instance.frames, &instance.turns);
         let node = node.name.to_owned();
-        InstanceReport { node, path, since, state, part_of: None, with: None, bytes: 0, chunk: None }
+        InstanceReport {
+            node,
+            path,
+            since,
+            state,
+            part_of: None,
+            with: None,
+            bytes: 0,
+            chunk: None,
+            child: None,
+        }
     }
 
     /// Reports each call of a line that began at `first`. The line was dispatched at `since`, and the copy
@@ -456,7 +475,17 @@ impl Report<'_> {
             let part_of = (position > 0).then(|| first.name.to_owned());
             let since = std::mem::replace(&mut since, at);
             let node = node.name.to_owned();
-            Some(InstanceReport { node, path, since, state, part_of, with: None, bytes: 0, chunk: None })
+            Some(InstanceReport {
+                node,
+                path,
+                since,
+                state,
+                part_of,
+                with: None,
+                bytes: 0,
+                chunk: None,
+                child: None,
+            })
         };
         line.iter().enumerate().filter_map(tell).collect()
     }

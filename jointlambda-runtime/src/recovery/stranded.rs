@@ -29,7 +29,7 @@ impl Stranded {
         if is_held || self.0.home_rows().has_workers(record.deployment).await? != Some(false) {
             return Ok(());
         }
-        Cleaner::of(&self.0).end_cancelled(actor, record.objects).await
+        Cleaner::of(&self.0).end_cancelled(actor, record).await
     }
 
     /// Ends a run that is past its deadline. Any worker drops its events unread.
@@ -40,7 +40,7 @@ impl Stranded {
         is_cancelled: bool,
     ) -> Result<(), Fault> {
         if is_cancelled {
-            return Cleaner::of(&self.0).end_cancelled(actor, record.objects).await;
+            return Cleaner::of(&self.0).end_cancelled(actor, record).await;
         }
         let cause = format!("{}, and no worker ran its version", super::repair::not_ended(&record.term));
         let failure = Failure::new("the run", Vec::new(), cause, 1);

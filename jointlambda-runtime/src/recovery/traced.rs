@@ -15,6 +15,7 @@ use crate::{
     wire::{
         envelope::{Arrived, Ended, Failure},
         record::{END, RunRecord},
+        trace_id::{Part, SpanId},
     },
 };
 
@@ -46,6 +47,18 @@ pub struct Traced {
     pub is_whole: bool,
     /// Whether every cloud has answered.
     pub is_seen: bool,
+    /// Set for a child run, whose spans belong to the trace of its first ancestor.
+    pub parent: Option<TracedParent>,
+}
+
+/// The place of a child run in a trace.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct TracedParent {
+    /// The incarnation whose trace it is, and when that was started.
+    pub root: (Incarnation, Timestamp),
+    /// The span of the wait for the child.
+    pub span: SpanId,
 }
 
 /// Receives ended runs, for a place outside of the deployment where people look at them.
@@ -135,6 +148,15 @@ pub(crate) fn traced<'a>(
             instances,
             is_whole: !is_cut && unseen.is_empty(),
             is_seen: unseen.is_empty(),
+            parent: record.links.parent.map(|parent| TracedParent {
+                root: parent.root,
+                span: SpanId::of(
+                    &Incarnation::of(&parent.run, parent.started_at),
+                    Part::FanIn,
+                    parent.node,
+                    &parent.path,
+                ),
+            }),
         })
     })
 }

@@ -1,8 +1,10 @@
 //! The visitor that repairs or stops an open run. It goes from the root to the first undecided instances, and
 //! finds each row by a name that is derived from what is committed. It scans nothing.
 
+mod children;
 mod fork;
 mod loops;
+mod newest;
 mod skip_turns;
 mod waits;
 mod wide;
@@ -97,6 +99,10 @@ pub(crate) struct RepairVisitor<'a> {
     /// The row of a ticket that was answered, if the walk looks for the wait that watches it.
     answered: Option<(RowKey, Watchers)>,
     stopped: wide::Stopped,
+    /// Whether a walk that stops the run also cancels its children. Those of a run that has failed run on.
+    pub(crate) cancels_children: bool,
+    /// Whether a leap over iterations must land on a commit that has variables.
+    needs_variables: bool,
 }
 
 impl Visitor for RepairVisitor<'_> {
@@ -175,6 +181,8 @@ impl<'a> RepairVisitor<'a> {
             waits: Mutex::default(),
             answered: None,
             stopped: wide::Stopped::default(),
+            cancels_children: false,
+            needs_variables: false,
         }
     }
 

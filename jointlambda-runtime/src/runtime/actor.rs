@@ -61,6 +61,11 @@ impl Actor {
         }
     }
 
+    /// The incarnation that was started first. What must outlast redrives is named after it.
+    pub(crate) fn origin(&self) -> Incarnation {
+        self.term.origin.unwrap_or(self.of)
+    }
+
     /// The same actor, with this much time from now on.
     pub(crate) fn with_time(self, time: Duration) -> Self {
         Actor { ends: Some(Instant::now() + time), ..self }

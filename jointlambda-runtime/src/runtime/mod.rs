@@ -4,12 +4,13 @@ pub(crate) mod actor;
 pub(crate) mod batch_loads;
 pub(crate) mod circuit_breaker;
 pub(crate) mod clocks;
+mod family;
 mod options;
 pub mod pace;
 pub(crate) mod process;
 pub(crate) mod resend_policy;
 
-use std::{fmt, ops::Deref, sync::Arc, time::Duration};
+use std::{collections::HashMap, fmt, ops::Deref, sync::Arc, time::Duration};
 
 use tokio::sync::Mutex;
 
@@ -21,7 +22,7 @@ use crate::{
         races::Races,
     },
     error::Fault,
-    id::DeploymentId,
+    id::{DeploymentId, RowKey},
     lang::{
         in_place::Streak,
         machine::{Code, Codec, Workflow},
@@ -82,6 +83,11 @@ pub struct Parts {
     pub(crate) races: Arc<Races>,
     /// For each function.
     pub(crate) streaks: Arc<[Arc<Streak>]>,
+    /// Whether this is the runtime of a child, on the backends of its parent. Those cannot invoke its functions.
+    pub(crate) is_guest: bool,
+    guests: Arc<family::Guests>,
+    /// How many entries some logs had when this process last read them.
+    pub(crate) log_lengths: Arc<std::sync::Mutex<HashMap<RowKey, u32>>>,
 }
 
 /// How long a row stays at least after the deadline of its run, in addition to the longest execution and the
@@ -130,6 +136,9 @@ impl Runtime {
             processes,
             streaks: definition.functions.iter().map(|_| Arc::default()).collect(),
             races: Arc::new(Races::of(definition)),
+            is_guest: false,
+            guests: Arc::default(),
+            log_lengths: Arc::default(),
         }))
     }
 
@@ -137,13 +146,13 @@ impl Runtime {
     /// in one process: the process before it is gone.
     #[must_use]
     pub fn ended_before(self, time: Timestamp) -> Self {
-        Runtime(Arc::new(Parts { ended_before: time, ..Parts::clone(&self) }))
+        Runtime(Arc::new(Parts { ended_before: time, guests: Arc::default(), ..Parts::clone(&self) }))
     }
 
     /// The same runtime on the same clouds under other names, and so of another deployment.
     pub(crate) fn with_clouds(&self, clouds: Arc<[Backend]>) -> Self {
         let deployment = deployment_of(self.definition, &clouds);
-        Runtime(Arc::new(Parts { clouds, deployment, ..Parts::clone(self) }))
+        Runtime(Arc::new(Parts { clouds, deployment, guests: Arc::default(), ..Parts::clone(self) }))
     }
 
     /// Sets the cloud where this code runs. Outcomes that are decided here are recorded with it. The default

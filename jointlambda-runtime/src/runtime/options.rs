@@ -43,6 +43,8 @@ pub struct Options {
     pub(crate) is_exported: bool,
     /// Whether `deadline` was set, perhaps to the default.
     pub(crate) has_deadline: bool,
+    /// The placement and the deadline of descendants, where the settings have them.
+    pub(crate) children: Vec<(&'static Definition, Duration)>,
 }
 
 impl Default for Options {
@@ -57,6 +59,7 @@ impl Default for Options {
             pace: None,
             is_exported: false,
             has_deadline: false,
+            children: Vec::new(),
         }
     }
 }
@@ -111,6 +114,23 @@ impl Options {
     #[must_use]
     pub fn placed(self, definition: &'static Definition) -> Self {
         Options { placed: Some(definition), ..self }
+    }
+
+    /// Sets the placement of a descendant, and the deadline of its detached runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn child(mut self, placed: &'static Definition, deadline: Duration) -> Self {
+        self.children.push((placed, deadline));
+        self
+    }
+
+    /// The options for a descendant.
+    pub(super) fn of_child(&self, name: &str) -> Self {
+        let own = Options { placed: None, deadline: DEFAULT_DEADLINE, has_deadline: false, ..self.clone() };
+        match self.children.iter().find(|(placed, _)| placed.name == name) {
+            Some(&(placed, deadline)) => own.placed(placed).deadline(deadline),
+            None => own,
+        }
     }
 
     /// The workflow `W` as this deployment has it.

@@ -5,3 +5,4 @@ pub(crate) mod delayed;
 pub(crate) mod outbox;
 mod queued;
 pub(crate) mod sender;
+pub(crate) mod sweepers;

@@ -33,7 +33,7 @@ fn events(
     (actor, frames, objects): (&Actor, &[Frame], CloudSet),
     continuation: &Continuation,
 ) -> Option<Vec<Invocation>> {
-    if !runtime.rows(home).ok()?.sends_events() {
+    if runtime.is_guest || !runtime.rows(home).ok()?.sends_events() {
         return None;
     }
     let home = runtime.cloud(home).ok()?;

@@ -9,3 +9,4 @@ pub(crate) mod payload;
 pub(crate) mod rows;
 pub(crate) mod runs;
 pub(crate) mod timers;
+pub(crate) mod topics;

@@ -1,7 +1,7 @@
 //! The operations on run rows. A write never changes the row of another incarnation.
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
+use futures_util::future::{BoxFuture, Either, select};
 
 use super::{
     rows::Rows,
@@ -14,7 +14,7 @@ use crate::{
     id::{RowKey, RunId},
     runtime::actor::Actor,
     time::Timestamp,
-    wire::record::{END, RunRecord},
+    wire::record::{CANCEL, END, Link, REDRIVEN, RunRecord},
 };
 
 /// What the end of a run does to the run's timer.
@@ -24,6 +24,30 @@ pub(crate) enum OnEnd {
     CancelTimer,
     /// A sweep still has to export the run, or to delete its objects.
     KeepTimer,
+}
+
+/// How often a run can be redriven.
+pub const MAX_REDRIVES: usize = 100;
+
+/// A run as it was read.
+pub(crate) struct Run {
+    pub(crate) actor: Actor,
+    pub(crate) record: RunRecord,
+    pub(crate) row: Row,
+    /// How many links led to it.
+    pub(crate) redrives: usize,
+}
+
+impl Run {
+    pub(crate) fn of(run: RunId, row: Row) -> Result<Self, Fault> {
+        let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
+        Ok(Run { actor: Actor::client_or_sweep(run, record.term), record, row, redrives: 0 })
+    }
+
+    /// Whether it has neither ended nor been cancelled.
+    pub(crate) fn is_open(&self) -> bool {
+        !self.row.slots.contains_key(&END) && !self.row.slots.contains_key(&CANCEL)
+    }
 }
 
 impl Rows<'_> {
@@ -42,6 +66,27 @@ impl Rows<'_> {
     pub(crate) async fn run_of(self, actor: &Actor) -> Result<Option<Row>, Fault> {
         let row = self.get(&RowKey::run(&actor.run)).await?;
         Ok(row.filter(|row| row.inc == Some(actor.term.started_at)))
+    }
+
+    /// Reads a run, and follows the links of up to `redrives` redrives.
+    pub(crate) fn follow<'a>(
+        &'a self,
+        run: &'a RunId,
+        redrives: usize,
+    ) -> BoxFuture<'a, Result<Option<Run>, Fault>> {
+        Box::pin(async move {
+            let Some(mut row) = self.run(run).await? else { return Ok(None) };
+            let (mut run, mut followed) = (run.clone(), 0);
+            while followed < redrives
+                && let Some(link) = row.slots.get(&REDRIVEN)
+            {
+                let next = codec::unpack_row::<Link>(link, "the link to a redriven run")?.run;
+                // A link without a run: the client that redrove it crashed before it created the run.
+                let Some(there) = self.run(&next).await? else { break };
+                (run, row, followed) = (next, there, followed + 1);
+            }
+            Ok(Some(Run { redrives: followed, ..Run::of(run, row)? }))
+        })
     }
 
     /// Subscribes to the end of a run. Call it before the read or the start, so that no end in between is missed.
@@ -76,7 +121,9 @@ impl Rows<'_> {
         events: &[Invocation],
     ) -> Result<(Option<Row>, Sent), Fault> {
         let (term, started_at) = (&record.term, record.term.started_at);
-        let first_check = self.runtime.next_check(term, started_at);
+        // A redriven child is parked until its parent waits for it, which `at_most` may delay.
+        let is_parked = self.runtime.is_guest && term.origin.is_some();
+        let first_check = if is_parked { term.deadline } else { self.runtime.next_check(term, started_at) };
         let row = NewRow {
             body: codec::pack_row(record),
             check: Some(Timers::of(self.runtime).entry(Timer::RunCheck { started_at }, first_check)),

@@ -16,6 +16,7 @@ use crate::{
     error::Fault,
     id::{DeploymentId, RowKey},
     runtime::{Runtime, actor::Actor},
+    store::runs::Run,
     time::Timestamp,
     wire::{envelope::Term, record::END},
 };
@@ -87,6 +88,15 @@ impl<'r> Timers<'r> {
         };
         let look = Look { next: self.entry(timer, at), looked_at, inc };
         Box::pin(async move { Ok(backoff::store(|| self.rows.table.postpone(key, look)).await?) })
+    }
+
+    /// Makes the next check of a run come by `at`.
+    pub(crate) async fn check_by(self, Run { actor, row, .. }: &Run, at: Timestamp) -> Result<(), Fault> {
+        if row.check_at.is_none_or(|next| next <= at) {
+            return Ok(());
+        }
+        let (key, started_at) = (RowKey::run(&actor.run), actor.term.started_at);
+        self.set(&key, Timer::RunCheck { started_at }, at, row.looked_at.unwrap_or(started_at)).await
     }
 
     /// Cancels the timer of a wait or a retry. `spare_slot` is a slot that the row has no other use for.

@@ -28,6 +28,7 @@ use crate::{
     store::{
         rows::Rows,
         timers::{Timer, Timers},
+        topics,
     },
     time::Timestamp,
     timer::wait::Waker,
@@ -370,11 +371,15 @@ impl<'r> Sweeper<'r> {
     /// Whether a client has answered the run, or begun to cancel it, since this look. Such a client may have
     /// relied on the earlier time of the next look, and then crashed.
     async fn has_changed(self, key: &RowKey, waits: &Waits) -> Result<bool, Fault> {
-        let keys: Vec<_> = waits.asked.iter().map(|(key, _)| key).chain([key]).cloned().collect();
+        let keys: Vec<_> =
+            waits.asked.iter().map(|(key, _)| key).chain(&waits.messages).chain([key]).cloned().collect();
         let mut rows = self.rows.get_many(&keys).await?;
         let is_marked = rows.pop().flatten().is_some_and(|run| run.slots.contains_key(&CANCEL));
+        let has_message = rows.split_off(waits.asked.len()).into_iter().any(topics::is_message);
         let filled = |row: Option<Row>| row.map_or(0, |row| row.slots.len());
-        Ok(is_marked || waits.asked.iter().zip(rows).any(|((_, before), row)| filled(row) != *before))
+        Ok(is_marked
+            || has_message
+            || waits.asked.iter().zip(rows).any(|((_, before), row)| filled(row) != *before))
     }
 
     /// Sets the next look at a run to another time than its age gives.

@@ -27,8 +27,10 @@ impl Runtime {
     pub fn sweep_other_versions(&self, time: Duration) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             let (rows, until) = (self.home_rows(), Some(Instant::now() + time));
+            let family = self.family();
             for deployment in rows.deployments().await? {
-                let is_other = deployment != self.deployment && deployment != DeploymentId::UNNUMBERED;
+                let is_other = family.iter().all(|own| own.deployment != deployment)
+                    && deployment != DeploymentId::UNNUMBERED;
                 if is_other && rows.has_workers(deployment).await? == Some(false) {
                     for band in [Band::Young, Band::Old] {
                         sweep(self, deployment, band, until).await?;

@@ -19,10 +19,14 @@ use crate::{
         wait::{Gates, Waiting},
     },
     definition::WaitKind,
-    dispatch,
+    dispatch::{
+        self,
+        children::ChildWait,
+        sources::{self, Poller},
+    },
     error::{Failed, Fault, chain},
     id::RowKey,
-    lang::answers,
+    lang::{answers, child::Outcome},
     runtime::{Runtime, actor::Actor},
     send::delayed,
     store::{
@@ -76,7 +80,8 @@ impl<'r> Waker<'r> {
                 let row = self.rows.get(&wake.gate).await?;
                 // If the wait is no longer in the run index, the run has continued.
                 let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
-                if self.wake(&wake.gate, row).await? {
+                // An event without a time cannot be early.
+                if self.wake(&wake.gate, row).await? || wake.until == 0 {
                     break;
                 }
             }
@@ -154,18 +159,21 @@ impl<'r> Waker<'r> {
             waiting.check(self.runtime.definition)?;
             let actor = Actor::from_wait(waiting.run.clone(), waiting.term);
             let run = self.rows.run_of(&actor).await?;
+            let child = ChildWait { runtime: self.runtime, actor: &actor, waiting: &waiting };
             let is_cancelled = run.as_ref().is_some_and(|run| run.slots.contains_key(&CANCEL));
             if is_cancelled || run.is_none_or(|run| run.slots.contains_key(&END)) {
-                if is_cancelled {
-                    // The client that marked the run may have crashed before it scheduled a sweep for it.
+                if is_cancelled || self.runtime.code.links.is_child {
+                    // The process that marked or ended the run may have crashed before a sweep or the parent knew.
                     self.schedule_sweep(&actor, &waiting).await?;
                 }
+                child.release(&waiting.arrived(&row)?).await?;
                 self.gates.close(&waiting).await?;
                 return Ok(false);
             }
             if self.decider.wait_has_lost(&waiting).await? {
                 // If a failure after this wait decided the race, the sweep continues from there.
                 self.schedule_sweep(&actor, &waiting).await?;
+                child.release(&waiting.arrived(&row)?).await?;
                 return self.gates.close(&waiting).await.map(|()| false);
             }
             // After the deadline, a sweep fails the run.
@@ -175,6 +183,7 @@ impl<'r> Waker<'r> {
                 self.postpone_look(&actor, key, &waiting, &row).await?;
                 return Ok(false);
             };
+            child.release(&arrived).await?;
             let Waiting { frames, frame, objects, .. } = &waiting;
             let join = Instance::new(&actor, frames.clone(), frame.join, frame.turns.clone(), *objects);
             let done = dispatch::fire(self.runtime, self.decider.full_of(join, frame, &arrived)).await;
@@ -193,7 +202,8 @@ impl<'r> Waker<'r> {
         waiting: &Waiting,
         row: &Row,
     ) -> Result<Option<Vec<Option<Arrived>>>, Fault> {
-        let mut arrived = waiting.arrived(row)?;
+        let mut arrived = waiting
+            .arrived(&sources::poll(self.runtime, actor, waiting, row.clone(), Poller::Waker).await?)?;
         let has_ended = match waiting.wait().until {
             Some(until) => self.runtime.is_over(until).await,
             None => false,
@@ -232,11 +242,16 @@ impl<'r> Waker<'r> {
     /// The arrival that replaces an answer, or the outcome of a call, that did not come in time.
     fn timed_out(self, actor: &Actor, waiting: &Waiting) -> Result<Arrived, Fault> {
         let stamp = self.runtime.stamp(actor);
+        let time = Duration::from_millis(waiting.wait().lasts_ms);
         if self.runtime.definition.wait_of(waiting.frame.join) != Some(WaitKind::Call) {
-            let ended = Ended::Err(Value::Inline(answers::timed_out()?));
+            let value = if waiting.has_child() {
+                codec::pack(&Outcome::Failed(Failed::of_time(time)))
+            } else {
+                answers::timed_out()?
+            };
+            let ended = Ended::Err(Value::Inline(value));
             return Ok(Arrived::of(ended, waiting.objects, stamp));
         }
-        let time = Duration::from_millis(waiting.wait().lasts_ms);
         let failed = codec::encode(&Err::<(), Failed>(Failed::of_time(time)), "the failure of a call")?;
         // The call may still run, and store objects on any cloud.
         let objects = waiting.objects | self.runtime.objects_of(&[None]);
@@ -260,12 +275,16 @@ impl<'r> Waker<'r> {
         let left = waiting.ends_at().saturating_sub(self.runtime.earliest().unwrap_or(now));
         // A run past its deadline ends within a minute.
         let left = if left == 0 { self.runtime.pause(0) } else { left };
+        let left = if waiting.has_racing_child() { left.min(self.runtime.pause(0)) } else { left };
         let announced = row.looked_at.map(|at| now.saturating_sub(at)).filter(|ago| *ago < ANNOUNCED_MS);
         let pause = announced.map_or(left, |ago| left.min(self.runtime.pause(ago.saturating_mul(4))));
         self.timers.set(key, Timer::Wait, now.saturating_add(pause), row.looked_at.unwrap_or(now)).await?;
         // An answer may have come since the row was read, from a client that leaves the rest to a sweep or
         // has crashed.
-        if self.gates.read(waiting).await?.slots.len() > row.slots.len() {
+        let gate = self.gates.read(waiting).await?;
+        if sources::poll(self.runtime, actor, waiting, gate, Poller::Waker).await?.slots.len()
+            > row.slots.len()
+        {
             self.timers.set(key, Timer::Wait, now.saturating_add(self.runtime.pause(0)), now).await?;
         }
         // The end of a long precise wait may now be near enough for an event.

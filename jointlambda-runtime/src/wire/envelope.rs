@@ -11,7 +11,7 @@ pub use crate::{
     definition::CloudSet,
     wire::{
         continuation::{Call, Continuation, Fork, Vars},
-        fan_in::{FanIn, Launch, Limit, Wait, Watch},
+        fan_in::{FanIn, Launch, Limit, Source, Wait, Watch},
         outcome::{Arrived, Ended, Failure},
         stamp::{EventId, Inside, Stamp, Term},
         value::{Place, Stored, Value},
@@ -104,6 +104,12 @@ pub enum Task {
     /// Run the first calls of several branches of a fan-out.
     #[serde(rename = "k")]
     Chunk(Chunk),
+    /// Dispatch the first continuation of a child run, or stop the run if its parent has cancelled it.
+    #[serde(rename = "a")]
+    Attend,
+    /// Dispatch what is committed for a fan-in, with these loop counters.
+    #[serde(rename = "d")]
+    Dispatch(NodeIndex, Vec<u32>),
 }
 
 /// The first calls of several branches of a fan-out, which all arrive in one row.
@@ -292,7 +298,7 @@ impl Envelope {
                 let branch = [path(&self.frames, &frame.turns), vec![frame.index]].concat();
                 Some(RowKey::instance(&of, frame.join, &branch))
             }
-            Task::Relay(_) | Task::Wake(_) => None,
+            Task::Relay(_) | Task::Wake(_) | Task::Attend | Task::Dispatch(..) => None,
         }
     }
 
@@ -305,7 +311,7 @@ impl Envelope {
                 let inside = |index| [&self.frames[..], &[Frame { index, ..frame.clone() }]].concat();
                 calls.iter().map(|(index, call)| (inside(*index), call)).collect()
             }
-            Task::Batch(_) | Task::Relay(_) | Task::Wake(_) => Vec::new(),
+            Task::Batch(_) | Task::Relay(_) | Task::Wake(_) | Task::Attend | Task::Dispatch(..) => Vec::new(),
         }
     }
 
@@ -315,7 +321,7 @@ impl Envelope {
             Task::Relay(Relay { frame, .. }) | Task::Chunk(Chunk { frame, .. }) => Some(frame),
             Task::Call(_) => None,
             // A batch is also for other runs.
-            Task::Batch(_) | Task::Wake(_) => return None,
+            Task::Batch(_) | Task::Wake(_) | Task::Attend | Task::Dispatch(..) => return None,
         };
         let rank = self.frames.iter().chain(own).fold(0_u64, |around, frame| {
             around.saturating_mul(frame.of.into()).saturating_add(frame.index.into())

@@ -53,12 +53,12 @@ pub struct Wait {
     /// How long the fan-in waits for a call, in milliseconds. The call's failure names it. 0 for other waits.
     pub lasts_ms: u64,
     /// Set if the answer was ever borrowed by a `select!`. Then several waits in turn may look for it, so each has a
-    /// row of its own, and copies the answer from the ticket's row.
+    /// row of its own, and copies the answer from the ticket's row. Also set for children and messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<Watch>,
 }
 
-/// How a wait holds an answer that it watches.
+/// What a wait watches: an answer that it holds, or another source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Watch {
     /// Another wait may follow.
@@ -67,6 +67,44 @@ pub enum Watch {
     /// This is the last wait for it.
     #[serde(rename = "o")]
     Owned,
+    /// The wait has no ticket.
+    #[serde(rename = "s")]
+    Source(Source),
+}
+
+/// Where a wait reads its outcome. It is the same in all branches of a fan-out, so that their summary stays short.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Source {
+    /// The end of a child run.
+    #[serde(rename = "c")]
+    Child {
+        /// Whether its failure is a value.
+        is_caught: bool,
+        /// Which of its runs counts: the one after this many redrives.
+        redrives: u8,
+    },
+    /// The start of a detached run.
+    #[serde(rename = "d")]
+    Detached,
+    /// A message.
+    #[serde(rename = "m")]
+    Message {
+        /// The index of the topic in the workflow.
+        topic: u16,
+        /// How many of its messages the run has read.
+        position: u32,
+        /// How many waits for the topic came before this one.
+        number: u32,
+        /// Whether to close the topic if no message is there.
+        closes: bool,
+    },
+}
+
+impl Wait {
+    /// Where the wait reads its outcome, if that does not arrive by itself.
+    pub(crate) fn source(&self) -> Option<Source> {
+        if let Some(Watch::Source(source)) = self.watch { Some(source) } else { None }
+    }
 }
 
 /// The limit on how many branches of a fan-out are in flight at once. A branch that calls nothing is never

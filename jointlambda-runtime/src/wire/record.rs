@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    id::{DeploymentId, Digest, RunId},
+    definition::NodeIndex,
+    id::{DeploymentId, Digest, Incarnation, RunId},
     time::Timestamp,
     wire::{
         envelope::{CloudSet, Term, Value},
@@ -34,6 +35,49 @@ pub(crate) struct RunRecord {
     pub(crate) first: Value,
     /// The content of `first` without its values, if `first` is stored elsewhere.
     pub(crate) summary: Option<Summary>,
+    /// Left out when empty, because earlier releases cannot read it.
+    #[serde(default, skip_serializing_if = "Links::is_empty")]
+    pub(crate) links: Links,
+}
+
+/// How a run is connected to others.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Links {
+    pub(crate) parent: Option<Box<Parent>>,
+    pub(crate) topics: Vec<TopicRecord>,
+}
+
+/// The wait for a child run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Parent {
+    pub(crate) workflow: String,
+    pub(crate) key: String,
+    /// The run that started the child. It may have been redriven since.
+    pub(crate) run: RunId,
+    pub(crate) started_at: Timestamp,
+    pub(crate) node: NodeIndex,
+    pub(crate) path: Vec<u32>,
+    /// How many ancestors the child has.
+    pub(crate) depth: u32,
+    /// The product of the branches and iterations around the child, in all of them.
+    pub(crate) calls: u64,
+    /// The first of them, and its start. The child's spans belong to its trace.
+    pub(crate) root: (Incarnation, Timestamp),
+}
+
+/// A topic that a run reads. A client of any version can check its message against this.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TopicRecord {
+    pub(crate) name: String,
+    pub(crate) shape: u32,
+    /// How many messages it takes.
+    pub(crate) capacity: u32,
+}
+
+impl Links {
+    fn is_empty(&self) -> bool {
+        self.parent.is_none() && self.topics.is_empty()
+    }
 }
 
 /// The link from a run to the run that continues it.

@@ -42,7 +42,17 @@ pub fn migrate_body(workflow: Option<&str>, run: &RunId, body: &[u8]) -> Result<
     let is_redriven = workflow.is_some_and(|workflow| RunId::derive(workflow, &key) != *run);
     let term = Term { started_at, deadline, origin: is_redriven.then(|| Incarnation::of(run, started_at)) };
     let (deployment, first) = (DeploymentId::UNNUMBERED, Value::Inline(Bytes::new()));
-    let record = RunRecord { deployment, key, input, term, kept_until, objects, first, summary: None };
+    let record = RunRecord {
+        links: Default::default(),
+        deployment,
+        key,
+        input,
+        term,
+        kept_until,
+        objects,
+        first,
+        summary: None,
+    };
     Ok((codec::pack_row(&record), started_at))
 }
 

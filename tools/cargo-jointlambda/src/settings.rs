@@ -3,6 +3,7 @@
 //!
 //! An existing file belongs to the user. The tool reads it, and only appends what is missing.
 
+mod children;
 mod moved_from;
 
 use std::{collections::BTreeMap, fs, io, path::Path};
@@ -47,6 +48,8 @@ pub(crate) struct Settings {
     telemetry: Telemetry,
     /// The workflow that these settings are for, if the program has several.
     workflow: Option<String>,
+    /// What the settings say about its descendants, as compact JSON.
+    children: Option<String>,
 }
 
 impl Settings {
@@ -112,6 +115,7 @@ impl Settings {
         let clouds = declared.iter().map(|def| def.name.to_owned()).zip(clouds).collect();
         let fuses = fusion.unwrap_or(true);
         Ok(Settings {
+            children: children::settings(&text, &described.descendants)?,
             text,
             sections,
             clouds,
@@ -204,6 +208,7 @@ impl Settings {
             .chain(traces)
             .chain(errors)
             .chain(logs)
+            .chain(self.children.as_deref().map(|json| ("CHILDREN", json)))
             .chain(self.workflow.as_deref().map(|name| ("WORKFLOW", name)))
     }
 

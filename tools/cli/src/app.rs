@@ -44,10 +44,18 @@ impl AppProgram {
         crate::main(|| self.dispatch())
     }
 
-    fn dispatch(self) -> Result<ExitCode, Trouble> {
-        let app =
-            AnyApp { name: Some(self.name), workflows: self.all.iter().map(|cli| cli.workflow).collect() };
+    fn dispatch(mut self) -> Result<ExitCode, Trouble> {
+        let app = AnyApp::new(Some(self.name), self.all.iter().map(|cli| cli.workflow).collect());
         app.check().map_err(|conflict| Trouble::new(conflict.what).hint(conflict.hint))?;
+        for cli in &mut self.all {
+            let name = cli.definition().name;
+            cli.ancestors = app
+                .workflows
+                .iter()
+                .copied()
+                .filter(|one| one.family().iter().skip(1).any(|child| child.definition.name == name))
+                .collect();
+        }
         crate::with_arguments(self.command()?, self.version, self.all[0].definition(), |verb, matches| {
             let (named, matches) = match matches.subcommand() {
                 Some((workflow, matches)) => (Some(workflow), matches),

@@ -1,11 +1,13 @@
 //! The output of commands with `--json`: objects of one format, which `schema.json` in this crate describes.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::{exit::Trouble, report::Ended};
 use jointlambda_runtime::{
-    InstanceReport, UnseenCloud,
+    ChildReport, InstanceReport, ParentRun, UnseenCloud,
     backend::Timestamp,
     client::{RunReport, RunSummary, Status},
     envelope::Failure,
@@ -93,6 +95,14 @@ pub(super) struct Instances<'r> {
     unseen: &'r [UnseenCloud],
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_of_another_version: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parent: Option<&'r ParentRun>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    children: Vec<Document<'r, Instances<'r>>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    shown: &'r BTreeMap<String, serde_json::Value>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    unread: &'r BTreeMap<String, u32>,
 }
 
 impl<'r> Instances<'r> {
@@ -104,6 +114,13 @@ impl<'r> Instances<'r> {
             Some(ended) => run.ended(ended)?,
             None => run,
         };
+        let children = report.children.iter().map(|ChildReport { workflow, run, .. }| {
+            Instances::of(&RunId::derive(workflow, &run.key), run, None).map(|body| Document {
+                version: VERSION,
+                workflow,
+                body,
+            })
+        });
         Ok(Instances {
             run,
             deadline,
@@ -113,6 +130,10 @@ impl<'r> Instances<'r> {
             truncated,
             unseen: &report.unseen,
             is_of_another_version: report.is_of_another_version,
+            parent: report.parent.as_ref(),
+            children: children.collect::<Result<_, _>>()?,
+            shown: &report.shown,
+            unread: &report.unread,
         })
     }
 }

@@ -29,11 +29,13 @@ mod report;
 mod run;
 #[cfg(test)]
 mod samples;
+mod send;
 pub mod show;
 mod signal;
 mod spans;
 mod summary;
 mod trace;
+mod tree;
 #[cfg(feature = "ui")]
 mod ui;
 mod usage;
@@ -82,6 +84,8 @@ struct Cli {
     workflow: AnyWorkflow,
     /// The name of its application, if the program has one.
     app: Option<&'static str>,
+    /// The workflows of the application that start this one. On embedded clouds, those runs are in their stores.
+    ancestors: Vec<AnyWorkflow>,
     #[cfg_attr(not(feature = "deployed"), expect(dead_code, reason = "there are none"))]
     platforms: Platforms,
     #[cfg(feature = "deployed")]
@@ -141,6 +145,7 @@ impl Cli {
             "logs" => logs::logs(&args::parse(matches)?, &self),
 
             "signal" => signal::signal(&args::parse::<SignalArgs>(matches)?, &self),
+            "send" => send::send(&args::parse(matches)?, &self),
             "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, &self),
             "resume" => {
                 let args = args::parse::<ResumeArgs>(matches)?.into();

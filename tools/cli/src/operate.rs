@@ -14,9 +14,11 @@ use super::{
     print,
     report::Ended,
     run::runtime,
+    send,
     show::{Layout, Shown},
     signal,
     summary::aligned,
+    tree,
 };
 use jointlambda_runtime::{
     InstanceReport, InstanceState,
@@ -31,13 +33,16 @@ const LAST_MS: Timestamp = 253_402_300_799_999;
 /// Prints the state of a run.
 pub(super) fn status(args: &StatusArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let told = Told::by(&args.run, cli, async |client, run| client.report_any_version(run).await)?;
-    let waits = signal::waits(cli, &told.report, &args.run.at).unwrap_or_default();
+    let waits = signal::waits(cli, &told.report, &args.run.at).unwrap_or_default()
+        + &send::waits(cli, &told.report, &args.run.at).unwrap_or_default();
     let text = if args.json {
         told.json(cli.definition().name)?
     } else if told.report.is_of_another_version {
         other_version(&told)
     } else {
-        format!("{}\ntrace id {}\n{waits}", table(&told.report, told.error()), told.report.trace_id)
+        let parent =
+            told.report.parent.as_ref().map(|parent| format!("a child of {parent}\n")).unwrap_or_default();
+        format!("{}\n{parent}trace id {}\n{waits}", table(&told.report, told.error()), told.report.trace_id)
     };
     print(&text)?;
     Ok(ExitCode::SUCCESS)
@@ -212,7 +217,7 @@ const MAX_LINES: usize = 100;
 
 /// A line for the run, and one for each instance. Times are relative to the start.
 pub(super) fn table(report: &RunReport, error: Option<&str>) -> String {
-    let (mut text, after) = (headline(report, error), after(report));
+    let (mut text, after) = (headline(report, error) + &tree::state(report), after(report));
     let is_wide = report.instances.len() > MAX_LINES;
     let is_done = |one: &InstanceReport| one.state.is_done();
     let shown = report.instances.iter().filter(|one| !is_wide || !is_done(one)).take(MAX_LINES);
@@ -240,7 +245,7 @@ pub(super) fn table(report: &RunReport, error: Option<&str>) -> String {
             figures::count(report.instances.len() as u64)
         ));
     }
-    text
+    text + &tree::children(report, |child| table(&child.run, None))
 }
 
 /// Notable facts about how a call got its outcome.

@@ -20,6 +20,7 @@ use jointlambda_runtime::{
     client::{Client, RunError},
     error::Fault,
     runtime::Options,
+    untyped::AnyWorkflow,
 };
 
 /// Where the run is that a command is about.
@@ -56,6 +57,16 @@ impl Place {
             Place::Elsewhere(client) => client,
         }
     }
+
+    /// The same store for the workflow of a command, which may be a descendant of the store's own.
+    fn of(self, cli: &Cli) -> Self {
+        match self {
+            Place::Embedded(clouds) => Place::Embedded(Box::new(clouds.for_workflow(cli.definition().name))),
+            Place::Elsewhere(client) => {
+                Place::Elsewhere(Box::new(client.for_workflow(cli.definition().name)))
+            }
+        }
+    }
 }
 
 /// How often to try a store that changes hands between short commands.
@@ -69,10 +80,14 @@ impl At {
         to: Use,
         ask: impl AsyncFn(&Client) -> Result<T, RunError>,
     ) -> Result<Result<T, RunError>, Trouble> {
-        let mut tries = 1;
+        let (mut tries, mut owners) = (1, self.owners(cli));
         loop {
-            let place = self.open(cli, to).await?;
+            let place = self.open(cli, owners[0], to).await?.of(cli);
             let answer = ask(place.client()).await;
+            if matches!(answer, Err(RunError::NoSuchRun(_))) && owners.len() > 1 {
+                owners.remove(0);
+                continue;
+            }
             let has_gone = matches!(&answer, Err(RunError::Fault(Fault::Store(StoreError::Unavailable(_)))));
             if !(has_gone && self.store.is_some() && tries < TRIES) {
                 return Ok(answer);
@@ -81,25 +96,35 @@ impl At {
         }
     }
 
-    async fn open(&self, cli: &Cli, to: Use) -> Result<Place, Trouble> {
+    /// The workflows whose stores may have runs of this one: at least one.
+    pub(super) fn owners(&self, cli: &Cli) -> Vec<AnyWorkflow> {
+        let exists = |owner: &AnyWorkflow| {
+            self.store.as_ref().is_some_and(|store| check_existing(&folder_of(cli, *owner, store)).is_ok())
+        };
+        let ancestors: Vec<_> = cli.ancestors.iter().copied().filter(exists).collect();
+        let own = (ancestors.is_empty() || exists(&cli.workflow)).then_some(cli.workflow);
+        own.into_iter().chain(ancestors).collect()
+    }
+
+    async fn open(&self, cli: &Cli, owner: AnyWorkflow, to: Use) -> Result<Place, Trouble> {
         #[cfg(feature = "deployed")]
         if let Some(client) = self.deployed.client(cli, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
-        let store = store_of(cli, self.store.as_deref().unwrap_or(Path::new(".")));
+        let store = folder_of(cli, owner, self.store.as_deref().unwrap_or(Path::new(".")));
         check_existing(&store)?;
-        let mut opened = open_store(cli, Storage::Disk(store.clone()));
+        let mut opened = open_store(owner, Storage::Disk(store.clone()));
         #[cfg(unix)]
         for _ in 0..TRIES {
             let Err(OpenError::InUse { .. }) = &opened else { break };
-            match of_another_process(cli, &store).await? {
+            match of_another_process(owner, &store).await? {
                 Some(place) => return Ok(place),
                 // The process may have ended just now.
-                None => opened = open_store(cli, Storage::Disk(store.clone())),
+                None => opened = open_store(owner, Storage::Disk(store.clone())),
             }
         }
         if let (Err(OpenError::ReadOnly { .. }), Use::Look) = (&opened, to) {
-            opened = open_store(cli, Storage::CopyOf(store));
+            opened = open_store(owner, Storage::CopyOf(store));
         }
         opened.map(|clouds| Place::Embedded(Box::new(clouds))).map_err(|error| refused(&error))
     }
@@ -108,23 +133,24 @@ impl At {
     /// store, or asks the process that has it open.
     #[cfg(feature = "ui")]
     pub(super) async fn open_to_look(&self, cli: &Cli) -> Result<Place, Trouble> {
+        let owner = self.owners(cli)[0];
         #[cfg(feature = "deployed")]
         if let Some(client) = self.deployed.client(cli, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
-        let store = store_of(cli, self.store.as_deref().unwrap_or(Path::new(".")));
+        let store = folder_of(cli, owner, self.store.as_deref().unwrap_or(Path::new(".")));
         check_existing(&store)?;
         let mut tries = 1;
         loop {
-            let opened = open_store(cli, Storage::CopyOf(store.clone()));
+            let opened = open_store(owner, Storage::CopyOf(store.clone()));
             let is_in_use = matches!(opened, Err(OpenError::InUse { .. }));
             #[cfg(unix)]
-            if is_in_use && let Some(place) = of_another_process(cli, &store).await? {
-                return Ok(place);
+            if is_in_use && let Some(place) = of_another_process(owner, &store).await? {
+                return Ok(place.of(cli));
             }
             if !is_in_use || tries == TRIES {
                 return opened
-                    .map(|clouds| Place::Embedded(Box::new(clouds)))
+                    .map(|clouds| Place::Embedded(Box::new(clouds)).of(cli))
                     .map_err(|error| refused(&error));
             }
             tries += 1;
@@ -139,7 +165,9 @@ impl At {
 
     /// Whether a workflow may have runs here.
     pub(super) fn has_runs(&self, cli: &Cli) -> bool {
-        self.store.as_ref().is_none_or(|store| check_existing(&store_of(cli, store)).is_ok())
+        self.store
+            .as_ref()
+            .is_none_or(|store| check_existing(&folder_of(cli, self.owners(cli)[0], store)).is_ok())
     }
 
     /// The flags that name the same place in a command. `None` for clouds in memory.
@@ -178,32 +206,36 @@ impl At {
 /// The store of a workflow in the directory of `--store`. In an application each workflow has a folder there,
 /// unless it had the whole directory before it joined.
 pub(super) fn store_of(cli: &Cli, directory: &Path) -> PathBuf {
+    folder_of(cli, cli.workflow, directory)
+}
+
+pub(super) fn folder_of(cli: &Cli, owner: AnyWorkflow, directory: &Path) -> PathBuf {
     let is_own = || {
         directory.join(STORE_FILE).is_file()
             && !matches!(
-                open_store(cli, Storage::CopyOf(directory.to_owned())),
+                open_store(owner, Storage::CopyOf(directory.to_owned())),
                 Err(OpenError::OtherOwner { .. })
             )
     };
-    let folder = directory.join(cli.definition().name);
+    let folder = directory.join(owner.definition.name);
     if cli.app.is_some() && (folder.exists() || !is_own()) { folder } else { directory.to_owned() }
 }
 
-fn config(cli: &Cli, storage: Storage) -> Config {
-    Config { storage, ..config_of(cli.definition()) }
+fn config(owner: AnyWorkflow, storage: Storage) -> Config {
+    Config { storage, ..config_of(owner.definition) }
 }
 
-fn open_store(cli: &Cli, storage: Storage) -> Result<Embedded, OpenError> {
-    Embedded::of(cli.workflow, config(cli, storage), Options::default())
+fn open_store(owner: AnyWorkflow, storage: Storage) -> Result<Embedded, OpenError> {
+    Embedded::of(owner, config(owner, storage), Options::default())
 }
 
 /// A store that another process has open. `None` if no process answers.
 #[cfg(unix)]
-async fn of_another_process(cli: &Cli, store: &Path) -> Result<Option<Place>, Trouble> {
-    match jointlambda_local::backends_in_use(&config(cli, Storage::Disk(store.to_owned()))).await {
+async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<Place>, Trouble> {
+    match jointlambda_local::backends_in_use(&config(owner, Storage::Disk(store.to_owned()))).await {
         Ok(backends) => {
-            let old = tables_beside(cli.definition(), &backends);
-            let client = Client::of(cli.workflow, backends, Options::default()).moved_from(old);
+            let old = tables_beside(owner.definition, &backends);
+            let client = Client::of(owner, backends, Options::default()).moved_from(old);
             Ok(Some(Place::Elsewhere(Box::new(client))))
         }
         Err(OpenError::InUse { .. }) => Ok(None),
@@ -319,7 +351,7 @@ pub(super) mod deployed {
         /// The deployment that the settings describe, and the path of their file.
         pub(crate) fn read(&self, cli: &Cli) -> Result<(deployment::Deployed, PathBuf), Trouble> {
             let (path, text) = self.file()?;
-            let deployed = deployment::Deployed::by_settings(&text, cli.definition());
+            let deployed = deployment::Deployed::by_settings(&text, cli.workflow);
             Ok((deployed.map_err(|error| Trouble::of_settings(&error, &path))?, path))
         }
 

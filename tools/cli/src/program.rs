@@ -27,6 +27,7 @@ impl<W: Workflow> Program<W> {
             workflow: AnyWorkflow::of::<W>(),
             platforms,
             app: None,
+            ancestors: Vec::new(),
             #[cfg(feature = "deployed")]
             workers: None,
             version: None,

@@ -19,7 +19,7 @@ use super::{
     doctor,
     exit::{ERR_VALUE, FAILED, Trouble, one_line, say},
     interrupt, page,
-    place::{At, store_of},
+    place::{At, folder_of},
     print,
     progress::{AboveBars, Live, Progress},
     report::{self, Ended, Report, cancelled},
@@ -37,7 +37,7 @@ use jointlambda_runtime::{
     current::functions_left,
     definition::Definition,
     id::RunId,
-    untyped::AnyInput,
+    untyped::{AnyInput, AnyWorkflow},
 };
 
 /// The least number of threads for functions and clouds.
@@ -122,19 +122,34 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Trouble> {
 const TRIES: u32 = 10;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Opens the workflow on embedded clouds, in memory or in a directory.
-async fn open(args: &RunArgs, cli: &Cli) -> Result<Embedded, Trouble> {
+/// Opens the store that has a run. That is the store of an ancestor, if one has started the run.
+async fn open_with(key: &str, args: &RunArgs, cli: &Cli, store: &Path) -> Result<Embedded, Trouble> {
+    let mut owners = place_of(args).owners(cli);
+    loop {
+        check_existing(&folder_of(cli, owners[0], store))?;
+        let clouds = open(args, cli, owners.remove(0)).await?.for_workflow(cli.definition().name);
+        if owners.is_empty() || before(clouds.client(), key).await? != Before::Nothing {
+            return Ok(clouds);
+        }
+    }
+}
+
+/// Opens a workflow on embedded clouds, in memory or in a directory.
+async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Result<Embedded, Trouble> {
     let mut tries = 1;
     loop {
         let config = Config {
-            storage: args.store.as_ref().map_or(Storage::Memory, |store| Storage::Disk(store_of(cli, store))),
+            storage: args
+                .store
+                .as_ref()
+                .map_or(Storage::Memory, |store| Storage::Disk(folder_of(cli, owner, store))),
             profile: args.latency,
             skips_waits: args.skip_time,
             timeline_spans: MAX_TIMELINE,
             seed: fastrand::u64(..),
-            ..config_of(cli.definition())
+            ..config_of(owner.definition)
         };
-        match Embedded::of(cli.workflow, config, args.times.options()) {
+        match Embedded::of(owner, config, args.times.options()) {
             Err(OpenError::InUse { .. }) if tries < TRIES => tokio::time::sleep(PAUSE).await,
             opened => return opened.map_err(|error| refused(&error)),
         }
@@ -201,10 +216,10 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         return deployed(args, &key, &client, begin, cli).await;
     }
     let is_start = matches!(begin, Begin::Start(_));
-    if let (Some(store), false) = (&args.store, is_start) {
-        check_existing(&store_of(cli, store))?;
-    }
-    let clouds = open(args, cli).await?;
+    let clouds = match &args.store {
+        Some(store) if !is_start => open_with(&key, args, cli, store).await?,
+        _ => open(args, cli, cli.workflow).await?,
+    };
     warn_of_waits(clouds.client(), definition, &begin);
     let before = match (&args.store, &begin) {
         (Some(_), Begin::Start(_) | Begin::Resume) => before(clouds.client(), &key).await?,
@@ -223,13 +238,22 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     if run.is_ok() && before != Before::Ended {
         match args.skip_time {
             true => say("note: waits take no time, and no signal can arrive"),
-            false => signal::note(cli, &place_of(args)).into_iter().for_each(say),
+            false => signal::note(cli, &place_of(args))
+                .into_iter()
+                .chain(crate::send::note(cli, &key, &place_of(args)))
+                .for_each(say),
         }
     }
     let live = Live::start(progress);
     on_ctrl_c(args, cli, &key, &live, clouds.clouds().before_exit());
     let ended = match run {
-        Ok(run) => clouds.follow_any(&run).await,
+        Ok(run) => {
+            let ended = clouds.follow_any(&run).await;
+            if ended.is_ok() && cli.workflow.children().next().is_some() {
+                crate::tree::follow_detached(&clouds, cli.workflow, &run).await;
+            }
+            ended
+        }
         Err(error) => Err(error),
     };
     // If the store broke, report that: it has caused any other error.
@@ -329,7 +353,10 @@ async fn deployed(
     if let Some(apart) = client.clocks_apart() {
         say(format!("note: {apart}"));
     }
-    signal::note(cli, &place_of(args)).into_iter().for_each(say);
+    signal::note(cli, &place_of(args))
+        .into_iter()
+        .chain(crate::send::note(cli, key, &place_of(args)))
+        .for_each(say);
     let goes_on = if args.deployed.database.is_some() { "resume it" } else { "the run continues, follow it" };
     interrupt::on_interrupt(move || say(format!("interrupted; {goes_on}: {again}")));
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };

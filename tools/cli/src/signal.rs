@@ -74,18 +74,18 @@ fn answer(
 }
 
 /// The JSON of an answer, from the command line or stdin.
-fn read(argument: &str, stdin: impl Read) -> Result<String, Trouble> {
+pub(super) fn read(argument: &str, stdin: impl Read) -> Result<String, Trouble> {
     if argument != "-" {
         return Ok(argument.to_owned());
     }
     let mut bytes = Vec::new();
     let read = stdin.take(MAX_TEXT + 1).read_to_end(&mut bytes);
-    read.map_err(|error| Trouble::new(format!("failed to read the signal from stdin: {error}")))?;
+    read.map_err(|error| Trouble::new(format!("failed to read the value from stdin: {error}")))?;
     if bytes.len() as u64 > MAX_TEXT {
-        return Err(Trouble::new("the signal from stdin is over the limit of 1 MB")
+        return Err(Trouble::new("the value from stdin is over the limit of 1 MB")
             .hint("store large data elsewhere, and send its URL"));
     }
-    String::from_utf8(bytes).map_err(|_| Trouble::new("the signal from stdin is not UTF-8 text"))
+    String::from_utf8(bytes).map_err(|_| Trouble::new("the value from stdin is not UTF-8 text"))
 }
 
 /// The output with `--json`.

@@ -52,19 +52,21 @@ impl SpanArgs {
         if self.otlp.is_none() && self.format.is_none() {
             return Ok(None);
         }
-        let traced = operate::of_run(run, cli, Use::Look, async |client, run| client.traced(run).await)?;
+        let traced = operate::of_run(run, cli, Use::Look, async |client, run| client.traced_tree(run).await)?;
         let definition = cli.definition();
         let options = self.options();
-        let all: Vec<_> = traced.iter().flat_map(|run| spans(definition, run, &options)).collect();
-        if traced.iter().any(|run| !run.is_whole) {
+        let each: Vec<_> = traced.iter().map(|(of, run)| (*of, spans(of, run, &options))).collect();
+        let all: Vec<_> = each
+            .iter()
+            .flat_map(|(of, spans)| spans.iter().map(|span| on_clouds_of(definition, of, span)))
+            .collect();
+        if traced.iter().any(|(_, run)| !run.is_whole) {
             say("warning: the trace is incomplete: the run has too many calls, or a cloud does not respond");
         }
         match &self.otlp {
-            Some(url) => send(url, definition, &all)?,
+            Some(url) => send(url, lines(&each)?, &all)?,
             None if self.format == Some(Format::Chrome) => print(&(chrome(definition, &all) + "\n"))?,
-            None => {
-                print(&lines(definition, &all)?.iter().map(|line| format!("{line}\n")).collect::<String>())?
-            }
+            None => print(&lines(&each)?.iter().map(|line| format!("{line}\n")).collect::<String>())?,
         }
         Ok(Some(ExitCode::SUCCESS))
     }
@@ -77,15 +79,28 @@ impl SpanArgs {
     }
 }
 
-fn lines(definition: &Definition, spans: &[Span]) -> Result<Vec<String>, Trouble> {
-    requests(definition, spans).map_err(|error| Trouble::of(&error))
+/// The requests for a collector. The spans of one workflow share them.
+fn lines(runs: &[(&Definition, Vec<Span>)]) -> Result<Vec<String>, Trouble> {
+    let mut lines = Vec::new();
+    for same in runs.chunk_by(|(one, _), (other, _)| one.name == other.name) {
+        let spans: Vec<_> = same.iter().flat_map(|(_, spans)| spans).cloned().collect();
+        lines.extend(requests(same[0].0, &spans).map_err(|error| Trouble::of(&error))?);
+    }
+    Ok(lines)
+}
+
+/// A span of a descendant, with the index that its cloud has in the `root` workflow.
+fn on_clouds_of(root: &Definition, own: &Definition, span: &Span) -> Span {
+    let (mut span, name) = (span.clone(), span.cloud.map(|cloud| own.clouds[usize::from(cloud)].name));
+    span.cloud = root.clouds.iter().position(|cloud| Some(cloud.name) == name).map(Into::into);
+    span
 }
 
 /// Sends spans to a collector, and prints where to find the trace.
-fn send(url: &str, definition: &Definition, spans: &[Span]) -> Result<(), Trouble> {
+fn send(url: &str, lines: Vec<String>, spans: &[Span]) -> Result<(), Trouble> {
     let url = address(url);
     let collector = Collector::at(&url, headers(&env::var(HEADERS).unwrap_or_default()))?;
-    for line in lines(definition, spans)? {
+    for line in lines {
         let (status, said) = collector.post(line)?;
         if !status.is_success() {
             let said = said.trim();

@@ -88,6 +88,8 @@ fn node_cells(definition: &Definition, node: &NodeDef) -> Vec<String> {
                 (Some(WaitKind::Time), _) => format!("waits for a time, with a row on {home}"),
                 (Some(WaitKind::PreciseTime), _) => format!("waits for a precise time, with a row on {home}"),
                 (Some(WaitKind::Answers), _) => format!("waits for signals, with a row on {home}"),
+                (Some(WaitKind::Child), _) => format!("starts a child run, with a row on {home}"),
+                (Some(WaitKind::Message), _) => format!("waits for a message, with a row on {home}"),
                 (Some(WaitKind::Call), _) => format!("waits for a call and a time, with a row on {home}"),
                 (None, None) => format!("fan-in of {branches} on {home}"),
                 (None, Some(first)) => {

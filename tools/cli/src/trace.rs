@@ -18,6 +18,7 @@ use jointlambda_runtime::{
     backend::Timestamp,
     client::RunReport,
     definition::{CloudIndex, Definition, NodeDef},
+    untyped::AnyWorkflow,
 };
 
 /// Up to this many calls have one line each. Beyond that, each function has one line.
@@ -38,9 +39,17 @@ pub(super) fn trace(args: &TraceArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     }
     print(&match args.json {
         true => told.json(cli.definition().name)?,
-        false => text(&told.report, told.error(), cli.definition(), Canvas::of_stdout(), list::now()),
+        false => with_children(&told.report, told.error(), cli.workflow),
     })?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn with_children(report: &RunReport, error: Option<&str>, workflow: AnyWorkflow) -> String {
+    let children = crate::tree::children(report, |child| {
+        let own = workflow.children().find(|own| own.definition.name == child.workflow);
+        own.map(|own| with_children(&child.run, None, own)).unwrap_or_default()
+    });
+    text(report, error, workflow.definition, Canvas::of_stdout(), list::now()) + &children
 }
 
 /// A call and its time: from its dispatch to its commit, or until now.

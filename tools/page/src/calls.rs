@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    fn of(state: &InstanceState) -> Self {
+    pub(crate) fn of(state: &InstanceState) -> Self {
         match state {
             InstanceState::Committed { is_err: true, .. } => State::Err,
             InstanceState::Committed { .. } => State::Done,

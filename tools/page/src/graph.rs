@@ -134,7 +134,8 @@ impl Drawing<'_, '_> {
         let summary = self.calls.summary(index);
         let state = summary.worst().map_or("idle", State::class);
         let icon = match self.definition.wait_of(index) {
-            Some(WaitKind::Answers) => "✉",
+            Some(WaitKind::Answers | WaitKind::Message) => "✉",
+            Some(WaitKind::Child) => "↳",
             _ => "◷",
         };
         html! {

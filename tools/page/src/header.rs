@@ -32,6 +32,9 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
             }
             dl.facts {
                 div { dt { "workflow" } dd { (run.definition.name) } }
+                @if let Some(parent) = &report.parent {
+                    div { dt { "child of" } dd dir="auto" { (parent.workflow) " " (parent.key) } }
+                }
                 div { dt { "started" } dd { (time(calls.from)) } }
                 div { dt { @if has_ended { "took" } @else { "runs for" } } dd { (figures::duration(took)) } }
                 @if !has_ended { div { dt { "deadline" } dd { (time(report.deadline)) } } }

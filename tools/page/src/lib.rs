@@ -13,6 +13,7 @@ mod header;
 mod source;
 mod still;
 mod timeline;
+mod tree;
 #[cfg(feature = "web")]
 pub mod web;
 
@@ -85,6 +86,7 @@ pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
                 (graph::graph(run.definition, &calls, &source))
             }
             div.main {
+                (tree::cards(run.report))
                 (timeline::timeline(run.definition, &calls))
                 (data::table(run, &calls, &source))
             }

@@ -1,13 +1,14 @@
 //! The calls of a run, and how they are compared with those of the direct call.
 
-use std::{cell::RefCell, collections::BTreeMap, fmt, time::Duration};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
 
 use bytes::Bytes;
-use jointlambda_runtime::{
-    Ticket,
-    definition::{Definition, races::Races},
-    testing::decode_value,
-};
+use jointlambda_runtime::{Ticket, definition::races::Races, testing::decode_value, untyped::AnyWorkflow};
 use rmpv::Value;
 use serde::de::DeserializeOwned;
 
@@ -122,7 +123,7 @@ impl<T: AsRef<str>> PartialEq<T> for Call {
 /// # Errors
 /// The first call that only one of them made, unless it was in a race: a loser may get further in one of them.
 pub(crate) fn compare(
-    workflow: &Definition,
+    workflow: AnyWorkflow,
     differing: &[String],
     direct: &[Call],
     distributed: &[Call],
@@ -135,11 +136,12 @@ pub(crate) fn compare(
     let mut unmatched = BTreeMap::<_, usize>::new();
     direct.iter().for_each(|call| *unmatched.entry((call.function, text(call))).or_default() += 1);
     let both = || format!("direct call: {direct:?}\ndistributed: {distributed:?}");
+    let stopped = of_racing_children(workflow);
     let (racing, alone): (Vec<_>, Vec<_>) = distributed.iter().partition(|call| call.is_racing);
     for call in alone.into_iter().chain(racing) {
         match unmatched.get_mut(&(call.function, text(call))) {
             Some(left @ 1..) => *left -= 1,
-            _ if call.is_racing => {}
+            _ if call.is_racing || stopped.contains(call.function) => {}
             _ => {
                 return Err(format!(
                     "the distributed run called `{call}`, and the direct call did not\n{}",
@@ -148,10 +150,14 @@ pub(crate) fn compare(
             }
         }
     }
-    let races = Races::of(workflow);
     let may_race = |name: &str| {
-        let calls = |node| workflow.function_of(node).is_some_and(|function| function.name == name);
-        workflow.nodes.iter().enumerate().any(|(at, node)| calls(node) && races.contain(at.into()))
+        stopped.contains(name)
+            || workflow.family().iter().any(|&AnyWorkflow { definition, .. }| {
+                let (races, calls) = (Races::of(definition), |node| {
+                    definition.function_of(node).is_some_and(|function| function.name == name)
+                });
+                definition.nodes.iter().enumerate().any(|(at, node)| calls(node) && races.contain(at.into()))
+            })
     };
     match unmatched.iter().find(|((function, _), left)| **left > 0 && !has_failed && !may_race(function)) {
         Some(((_, call), _)) => {
@@ -159,4 +165,14 @@ pub(crate) fn compare(
         }
         None => Ok(()),
     }
+}
+
+/// The functions of the children that are branches of races.
+fn of_racing_children(workflow: AnyWorkflow) -> BTreeSet<&'static str> {
+    let racing = workflow.family().into_iter().flat_map(|parent| {
+        let races = Races::of(parent.definition);
+        parent.child_nodes().zip(parent.children()).filter(move |(node, _)| races.contain(*node))
+    });
+    let functions = racing.flat_map(|(_, child)| child.family()).flat_map(|child| child.definition.functions);
+    functions.map(|function| function.name).collect()
 }

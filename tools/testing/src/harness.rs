@@ -17,7 +17,8 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use jointlambda_local::{
-    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, embedded::config_of,
+    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile,
+    embedded::{add_children, config_of},
 };
 use jointlambda_runtime::{
     Fusion, Runtime,
@@ -153,7 +154,7 @@ pub fn deploy<W: Workflow>(
 ) {
     for cloud in 0..W::definition().clouds.len() {
         let runtime = Runtime::new::<W>(seen(clouds.backends_from(cloud)), options.clone());
-        clouds.serve(cloud, Arc::new(runtime.on(cloud)));
+        clouds.serve(cloud, runtime.on(cloud).with_children());
     }
 }
 
@@ -184,7 +185,8 @@ struct Driver {
     faults: Arc<Faults>,
     client: Client,
     observer: Client,
-    sweeper: Arc<Runtime>,
+    /// Those of the workflow and of its descendants.
+    sweepers: Vec<Runtime>,
     /// The home table, without faults.
     table: Arc<dyn Table>,
     sweeps: bool,
@@ -269,7 +271,7 @@ impl Harness {
         for cloud in 0..workflow.definition.clouds.len() {
             let runtime =
                 Runtime::of(workflow, parts.backends(cloud, from(cloud)).into(), options.clone()).on(cloud);
-            let handler = faults.handler(parts.handler(Arc::new(runtime)));
+            let handler = faults.handler(parts.handler(runtime.with_children()));
             clouds.serve(cloud, handler.clone());
             handlers.push(handler);
         }
@@ -284,7 +286,7 @@ impl Harness {
             faults: faults.clone(),
             client: starter.clone(),
             observer: observer.clone(),
-            sweeper: sweeper.clone(),
+            sweepers: sweeper.family(),
             table: clouds.backends_from(home).swap_remove(home).table,
             sweeps: parts.sweeps(),
             sweeps_when_idle: parts.sweeps_when_idle(),
@@ -311,6 +313,11 @@ impl<W> Harness<W> {
     /// Sweeps once. The sweeper may crash, because its platform calls it again.
     pub async fn sweep(&self) {
         self.driver.sweep().await;
+    }
+
+    /// Sweeps until no run is open, of the workflow or of its descendants.
+    pub async fn ends_of_all(&self) {
+        self.driver.sweep_as_needed(&[]).await;
     }
 
     /// Waits until all late events have arrived. They must find nothing to do.
@@ -419,7 +426,7 @@ impl Driver {
             if pause > LONGEST_IDLE {
                 self.idle().pauses.push(seen);
             }
-            if check.is_some() || self.faults.client(wake_waits(&self.sweeper)).await == Some(0) {
+            if check.is_some() || self.faults.client(self.wake_waits()).await == Some(0) {
                 let before = self.faults.operations();
                 self.sweep().await;
                 let is_idle =
@@ -431,7 +438,19 @@ impl Driver {
         }
     }
 
+    async fn wake_waits(&self) -> usize {
+        let mut woken = 0;
+        for sweeper in &self.sweepers {
+            woken += wake_waits(sweeper).await;
+        }
+        woken
+    }
+
+    /// Whether these runs have ended. Without any, whether all have.
     async fn have_ended(&self, runs: &[RunId]) -> bool {
+        if runs.is_empty() {
+            return self.due_in(&[Band::Young, Band::Old]).await.is_none();
+        }
         for run in runs {
             if matches!(self.observer.status(run).await, Ok(Status::Running | Status::Cancelling)) {
                 return false;
@@ -478,8 +497,12 @@ impl Driver {
     async fn due_in(&self, bands: &[Band]) -> Option<Duration> {
         let table = &self.table;
         let mut next = Timestamp::MAX;
-        for &band in bands {
-            let part = IndexPart { deployment: self.sweeper.deployment(), band };
+        for part in self
+            .sweepers
+            .iter()
+            .flat_map(|one| bands.iter().map(|&band| IndexPart { deployment: one.deployment(), band }))
+            .collect::<Vec<_>>()
+        {
             for key in table.due(part, Timestamp::MAX, 1).await.unwrap_or_default() {
                 let row = table.get(&key).await.ok().flatten();
                 next = next.min(row.and_then(|row| row.check_at).unwrap_or(0));
@@ -490,12 +513,16 @@ impl Driver {
 
     fn sweep(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.faults.client(self.sweeper.sweep(SWEPT_AT_ONCE)).await;
+            for sweeper in &self.sweepers {
+                self.faults.client(sweeper.sweep(SWEPT_AT_ONCE)).await;
+            }
         })
     }
 }
 
 /// The clouds of a deployment, before `parts` change them.
 fn config(workflow: AnyWorkflow, parts: &dyn Parts) -> Config {
-    Config { epoch_ms: Some(EPOCH_MS), ..config_of(parts.placed(workflow.definition)) }
+    let mut config = Config { epoch_ms: Some(EPOCH_MS), ..config_of(parts.placed(workflow.definition)) };
+    add_children(workflow, &mut config);
+    config
 }

@@ -51,6 +51,7 @@ pub mod answers;
 mod calls;
 #[doc(hidden)]
 pub mod harness;
+mod messages;
 mod mocks;
 mod purity;
 mod rig;
@@ -58,7 +59,7 @@ mod trial;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use jointlambda_runtime::{Fusion, Travel, client::RunError, machine::Workflow, wait::Span};
+use jointlambda_runtime::{Fusion, Travel, client::RunError, machine::Workflow, topic::Topic, wait::Span};
 use jointlambda_testkit::fault::Schedule;
 
 use answers::Answers;
@@ -113,6 +114,7 @@ pub struct Conditions {
     down: Vec<String>,
     schedule: Schedule,
     answers: Answers,
+    messages: messages::Messages,
     /// The functions whose results or arguments may differ from run to run.
     differing: Vec<String>,
     fusion: Fusion,
@@ -230,6 +232,18 @@ impl Conditions {
         give: impl Fn(Asked) -> Option<(Duration, T)> + Send + Sync + 'static,
     ) -> Self {
         Conditions { answers: self.answers.and_by(give), ..self }
+    }
+
+    /// Sends a message to a topic of the run, `after` its start: a [`Duration`], or a text such as `"2h"`. Messages of one
+    /// time are sent in the order of these calls. One that comes after the end of the run, or after it has closed the
+    /// topic, is dropped. Children get none.
+    ///
+    /// # Panics
+    /// If the message cannot be serialised, or the text is not a duration.
+    #[must_use]
+    pub fn send<T: Travel>(mut self, after: impl Span, topic: &Topic<T>, message: T) -> Self {
+        self.messages.add(after.span(), topic.name(), &message);
+        self
     }
 
     /// Runs the workflow function itself, as ordinary Rust. Time is skipped, and tickets are answered.

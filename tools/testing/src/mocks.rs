@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use jointlambda_runtime::{definition::Definition, testing};
+use jointlambda_runtime::{testing, untyped::AnyWorkflow};
 
 use crate::Conditions;
 
@@ -20,14 +20,16 @@ pub(crate) struct Mocks {
 
 impl Mocks {
     /// Refuses a mock that would never run.
-    pub(crate) fn check(&self, workflow: &Definition) {
+    pub(crate) fn check(&self, family: &[AnyWorkflow]) {
         for name in self.functions.keys() {
-            let is_there =
-                workflow.functions.iter().any(|function| function.name.trim_start_matches("r#") == *name);
+            let is_there = family
+                .iter()
+                .flat_map(|workflow| workflow.definition.functions)
+                .any(|function| function.name.trim_start_matches("r#") == *name);
             assert!(
                 is_there,
                 "`{name}` has a mock, but is no `#[function]` that the workflow `{}` calls",
-                workflow.name
+                family[0].definition.name
             );
         }
     }

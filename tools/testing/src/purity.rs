@@ -13,9 +13,12 @@ use jointlambda_runtime::{
 /// How many different calls are repeated. A wide run has many similar ones.
 const MOST_CALLS: usize = 1_000;
 
+/// A call: its workflow, its function and its arguments.
+type Called = (&'static str, FunctionIndex, Bytes);
+
 /// The calls of `pure` functions on this thread, without duplicates.
 pub(crate) struct PureCalls {
-    calls: Rc<RefCell<BTreeSet<(FunctionIndex, Bytes)>>>,
+    calls: Rc<RefCell<BTreeSet<Called>>>,
     _telling: Subscription,
 }
 
@@ -24,10 +27,10 @@ impl PureCalls {
     pub(crate) fn noted() -> Self {
         let calls = Rc::<RefCell<BTreeSet<_>>>::default();
         let noted = calls.clone();
-        let telling = on_pure_call(move |function, args| {
+        let telling = on_pure_call(move |workflow, function, args| {
             let mut calls = noted.borrow_mut();
             if calls.len() < MOST_CALLS {
-                calls.insert((function, args.clone()));
+                calls.insert((workflow, function, args.clone()));
             }
         });
         PureCalls { calls, _telling: telling }
@@ -38,7 +41,9 @@ impl PureCalls {
     pub(crate) async fn differing(self, workflow: AnyWorkflow) -> BTreeSet<&'static str> {
         let mut differing = BTreeSet::new();
         let calls = self.calls.take();
-        for (function, args) in &calls {
+        let family = workflow.family();
+        for (of, function, args) in &calls {
+            let Some(&workflow) = family.iter().find(|one| one.definition.name == *of) else { continue };
             let name = workflow.definition.functions[usize::from(*function)].name;
             if !differing.contains(name) && !is_repeatable(workflow, *function, args).await {
                 differing.insert(name);

@@ -3,7 +3,7 @@
 use std::{
     any::{Any, TypeId},
     cell::RefCell,
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     ops::ControlFlow,
     rc::Rc,
     sync::{LazyLock, mpsc},
@@ -11,18 +11,20 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
 use jointlambda_runtime::{
     Ticket,
     current::call,
-    definition::Definition,
-    testing::{Mock, Rig, Running, Subscription, use_rig},
+    testing::{Mock, Rig, Running, Subscription, use_rig, with_io},
+    untyped::AnyWorkflow,
 };
 use tokio::{
     runtime::{Builder, Handle, Runtime},
+    task::{JoinHandle, spawn_local},
     time::Instant,
 };
 
-use crate::{Conditions, calls::Call, mocks::Mocks};
+use crate::{Conditions, calls::Call, messages::Messages, mocks::Mocks};
 
 /// Drives the sockets and tasks of functions. It outlives all runs, as the value of an `#[init]` does.
 static IO: LazyLock<Runtime> = LazyLock::new(|| {
@@ -32,8 +34,12 @@ static IO: LazyLock<Runtime> = LazyLock::new(|| {
 
 /// The rig of one run.
 pub(crate) struct Around {
-    workflow: &'static Definition,
+    /// The workflow and its descendants.
+    family: Vec<AnyWorkflow>,
     mocks: Mocks,
+    messages: Messages,
+    /// The detached runs of a direct call, by name, until they are waited for.
+    detached: RefCell<BTreeMap<String, Option<JoinHandle<()>>>>,
     /// The runtime with virtual time, if functions use real I/O.
     clock: Option<Handle>,
     /// When the run began: by the clock of the workflow, if the test sets that, and by virtual time.
@@ -46,13 +52,13 @@ pub(crate) struct Around {
 
 impl Around {
     /// Puts a rig around the functions on this thread, which runs on virtual time.
-    pub(crate) fn functions(
-        conditions: &Conditions,
-        workflow: &'static Definition,
-    ) -> (Rc<Self>, Subscription) {
-        conditions.mocks.check(workflow);
+    pub(crate) fn functions(conditions: &Conditions, workflow: AnyWorkflow) -> (Rc<Self>, Subscription) {
+        let family = workflow.family();
+        conditions.mocks.check(&family);
         let around = Rc::new(Around {
-            workflow,
+            family,
+            messages: conditions.messages.clone(),
+            detached: RefCell::default(),
             mocks: conditions.mocks.clone(),
             clock: conditions.has_real_io.then(Handle::current),
             began: (conditions.start, Instant::now()),
@@ -69,6 +75,14 @@ impl Around {
         self.began.1.elapsed()
     }
 
+    /// Waits for the detached runs of a direct call. One that panics has failed, which its starter never learns.
+    pub(crate) async fn detached_runs(&self) {
+        let next = || self.detached.borrow_mut().values_mut().find_map(Option::take);
+        while let Some(run) = next() {
+            _ = run.await;
+        }
+    }
+
     /// The calls that have begun, in order.
     pub(crate) fn calls(&self) -> Vec<Call> {
         self.calls.take()
@@ -78,7 +92,11 @@ impl Around {
 impl Rig for Around {
     fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Running> {
         let function = function.trim_start_matches("r#");
-        let def = self.workflow.functions.iter().find(|def| def.name.trim_start_matches("r#") == function);
+        let def = self
+            .family
+            .iter()
+            .flat_map(|workflow| workflow.definition.functions)
+            .find(|def| def.name.trim_start_matches("r#") == function);
         let Some(def) = def else { return ControlFlow::Continue(None) };
         let members = if def.batch.is_some() { Call::members(args) } else { vec![args.clone()] };
         for (id, args) in call().ids().iter().cycle().zip(members) {
@@ -108,6 +126,16 @@ impl Rig for Around {
 
     fn runtimes(&self) -> Option<(Handle, Handle)> {
         self.clock.clone().map(|clock| (IO.handle().clone(), clock))
+    }
+
+    fn message(&self, topic: &str, position: usize) -> Option<(Duration, Bytes)> {
+        self.messages
+            .get(topic, position)
+            .map(|(after, message)| (after.saturating_sub(self.elapsed()), message))
+    }
+
+    fn detach(&self, name: String, run: LocalBoxFuture<'static, ()>) {
+        self.detached.borrow_mut().entry(name).or_insert_with(|| Some(spawn_local(with_io(run))));
     }
 
     fn now(&self) -> Option<SystemTime> {

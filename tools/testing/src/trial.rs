@@ -8,6 +8,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use futures_util::future::LocalBoxFuture;
 use jointlambda_local::{Config, Profile, virtual_time};
 use jointlambda_runtime::{
     Fusion, Travel,
@@ -20,6 +21,10 @@ use jointlambda_runtime::{
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
 use jointlambda_testkit::fault::{Action, FunctionsState, Operation, Outages, Schedule, Standing};
+use tokio::{
+    task::LocalSet,
+    time::{Instant, timeout},
+};
 
 use crate::{
     Conditions,
@@ -72,12 +77,31 @@ pub(crate) fn direct<W: Workflow>(conditions: &Conditions, input: W::Input) -> W
     let (output, calls) = on_new_thread(|| {
         virtual_time(0, async {
             let ((around, _rig), _answering) =
-                (Around::functions(conditions, W::definition()), conditions.answers.plain());
-            (with_io(W::plain(input)).await, around.calls())
+                (Around::functions(conditions, AnyWorkflow::of::<W>()), conditions.answers.plain());
+            let tasks = LocalSet::new();
+            let output = tasks.run_until(with_io(W::plain(input))).await;
+            finish_detached(&tasks, &around, AnyWorkflow::of::<W>()).await;
+            (output, around.calls())
         })
     });
     calls::remember(&calls);
     output
+}
+
+fn finish_detached<'a>(
+    tasks: &'a LocalSet,
+    around: &'a Around,
+    workflow: AnyWorkflow,
+) -> LocalBoxFuture<'a, ()> {
+    Box::pin(
+        async move { _ = timeout(longest_detached(workflow), tasks.run_until(around.detached_runs())).await },
+    )
+}
+
+/// How long a test waits for detached runs, which may start others for ever.
+fn longest_detached(workflow: AnyWorkflow) -> Duration {
+    let descendants = workflow.children().flat_map(AnyWorkflow::family);
+    descendants.map(|child| Options::default().deadline_of(child.definition)).max().unwrap_or_default()
 }
 
 /// A workflow and its input without their types, so that the trials are compiled once, and not for each test.
@@ -128,8 +152,12 @@ impl<'c> Trials<'c> {
         }
         let Attempt { ended, happened: already, winners, .. } = first;
         check(ended);
-        let may_be_interrupted =
-            self.workflow.definition.functions.iter().any(|function| function.at_most_once);
+        let may_be_interrupted = self
+            .workflow
+            .family()
+            .iter()
+            .flat_map(|one| one.definition.functions)
+            .any(|function| function.at_most_once);
         let attempt = |fault: &Schedule| {
             let attempt = self.under(&merge_schedules(given, fault)).unwrap_or_else(|why| panic!("{why}"));
             if attempt.winners == winners && !may_be_interrupted {
@@ -156,7 +184,7 @@ impl<'c> Trials<'c> {
             let calls = PureCalls::noted();
             let attempt = virtual_time(0, self.attempt(&self.conditions.schedule));
             let differing = virtual_time(0, async {
-                let _rig = Around::functions(self.conditions, self.workflow.definition);
+                let _rig = Around::functions(self.conditions, self.workflow);
                 calls.differing(self.workflow).await
             });
             (attempt, differing)
@@ -184,13 +212,8 @@ impl<'c> Trials<'c> {
 
     fn compare(&self, attempt: &Attempt<AnyOutput>) {
         let (Some(expected), differing) = (&self.expected, &self.conditions.differing) else { return };
-        let compared = calls::compare(
-            self.workflow.definition,
-            differing,
-            expected,
-            &attempt.calls,
-            attempt.ended.is_err(),
-        );
+        let compared =
+            calls::compare(self.workflow, differing, expected, &attempt.calls, attempt.ended.is_err());
         compared.unwrap_or_else(|why| panic!("{why}"));
     }
 
@@ -201,18 +224,32 @@ impl<'c> Trials<'c> {
     }
 
     async fn attempt(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
-        let (around, _rig) = Around::functions(self.conditions, self.workflow.definition);
+        let (around, _rig) = Around::functions(self.conditions, self.workflow);
         let harness = Harness::of_any(self.workflow, self, schedule, self.options())?;
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
-        let guard = starting.write().await;
+        let (guard, begun) = (starting.write().await, Instant::now());
         let run = harness.start_any("test", &*self.input).await?;
         drop(guard);
-        let ended = harness.any_ends_of(&[run]).await?.remove(0);
+        let (runs, sent) = ([run], self.conditions.messages.send(&harness.client, faults, "test", begun));
+        let ended = tokio::select! {
+            biased;
+            Err(refused) = sent => return Err(refused),
+            ends = harness.any_ends_of(&runs) => ends?.remove(0),
+        };
+        if self.workflow.children().next().is_some() {
+            _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
+        }
         harness.drain_events().await;
         let broken = |why| format!("the run broke a promise of jointlambda's: {why}");
         harness.check().map_err(broken)?;
-        let (mut calls, races) = (around.calls(), Races::of(self.workflow.definition));
+        let mut calls = around.calls();
+        let races: Vec<_> = harness
+            .sweeper
+            .family()
+            .iter()
+            .map(|one| (one.deployment(), Races::of(one.definition())))
+            .collect();
         for call in &mut calls {
             match faults.standing(&call.id, &races) {
                 Standing::Lost => {

@@ -31,6 +31,7 @@ use jointlambda_runtime::{
     backend::{Backend, Delivery, Handler},
     definition::races::Races,
     error::{Fault, GivenUp},
+    id::DeploymentId,
     testing::{self, Hook},
 };
 pub use link::{Link, Processes};
@@ -174,7 +175,7 @@ impl Faults {
     }
 
     /// The state of the branch of the call with this id, when it was first sent.
-    pub fn standing(&self, id: &str, races: &Races) -> Standing {
+    pub fn standing(&self, id: &str, races: &[(DeploymentId, Races)]) -> Standing {
         self.watch.standing(id, races)
     }
 

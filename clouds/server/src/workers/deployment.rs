@@ -70,7 +70,7 @@ impl Deployment {
         settings: &Settings,
     ) -> Result<(Deployed, Option<&String>), SettingsError> {
         Ok(match &settings.source {
-            Source::Toml(text) => (Deployed::by_settings(text, workflow.definition)?, None),
+            Source::Toml(text) => (Deployed::by_settings(text, workflow)?, None),
             Source::Database(address) => {
                 // The settings of clouds are printed and passed on, so they get only the name of the database.
                 let urls: Vec<_> = urls(address).into_iter().filter_map(Url::of).collect();
@@ -93,6 +93,56 @@ impl Deployment {
         let Deployment { own, workflow, mut deployed, .. } = self;
         deployed.clouds = clouds;
         Ok(Deployment::on(own.shards, own.database.address().shard.index, workflow, deployed, settings)?)
+    }
+
+    /// Checks that the descendants of the workflow find the rows that it writes for them.
+    pub(super) async fn share_stage(&self) -> Result<(), StartError> {
+        for descendant in self.runtime.family().iter().skip(1) {
+            let (parent, child) = (self.workflow.definition.name, descendant.definition().name);
+            if !self.own.stage.share_with(&self.names.of_other(child, descendant.deployment())).await? {
+                let what = format!(
+                    "`{parent}` and its child `{child}` store the runs of this stage in different ways"
+                );
+                let hint = "only one of them ran here with the release 54cf1f5: give the child another name";
+                return Err(SettingsError::from(Mistake::new(what, hint)).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds children under the name that their parents know the database by. That differs from their own if a child
+    /// has changed since the database was restored under another name, and its parent has not.
+    pub(super) fn add_renamed_children(
+        all: &mut Vec<Self>,
+        settings: &Settings,
+    ) -> Result<(), SettingsError> {
+        let shard = |one: &Self| one.own.database.address().shard.index;
+        let mut more = Vec::new();
+        for parent in all.iter().filter(|one| shard(one) == 0) {
+            for wanted in parent.runtime.family() {
+                if all.iter().chain(&more).any(|one: &Self| one.runtime.deployment() == wanted.deployment()) {
+                    continue;
+                }
+                for child in all.iter().filter(|one| one.workflow.definition.name == wanted.definition().name)
+                {
+                    let mut deployed = child.deployed.clone();
+                    deployed
+                        .clouds
+                        .iter_mut()
+                        .for_each(|cloud| cloud.table.clone_from(&parent.deployed.clouds[0].table));
+                    let renamed = Deployment::on(
+                        child.own.shards.clone(),
+                        shard(child),
+                        child.workflow,
+                        deployed,
+                        settings,
+                    )?;
+                    more.extend((renamed.runtime.deployment() == wanted.deployment()).then_some(renamed));
+                }
+            }
+        }
+        all.append(&mut more);
+        Ok(())
     }
 
     fn on(

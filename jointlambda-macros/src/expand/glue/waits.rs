@@ -6,7 +6,7 @@ use quote::{quote, quote_spanned};
 use syn::{Expr, spanned::Spanned};
 
 use super::{Context, Glue, ident, ident_at, index, machine, rewrite};
-use crate::lower::{Bound, NodeId, Op, StateId, VarId, VarSet, of_region, slept};
+use crate::lower::{Bound, NodeId, NodeKind, Op, StateId, VarId, VarSet, Wait, of_region, slept};
 
 /// The name of the witness for the wait at a node.
 fn waited(node: NodeId) -> Ident {
@@ -48,6 +48,13 @@ impl Context<'_> {
         let value = rewrite::expr(&self, on);
         // If this is another `sleep` than jointlambda's, the checks in `names` report it.
         let value = match slept(on) {
+            _ if matches!(
+                lowered.nodes[node].kind,
+                NodeKind::Join { wait: Some(Wait::Child | Wait::Message), .. }
+            ) =>
+            {
+                value
+            }
             Some(_) => quote_spanned!(span=> __private::Given(#value).slept()),
             None => quote_spanned!(span=> __private::Given(#value).future()),
         };

@@ -6,14 +6,21 @@ use syn::{Expr, ExprCall, parse_quote, spanned::Spanned};
 use super::{Builder, Dest, binding, drawn::compact};
 use crate::lower::{
     Bound, NodeId, NodeKind, Op, Outcomes, Outline, Over, Region, RegionId, SeqId, StateId, VarId, Wait,
+    children,
     constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep, without_generics},
-    path_ident, unwrapped,
+    path_ident, topics, unwrapped,
 };
 use crate::model::Param;
 
 impl Builder<'_> {
     /// Lowers the operand of an `.await`. Returns an expression for the result.
     pub(super) fn awaited(&mut self, awaited: &Expr) -> Expr {
+        if let Some(child) = children::started(awaited) {
+            return self.child(awaited, &child);
+        }
+        if let Some((cursor, read)) = topics::received(awaited) {
+            return self.message(awaited, cursor, read);
+        }
         match (bounded(awaited), unwrapped(awaited)) {
             (Some((call, bound @ (Bound::AtMost | Bound::Chunks), count)), _) => {
                 self.fan_out(call, Some((bound, count)))
@@ -229,6 +236,9 @@ impl Builder<'_> {
     pub(super) fn suspend(&mut self, node: NodeId, op: impl FnOnce(StateId) -> Op) -> Option<StateId> {
         let resume = self.new_state();
         self.out.nodes[node].resume = resume;
+        if self.region == RegionId::WORKFLOW {
+            self.out.states[resume].shown = self.shown.clone();
+        }
         let is_reachable = self.cursor.is_some();
         self.leave(op(resume));
         is_reachable.then_some(resume)

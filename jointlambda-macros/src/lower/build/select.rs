@@ -17,10 +17,13 @@ use super::{
     subroutines::typed,
 };
 use crate::lower::{
-    NodeKind, Op, Outcomes, Outline, Over,
+    NodeKind, Op, Outcomes, Outline, Over, Wait,
+    children::started,
     constructs::{guarded, lent, selected, slept},
     mentions::Names,
-    path_ident, unwrapped,
+    path_ident,
+    topics::received,
+    unwrapped,
 };
 
 impl Builder<'_> {
@@ -37,9 +40,11 @@ impl Builder<'_> {
                 parse_quote_spanned!(place.span()=> ::jointlambda::private::lend(&mut #place)),
             )
         };
-        let lents: Vec<_> =
-            futures.iter().map(|future| lent(future).map(|place| self.evaluated(&lend(place)))).collect();
-
+        let lents = futures.iter().map(|future| {
+            let request = received(future).map(|(cursor, _)| typed(&parse_quote!(_), self.request(cursor)));
+            request.or(lent(future).map(lend)).map(|wait| self.evaluated(&wait))
+        });
+        let lents: Vec<_> = lents.collect();
         let kind = NodeKind::Join { home: 0, branches: Some(count), first: Some("1".to_owned()), wait: None };
         let node = self.node("select", kind, span);
         let (mut regions, mut branches, mut drawn) = (Vec::new(), Vec::new(), Vec::new());
@@ -50,6 +55,9 @@ impl Builder<'_> {
                 }
                 let value = match unwrapped(lents[at].as_ref().unwrap_or(future)) {
                     Expr::Async(block) => this.body(&block.block, None, future.span()),
+                    request if received(future).is_some() => {
+                        this.wait_for(request, Wait::Message, "message", drawn_wait(future)).1
+                    }
                     other => this.awaited(other),
                 };
                 this.end_of_arm(value, &written.arms[at].pat, (at, count));
@@ -93,7 +101,7 @@ impl Builder<'_> {
         };
         let mut disabled: syn::ExprIf =
             parse_quote!(if !#condition { return ::core::result::Result::Err(()); });
-        if is_call || slept(future).is_some() {
+        if is_call || slept(future).is_some() || started(future).is_some_and(|child| child.catch.is_none()) {
             disabled.then_branch.stmts.insert(0, Stmt::Expr(self.glue(future), Some(Default::default())));
         }
         self.push(Op::Glue(Stmt::Expr(Expr::If(disabled), None)));
@@ -122,9 +130,16 @@ fn handlers(written: &ExprMatch, futures: &[&Expr], winner: &Expr, span: Span) -
         let inner = nested(pat.to_token_stream(), (at, futures.len()));
         let inner = if has_else { quote!(::core::result::Result::Ok(#inner)) } else { inner };
         *pat = parse_quote!((#inner));
-        if let Some(place) = lent(future) {
-            let mut block: syn::ExprBlock =
-                parse_quote_spanned!(place.span()=> { ::jointlambda::private::read(&mut #place); });
+        let consumed: Option<syn::ExprBlock> = match (lent(future), received(future)) {
+            (Some(place), _) => {
+                Some(parse_quote_spanned!(place.span()=> { ::jointlambda::private::read(&mut #place); }))
+            }
+            (_, Some((cursor, _))) => Some(
+                parse_quote_spanned!(cursor.span()=> { ::jointlambda::private::advance(&mut #cursor, true); }),
+            ),
+            (None, None) => None,
+        };
+        if let Some(mut block) = consumed {
             block.block.stmts.push(Stmt::Expr((**body).clone(), None));
             **body = Expr::Block(block);
         }

@@ -1,12 +1,17 @@
-//! Lowers waits for a time, or for answers from outside. The glue evaluates the operand of `.await`, and
+//! Lowers waits for a time, answers, child runs and messages. The glue evaluates the operand of `.await`, and
 //! continues in a state of its own.
 
-use syn::{Expr, spanned::Spanned};
+use syn::{Expr, ExprCall, ExprMethodCall, parse_quote, parse_quote_spanned, spanned::Spanned};
 
-use super::{Builder, drawn::drawn_wait};
+use super::{
+    Builder,
+    drawn::{compact, drawn_wait},
+};
 use crate::lower::{
-    NodeKind, Op, Outcomes, Outline, VarId, Wait,
-    constructs::{TAKING, slept},
+    NodeId, NodeKind, Op, Outcomes, Outline, RegionId, VarId, Wait, Word,
+    children::{Started, node_name},
+    constructs::{TAKING, slept, without_generics},
+    topics::Read,
     unwrapped,
 };
 
@@ -20,15 +25,72 @@ impl Builder<'_> {
             }
             None => Wait::Answers,
         };
+        self.wait_for(on, wait, if wait == Wait::Answers { "answer" } else { "sleep" }, drawn_wait(on)).1
+    }
+
+    /// Lowers `child::<W>(…)` in any of its forms.
+    pub(super) fn child(&mut self, written: &Expr, child: &Started<'_>) -> Expr {
+        let (name, span) = (node_name(child.workflow), child.call.func.span());
+        let drawn = match (child.catch, child.argument) {
+            (_, None) => format!("child {name}"),
+            (Some(_), Some(time)) => format!("child {name} within {}", compact(time)),
+            (None, Some(_)) => format!("start {name}"),
+        };
+        let mut on = written.clone();
+        if let Some(catch) = child.catch {
+            self.out.words.push((Word::Catch, without_generics(catch)));
+            let mut caught: ExprCall = parse_quote_spanned!(span=> ::jointlambda::private::caught());
+            caught.args.push(Expr::Call(child.call.clone()));
+            on = child.argument.into_iter().fold(Expr::Call(caught), within);
+        }
+        let (node, result) = self.wait_for(&on, Wait::Child, &name, drawn);
+        self.out.children.push((node, child.workflow.clone()));
+        result
+    }
+
+    /// Lowers a wait for a message, and moves the cursor after it.
+    pub(super) fn message(&mut self, written: &Expr, cursor: &Expr, read: Read<'_>) -> Expr {
+        let (request, span) = (self.request(cursor), written.span());
+        let on = match read {
+            Read::Next => request,
+            Read::Within(time) => within(request, time),
+            Read::OrClose => parse_quote_spanned!(span=> #request.or_close()),
+        };
+        let (_, message) = self.wait_for(&on, Wait::Message, "message", drawn_wait(written));
+        let has_come: Expr = if matches!(read, Read::Next) {
+            parse_quote!(true)
+        } else {
+            parse_quote!(::core::result::Result::is_ok(&#message))
+        };
+        self.push(Op::Glue(
+            parse_quote_spanned!(span=> ::jointlambda::private::advance(&mut #cursor, #has_come);),
+        ));
+        if !matches!(read, Read::OrClose) {
+            return message;
+        }
+        let option = self.set_aside(parse_quote_spanned!(span=> ::core::result::Result::ok(#message)), None);
+        self.path(option)
+    }
+
+    /// The glue that asks a cursor for its next message.
+    pub(super) fn request(&mut self, cursor: &Expr) -> Expr {
+        if self.region != RegionId::WORKFLOW {
+            self.out.cursors_in_branches.push(cursor.clone());
+        }
+        parse_quote_spanned!(cursor.span()=> ::jointlambda::private::request(&mut #cursor))
+    }
+
+    /// Ends the state with a wait. Returns its node, and an expression for the result.
+    pub(super) fn wait_for(&mut self, on: &Expr, wait: Wait, name: &str, drawn: String) -> (NodeId, Expr) {
         // A wait for a time has no branches. A wait for answers has one for each ticket.
-        let (name, branches) = if wait == Wait::Answers { ("answer", None) } else { ("sleep", Some(0)) };
-        let (span, drawn, taken) = (on.span(), drawn_wait(on), self.taken_by(on));
+        let branches = matches!(wait, Wait::Time | Wait::PreciseTime).then_some(0);
+        let (span, taken) = (on.span(), self.taken_by(on));
         let on = self.value(on);
         let home = self.model.workflow.home();
         let node = self.node(name, NodeKind::Join { home, branches, first: None, wait: Some(wait) }, span);
         self.outline.push(Outline::Wait { node, on: drawn });
         let resume = self.suspend(node, |resume| Op::Wait { node, on, taken, resume });
-        self.fan_in(resume, Outcomes::Waited(node), span)
+        (node, self.fan_in(resume, Outcomes::Waited(node), span))
     }
 
     /// The variable that a wait takes as a whole.
@@ -40,4 +102,12 @@ impl Builder<'_> {
             variable => self.names.of_path(variable),
         }
     }
+}
+
+/// `wait.within(time)`. Parsed macros would not survive being written out and parsed again.
+fn within(wait: Expr, time: &Expr) -> Expr {
+    let mut call: ExprMethodCall = parse_quote_spanned!(time.span()=> wait.within());
+    *call.receiver = wait;
+    call.args.push(time.clone());
+    Expr::MethodCall(call)
 }

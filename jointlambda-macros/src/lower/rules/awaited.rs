@@ -8,6 +8,7 @@ use super::{Checker, jumps::way_out};
 use crate::{
     lower::{
         build::is_field,
+        children,
         constructs::{
             FanOut, Join, MAX_FIRST, bounded, callback_call, is_catch, is_fan_out, is_join, is_sleep,
             is_wait, lent,
@@ -31,6 +32,9 @@ fn waits_for_no_macro(name: &str) -> String {
 impl Checker<'_> {
     /// Checks an expression that is awaited, or that is a branch of `join!`.
     pub(super) fn future(&mut self, base: &mut Expr) {
+        if self.child_or_message(base) {
+            return;
+        }
         match base {
             Expr::Paren(paren) => self.future(&mut paren.expr),
             Expr::Group(group) => self.future(&mut group.expr),
@@ -104,6 +108,9 @@ impl Checker<'_> {
             |arg: &Expr| matches!(unwrapped(arg), Expr::Call(call) if self.function(&call.func).is_some());
         if call.args.len() == 1 && is_call(&call.args[0]) {
             return self.future(&mut call.args[0]);
+        }
+        if call.args.first().and_then(children::started).is_some() {
+            return self.error(&call.func, "`catch` takes a child run that is waited for\nhelp: remove `catch`, or write `catch(child::<…>(input)).await`");
         }
         if let Some(Expr::Call(inner)) = call.args.first()
             && let Some(name) = self.callee(&inner.func).filter(|name| self.model.subroutine(name).is_some())
@@ -183,10 +190,16 @@ impl Checker<'_> {
             );
             return;
         }
+        if name == "child" && !self.model.helpers.contains(&name) {
+            return self.error(
+                &call.func,
+                "`child` needs the type of its workflow\nhelp: write `child::<Workflow>(input).await`",
+            );
+        }
         if self.model.workflow.ident == callee {
             self.error(
                 &call.func,
-                "a workflow does not call itself\nhelp: use `loop`, `while` or `for` around its calls",
+                "a workflow does not call itself\nhelp: use `loop`, `while` or `for` around its calls, or start a child run with `child::<…>(input).await`",
             );
             return;
         }
@@ -195,7 +208,7 @@ impl Checker<'_> {
         let fix = match self.declared() {
             _ if self.model.workflows.contains(&name) && self.model.workflow.ident != name => {
                 format!(
-                    "`{name}` is another workflow: move what both do into an `async fn` without an attribute"
+                    "`{name}` is another workflow: start it with `child::<…>(input).await`, or move what both do into an `async fn` without an attribute"
                 )
             }
             _ if self.model.helpers.contains(&name) => format!("write `#[function]` above `async fn {name}`"),

@@ -5,6 +5,7 @@ use proc_macro2::Ident;
 use crate::{
     diagnostics::Diagnostics,
     lower::{Lowered, Op, Var, VarSet, changes::Changes, mentions::Names},
+    model::Model,
 };
 
 /// What needs liveness: mutable borrows that would travel, and branches that change what is outside.
@@ -39,6 +40,27 @@ pub(in crate::lower) fn check_borrows(lowered: &Lowered, diagnostics: &mut Diagn
                     );
                 }
             }
+        }
+    }
+}
+
+/// Refuses messages that a branch reads, and names in `show(…)` that are no variables.
+pub(in crate::lower) fn check_cursors_and_shown(
+    model: &Model,
+    lowered: &Lowered,
+    diagnostics: &mut Diagnostics,
+) {
+    for cursor in &lowered.cursors_in_branches {
+        diagnostics.error(
+            cursor,
+            "a branch cannot read messages: each branch runs on its own\n\
+             help: read the message before the branches, or write `.next()` by itself as an arm of `select!`",
+        );
+    }
+    for name in &model.workflow.show {
+        if !lowered.shown.iter().any(|&var| lowered.vars[var].is_named(name)) {
+            diagnostics.error(name, format!("`{name}` is neither a parameter nor a variable of the workflow function's outermost block\n\
+                     help: declare it there, with `let mut {name} = …;`"));
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::lower::{
     build::{is_field, may_fail},
     constructs::{guarded, lent, selected},
     path_ident,
+    topics::{Read, received},
 };
 
 /// Parses the arms of a `select!` into the form that [`selected`] describes.
@@ -84,15 +85,25 @@ impl Checker<'_> {
                 self.error(args, "the arguments of an arm are evaluated before the `select!` begins, so they cannot have a call in them\n\
                  help: call before the `select!`, in a `let`");
             }
+            (None, future) if matches!(received(future), Some((_, Read::Within(_) | Read::OrClose))) => {
+                self.error(future, "an arm of `select!` waits for a message with `.next()` alone\nhelp: for a time limit, add an arm with `sleep`");
+            }
             (None, _) => return Some(arm),
         }
         None
     }
 
-    /// Refuses a pattern that may drop a borrowed answer.
+    /// Refuses a pattern that may drop a borrowed answer or a message.
     pub(super) fn patterns_of_select(&mut self, matched: &ExprMatch) {
         let arms = selected(matched).into_iter().flat_map(|call| &call.args).zip(&matched.arms);
         for (future, arm) in arms {
+            if received(guarded(future).1).is_some() && may_fail(&arm.pat) {
+                self.error(
+                    &arm.pat,
+                    "a message is read once, and this pattern may drop it\n\
+                     help: bind the message to a name, and `match` on it in the handler",
+                );
+            }
             if lent(guarded(future).1).is_some() && may_fail(&arm.pat) {
                 self.error(
                     &arm.pat,

@@ -9,13 +9,19 @@ use syn::{
 };
 
 use super::{Checker, awaited::OWN_BRANCHES};
-use crate::diagnostics::Diagnostics;
 use crate::lower::{
     constructs::{
         Bound, FanOut, Join, TAKING, UNPACKING, Word, bounded, callback_call, is_catch, is_fan_out, is_join,
         is_sleep,
     },
     path_ident, unwrapped,
+};
+use crate::{
+    diagnostics::Diagnostics,
+    lower::{
+        children,
+        topics::{self, Read},
+    },
 };
 
 /// The value that a method is called on.
@@ -79,6 +85,29 @@ impl Checker<'_> {
         call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
     }
 
+    /// Checks a wait for a child run or for a message. Returns whether it is one.
+    pub(super) fn child_or_message(&mut self, awaited: &Expr) -> bool {
+        let (operands, time): (Vec<_>, _) = match (children::started(awaited), topics::received(awaited)) {
+            (Some(child), _) => {
+                if child.call.args.len() != 1 {
+                    self.error(&child.call.func, "`child` takes the input of its workflow as one value\nhelp: write a tuple for several parameters, and `()` for none");
+                }
+                (child.call.args.iter().chain(child.argument).collect(), child.catch.and(child.argument))
+            }
+            (_, Some(_)) if self.model.topics.is_empty() => {
+                self.error(awaited, "a workflow waits for the next item only of a topic, and this module declares none\n\
+                     help: write `#[topic]` above the constant of a `Topic`; read a stream inside a `#[function]`");
+                return true;
+            }
+            (_, Some((_, Read::Within(time)))) => (vec![time], Some(time)),
+            (_, Some(_)) => return true,
+            (None, None) => return false,
+        };
+        time.into_iter().for_each(|time| self.span(time));
+        operands.into_iter().for_each(|operand| self.visit_expr_mut(&mut operand.clone()));
+        true
+    }
+
     /// Checks a duration, if it is a literal.
     fn span(&mut self, time: &Expr) {
         if let Some(milliseconds) = literal_ms(time) {
@@ -123,7 +152,9 @@ impl Checker<'_> {
         match (&*method, receiver, call.args.len()) {
             // The missing `.await` has been reported.
             _ if self.holds_future => {}
-            ("within", Receiver::Catch, 1) => {
+            _ if children::started(&call.receiver).is_some() => self.error(&call.method, format!("a child run has no `{method}` here\n\
+                     help: write `catch(child::<…>(input)).within(time).await` for a time limit, or `child::<…>(input).detach(key).await`")),
+("within", Receiver::Catch, 1) => {
                 self.span(&call.args[0]);
                 self.constructed(call);
             }

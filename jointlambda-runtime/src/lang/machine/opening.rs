@@ -6,12 +6,14 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     lang::{
+        child::LAUNCH,
         glue_context::GlueContext,
         plain::{check_at_most, check_chunks, check_first},
-        wait::{Awaited, Begin, Span, Until, Waited},
+        topic::Requested,
+        wait::{Awaited, Begin, Span, Until, Waited, Wanted},
     },
     time::Timestamp,
-    wire::envelope::{Continuation, FanIn, Fork, Launch, Limit, Value, Vars, Wait},
+    wire::envelope::{Continuation, FanIn, Fork, Launch, Limit, Source, Value, Vars, Wait, Watch},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -81,7 +83,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Ends the glue with a wait for a time, or for answers from outside. In the next state, [`Waited::end`]
+    /// Ends the glue with a wait. In the next state, [`Waited::end`]
     /// returns the outcome.
     ///
     /// # Errors
@@ -93,17 +95,45 @@ impl Machine {
         _: &Waited<W>,
         wait: W,
     ) -> Result<Step, Fault> {
-        let Begin { until, asked, precise } = wait.begin();
-        let until = until.map(|until| self.time_of(until)).transpose()?;
+        self.begin_wait(node, live, wait.begin())
+    }
+
+    fn begin_wait(
+        &mut self,
+        node: u16,
+        live: &[u16],
+        Begin { until, asked, precise }: Begin,
+    ) -> Result<Step, Fault> {
+        let ends_at = until.map(|until| self.time_of(until)).transpose()?;
+        let mut wait = Wait { until: ends_at, precise, ..Wait::default() };
         self.open(node, live)?;
+        let (first, of) = match asked {
+            None => (None, 0),
+            Some(Wanted::Answers(asked)) => {
+                (wait.ticket, wait.watch) = (Some(asked.id), asked.watch);
+                (Some(asked.wanted as usize), asked.of as usize)
+            }
+            Some(Wanted::Child(source, launch)) => {
+                wait.watch = Some(Watch::Source(source));
+                wait.lasts_ms = until.map_or(0, |until| until.at(0));
+                self.last_opened().vars.push((LAUNCH, Value::Inline(launch?)));
+                (Some(1), 1)
+            }
+            Some(Wanted::Message(Requested { topic, position, number, closes })) => {
+                let unknown = || {
+                    Fault::Bound(format!(
+                        "the workflow function does not open the topic `{topic}`: write `#[topic]` above its constant, and open it there"
+                    ))
+                };
+                let topic =
+                    self.code.links.topics.iter().position(|known| known.name == topic).ok_or_else(unknown)?
+                        as u16;
+                wait.watch = Some(Watch::Source(Source::Message { topic, position, number, closes }));
+                (Some(1), 1)
+            }
+        };
         let opening = self.last_opened();
-        let ticket = asked.as_ref().map(|asked| asked.id);
-        let watch = asked.as_ref().and_then(|asked| asked.watch);
-        opening.wait = Some(Wait { until, ticket, precise, watch, ..Wait::default() });
-        if let Some(asked) = asked {
-            opening.first = Some(asked.wanted as usize);
-            opening.branches = vec![Continuation::Answer; asked.of as usize];
-        }
+        (opening.wait, opening.first, opening.branches) = (Some(wait), first, vec![Continuation::Answer; of]);
         self.close()
     }
 
@@ -115,9 +145,11 @@ impl Machine {
             return Ok(at);
         }
         let (name, after_s) = (self.definition.name, (until.at(earliest) - deadline).div_ceil(1000));
+        let whose =
+            if self.code.links.is_child { "; a child run has the deadline of its parent" } else { "" };
         Err(Fault::Bound(format!(
             "a wait of `{name}` would end {after_s} s after the deadline of its run: set a later one, \
-             by `#[workflow(deadline = …)]`, `deadline` in the settings, or `Options::deadline`"
+             by `#[workflow(deadline = …)]`, `deadline` in the settings, or `Options::deadline`{whose}"
         )))
     }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::{Answer, Asked, Awaited, Begin, plain};
+use super::{Answer, Asked, Awaited, Begin, Wanted, plain};
 use crate::{codec::travel::Travel, error::Fault, id::TicketId, lang::mailbox, wire::envelope::Watch};
 
 /// The ticket of an answer, and what has happened to the answer.
@@ -138,7 +138,7 @@ impl<T: Travel> Awaited for Lent<T> {
         // After the answer was read, the arm waits for a ticket that nobody has.
         let id = self.0.unwrap_or_else(|| TicketId(fastrand::u64(..)));
         let asked = Asked { id, wanted: 1, of: 1, watch: self.0.map(|_| Watch::Borrowed) };
-        Begin { until: None, asked: Some(asked), precise: false }
+        Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
     }
 
     fn end(answers: Vec<Bytes>) -> Result<T, Fault> {

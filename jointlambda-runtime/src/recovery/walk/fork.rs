@@ -41,6 +41,10 @@ impl RepairVisitor<'_> {
         if fan_out.frame.fan_in.wait().is_some() && !self.stops_everything() {
             return self.wait(around, fan_out, found).await;
         }
+        if fan_out.frame.fan_in.wait().is_some_and(|wait| wait.source().is_some()) {
+            self.stop_wait(&around, &fan_out.frame).await?;
+            return if is_decided { Ok(()) } else { Box::pin(self.cancel(instance, found)).await };
+        }
         if !is_decided && self.follows_bare(&instance, node, found).await? {
             return Ok(());
         }

@@ -25,7 +25,6 @@ impl RepairVisitor<'_> {
     ///
     /// If many turns in a row have no call, this may stop before the last turn. That only costs the walk more
     /// steps.
-    /// more steps, nothing else.
     pub(super) async fn skip_decided_turns(
         &self,
         mut at: Instance,
@@ -111,6 +110,9 @@ impl RepairVisitor<'_> {
         });
         let instances: Vec<_> = instances.collect();
         found.looked_at += instances.len();
-        self.decider.first_settled(instances).await
+        let latest = self.decider.first_settled(instances).await?;
+        let has_variables =
+            |settled: &Settled| matches!(settled, Settled::Next(next) if !next.continuation.is_end());
+        Ok(latest.filter(|(_, settled)| !self.needs_variables || has_variables(settled)))
     }
 }

@@ -11,6 +11,10 @@ use crate::{
         wait::{Gates, Waiting, Watchers},
     },
     definition::NodeIndex,
+    dispatch::{
+        messages,
+        sources::{self, Poller},
+    },
     error::Fault,
     id::RowKey,
     time::Timestamp,
@@ -27,6 +31,8 @@ pub(crate) struct Waits {
     pub(crate) until: Option<Timestamp>,
     /// The rows of open waits that an answer may end earlier, each with the number of its filled slots.
     pub(crate) asked: Vec<(RowKey, usize)>,
+    /// The rows of the messages that open waits are for.
+    pub(crate) messages: Vec<RowKey>,
     /// When the run last continued from a wait.
     pub(crate) woken: Option<Timestamp>,
     /// An open wait for answers, with its path, for a message.
@@ -71,7 +77,7 @@ impl RepairVisitor<'_> {
                 let row = gates.open(self.actor, &waiting).await?;
                 return Waker::of(self.runtime).wake(&key, row).await.map(drop);
             }
-            if waiting.wait().ticket.is_some() {
+            if waiting.wait().ticket.is_some() || waiting.wait().source().is_some() {
                 let place = path(&waiting.frames, &waiting.frame.turns);
                 self.note(|waits| waits.open = Some((waiting.frame.join, place)));
             }
@@ -87,15 +93,22 @@ impl RepairVisitor<'_> {
             }
             None => None,
         };
-        if row.body.is_none() || waiting.may_have_early_answers() {
-            // The copy that had to create the row, or to take over earlier answers, has crashed.
+        if row.body.is_none() || waiting.may_have_early_answers() || waiting.has_racing_child() {
+            // The copy that had to create the row, to take over earlier answers, or to enlist, may have crashed.
             gates.open(self.actor, &waiting).await?;
             row = gates.read(&waiting).await?;
+        }
+        if waiting.wait().source().is_some() && fan_out.branches == [Continuation::Answer] {
+            row = sources::poll(self.runtime, self.actor, &waiting, row, Poller::Walk).await?;
+            if look.is_none() {
+                Box::pin(self.resume_child(&waiting)).await?;
+            }
         }
         let (arrived, filled) = (waiting.arrived(&row)?, row.slots.len());
         let now = look.map_or_else(|| self.runtime.now(), |look| look.now);
         // The copy or client that makes the wait due also continues from it. It has a minute for that.
-        let patience = if look.is_some() && watched.is_none() { self.runtime.pause(0) } else { 0 };
+        let patience =
+            if look.is_some() && waiting.wait().watch.is_none() { self.runtime.pause(0) } else { 0 };
         let is_due = waiting.is_due(&arrived);
         let over_since = waiting.over_since(&arrived).map(|since| {
             // A clock that is ahead would leave no time for this.
@@ -105,7 +118,8 @@ impl RepairVisitor<'_> {
             None => self.note(|waits| {
                 let ends_at = waiting.ends_at();
                 waits.until = Some(waits.until.map_or(ends_at, |until| until.min(ends_at)));
-                if waiting.wait().ticket.is_some() {
+                waits.messages.extend(messages::awaited(self.runtime, self.actor, &waiting));
+                if waiting.wait().ticket.is_some() || waiting.wait().source().is_some() {
                     waits.asked.push(watched.unwrap_or((key, filled)));
                 }
             }),

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     definition::{Definition, NodeIndex, NodeKind, WaitKind},
     id::{Incarnation, RowKey, batch_rows},
-    wire::continuation::Part,
+    wire::{continuation::Part, envelope::Source},
 };
 use jointlambda_providers::bounds::SLOTS;
 
@@ -34,6 +34,11 @@ impl Envelope {
             Task::Relay(relay) => relay.frame.check(definition),
             Task::Batch(batch) => batch.check(definition),
             Task::Chunk(chunk) => chunk.check(definition),
+            Task::Attend => Ok(()),
+            Task::Dispatch(join, turns) => match definition.node(*join).map(|node| &node.kind) {
+                Some(NodeKind::Join { .. }) => check_turns(turns, definition),
+                _ => Err("it names an unknown fan-in"),
+            },
             Task::Wake(wake) => wake.check(&Incarnation::of(&self.run, self.term.started_at)),
         }
     }
@@ -109,12 +114,18 @@ impl FanIn {
     /// Whether a fan-in with this definition and number of branches can be of this kind.
     fn check(&self, first: Option<&str>, kind: Option<WaitKind>, of: usize) -> Result<(), &'static str> {
         let waits_for_answers = kind == Some(WaitKind::Answers);
-        if self.first().is_some() != (first.is_some() || waits_for_answers) {
+        let source = self.wait().and_then(|wait| wait.source());
+        if self.first().is_some() != (first.is_some() || waits_for_answers || source.is_some()) {
             return Err("its fan-in waits for other branches");
         }
         match self {
             FanIn::Wait { wait: Wait { until, ticket, precise, watch, .. }, .. } => {
                 let is_so = match kind {
+                    Some(WaitKind::Child) => {
+                        of == 1 && matches!(source, Some(Source::Child { .. } | Source::Detached))
+                    }
+                    Some(WaitKind::Message) => of == 1 && matches!(source, Some(Source::Message { .. })),
+                    _ if source.is_some() => false,
                     Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
                     Some(WaitKind::Call) => of == 1 && until.is_some(),
                     Some(WaitKind::Answers) => watch.is_none() || of == 1,
@@ -194,7 +205,9 @@ impl Continuation {
             Part::Failure if depth + around.len() > 0 => Err("a branch begins with its failure"),
             Part::Failure => Ok(()),
             Part::Answer => {
-                let is_asked = |fork: &&&Fork| fork.fan_in.wait().is_some_and(|wait| wait.ticket.is_some());
+                let is_asked = |fork: &&&Fork| {
+                    fork.fan_in.wait().is_some_and(|wait| wait.ticket.is_some() || wait.source().is_some())
+                };
                 let is_asked = around.last().filter(is_asked).is_some();
                 if is_asked { Ok(()) } else { Err("an answer is waited for that has no ticket") }
             }

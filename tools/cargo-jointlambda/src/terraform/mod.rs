@@ -176,7 +176,11 @@ pub(crate) fn check_environment(
 /// The names of all invoked functions on a cloud, for a policy.
 pub(crate) fn names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());
-    named(functions.chain([described.sweeper.name.as_str()]).collect(), naming)
+    [
+        named(functions.chain([described.sweeper.name.as_str()]).collect(), naming),
+        described.other_sweepers.clone(),
+    ]
+    .concat()
 }
 
 /// Like [`names`], with the function that accepts answers from outside, if there is one.

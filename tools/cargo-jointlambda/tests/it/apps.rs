@@ -57,6 +57,25 @@ fn the_workflows_of_an_application_share_one_root_and_one_store() {
 }
 
 #[test]
+fn a_parent_gets_the_settings_of_its_child_and_may_invoke_its_sweeper() {
+    let project = Project::new();
+    with_tides(&project, "aws");
+    project.replace(
+        "src/aws.json",
+        "\"app\":",
+        r#""descendants": ["tides"], "other_sweepers": ["tides-????????-sweeper"], "app":"#,
+    );
+    project.write("jointlambda.toml", "[workflows.tides]\ndeadline = \"1h\"\n");
+    project.build(&[]);
+    let module = project.json("aws/01234567/main.tf.json");
+    let told = module["locals"]["environment"]["cut"]["JOINTLAMBDA_CHILDREN"].as_str().unwrap();
+    let told: std::collections::BTreeMap<String, jointlambda_settings::WorkflowSection> =
+        serde_json::from_str(told).unwrap();
+    assert_eq!(told["tides"].deadline.as_ref().unwrap().as_str(), "1h");
+    assert!(module.to_string().contains(":function:tides-????????-sweeper"));
+}
+
+#[test]
 fn a_server_gets_one_folder_for_an_application() {
     let project = Project::with_server();
     with_tides(&project, "server");

@@ -77,7 +77,7 @@ fn actions(app: &App, told: &Told) -> Markup {
     let action = match told.report.status {
         _ if app.access == Access::Look => None,
         Status::Running => Some(("/cancel", "Cancel…")),
-        _ if told.report.is_of_another_version => None,
+        _ if told.report.is_of_another_version || told.report.parent.is_some() => None,
         Status::Failed(_) | Status::Err | Status::Cancelled => Some(("/redrive", "Redrive…")),
         _ => None,
     };

@@ -151,7 +151,7 @@ impl Table for Faulty {
             }
             if let Ok(arrived @ Arrived { fresh: true, .. }) = &arrived {
                 watch.filled(key, &arrival, now);
-                let is_timeout = key.is_ticket()
+                let is_timeout = key.as_run().is_none()
                     && !arrival.ok
                     && arrival.of == Arrival::NEVER_FULL
                     && testing::is_arrival(&arrival.value);

@@ -12,7 +12,7 @@ use jointlambda_runtime::{
     definition::{VarIndex, races::Races},
     envelope::{Call, Envelope, Frame, Value, Vars},
     error::Fault,
-    id::{Digest, Incarnation, RowKey},
+    id::{DeploymentId, Digest, Incarnation, RowKey},
     testing::{self, Racing, path},
 };
 
@@ -210,12 +210,14 @@ impl Watch {
         winners
     }
 
-    pub(super) fn standing(&self, id: &str, races: &Races) -> Standing {
+    pub(super) fn standing(&self, id: &str, races: &[(DeploymentId, Races)]) -> Standing {
+        let has_lost = |call: &Racing| {
+            let mut own = races.iter().filter(|(deployment, _)| *deployment == call.deployment);
+            own.any(|(_, races)| call.races.iter().any(|(race, _)| races.is_later_step(call.node, *race)))
+        };
         match self.0.lock().unwrap_or_else(PoisonError::into_inner).racing.get(id) {
             None => Standing::Alone,
-            Some(call) if call.races.iter().any(|(race, _)| races.is_later_step(call.node, *race)) => {
-                Standing::Lost
-            }
+            Some(call) if has_lost(call) => Standing::Lost,
             Some(_) => Standing::Racing,
         }
     }

@@ -1,0 +1,249 @@
+//! Takes redrives, reports and purges to the children of a run.
+
+use std::fmt;
+
+use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use serde::{Deserialize, Serialize};
+
+use super::{Core, MAX_REPORTED, RedriveError, RunError, RunReport, Status, report::Versions, status_of};
+use crate::{
+    backoff::CONCURRENCY,
+    codec,
+    definition::NodeIndex,
+    dispatch::children::{SEALED, key_of},
+    error::Fault,
+    id::{RowKey, RunId},
+    lang::child::LAUNCH,
+    recovery::{repair::Repair, report::InstanceReport, traced::Traced},
+    runtime::actor::Actor,
+    time::Timestamp,
+    wire::{
+        envelope::{Arrived, Continuation, FanIn, Source, Wait, Watch},
+        record::Parent,
+    },
+};
+
+/// How many descendants a report has at most.
+pub(super) const MOST_REPORTED: usize = 200;
+
+/// The run that waits for a child.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ParentRun {
+    /// The name of its workflow.
+    pub workflow: String,
+    /// Its key.
+    pub key: String,
+}
+
+/// A run that another one has started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ChildReport {
+    /// The name of its workflow.
+    pub workflow: String,
+    /// The name of the node that has started it.
+    pub node: String,
+    /// Its report. A detached run has no [`parent`](RunReport::parent), and its own children are left out.
+    pub run: RunReport,
+}
+
+impl ParentRun {
+    pub(super) fn of(parent: &Parent) -> Self {
+        ParentRun { workflow: parent.workflow.clone(), key: parent.key.clone() }
+    }
+}
+
+impl fmt::Display for ParentRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the run `{}` of `{}`", self.key.escape_debug(), self.workflow)
+    }
+}
+
+impl RunReport {
+    /// The run that one of its instances has started, if the report has it.
+    pub fn child_of(&self, instance: &InstanceReport) -> Option<&ChildReport> {
+        let key = instance.child.as_ref()?;
+        self.children.iter().find(|child| child.node == instance.node && child.run.key == *key)
+    }
+}
+
+/// An open wait for a child, in a run that is redriven.
+struct Open {
+    node: NodeIndex,
+    path: Vec<u32>,
+    is_caught: bool,
+    redrives: u8,
+    has_launch: bool,
+}
+
+/// Which children a redrive takes along.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Needy {
+    All,
+    /// Those whose end may be the cause of the run's `Err`. The losers of its races are not.
+    CausesOfErr,
+}
+
+/// What a redrive does with the child of an open wait.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Adopted {
+    NotStarted,
+    AsItIs,
+    Redriven,
+}
+
+impl Core {
+    /// Redrives the children that `left` waits for, where they need it, and makes the waits name the new runs. Returns
+    /// how many did. They begin when their waits open.
+    pub(super) async fn redrive_children(
+        &self,
+        old: &Actor,
+        left: &mut Continuation,
+        deadline: Timestamp,
+        which: Needy,
+    ) -> Result<usize, RedriveError> {
+        let mut open = Vec::new();
+        left.visit_fan_outs(&[], &mut |path, fork| {
+            if let Some(Source::Child { is_caught, redrives }) =
+                fork.fan_in.wait().and_then(|wait| wait.source())
+                && fork.branches == [Continuation::Answer]
+            {
+                let has_launch = fork.vars.iter().any(|(index, _)| *index == LAUNCH);
+                open.push(self.adopt(
+                    old,
+                    Open { node: fork.join, path: path.to_vec(), is_caught, redrives, has_launch },
+                    deadline,
+                    which,
+                ));
+            }
+        });
+        let all: Vec<_> = stream::iter(open).buffered(CONCURRENCY).try_collect().await?;
+        let mut each = all.iter().copied();
+        left.visit_fan_outs(&[], &mut |_, fork| {
+            if let FanIn::Wait {
+                wait: Wait { watch: Some(Watch::Source(Source::Child { redrives, .. })), .. },
+                ..
+            } = &mut fork.fan_in
+            {
+                let adopted = if fork.branches == [Continuation::Answer] { each.next() } else { None };
+                *redrives += u8::from(adopted == Some(Adopted::Redriven));
+                fork.vars.retain(|(index, _)| *index != LAUNCH || adopted == Some(Adopted::NotStarted));
+            }
+        });
+        Ok(all.iter().filter(|adopted| **adopted == Adopted::Redriven).count())
+    }
+
+    async fn adopt(
+        &self,
+        old: &Actor,
+        wait: Open,
+        deadline: Timestamp,
+        which: Needy,
+    ) -> Result<Adopted, RedriveError> {
+        let gate =
+            self.rows().get(&RowKey::join(&old.of, wait.node, &wait.path, 0, 0)).await?.unwrap_or_default();
+        if wait.has_launch && gate.slots.contains_key(&SEALED) {
+            return Ok(Adopted::NotStarted);
+        }
+        let (guest, key) = (self.guest(wait.node)?, key_of(old, wait.node, &wait.path));
+        let (rows, run) = (self.rows(), guest.run_id(&key));
+        let Some(mut child) = rows.follow(&run, wait.redrives.into()).await? else {
+            return Ok(Adopted::NotStarted);
+        };
+        if status_of(&child.row)? == Status::Cancelling && child.record.deployment == guest.runtime.deployment
+        {
+            Repair::of(&guest.runtime).stop(&child.actor, &child.record, None).await?;
+            child.row = rows.run_of(&child.actor).await?.unwrap_or_default();
+        }
+        // The wait is open again although it has an outcome.
+        let gave_err = gate.slots.get(&0).is_some_and(|slot| {
+            codec::unpack_row::<Arrived>(slot, "a slot").is_ok_and(|slot| slot.stamp.is_err)
+        });
+        let is_needed = match status_of(&child.row)? {
+            Status::Running | Status::Returned => false,
+            _ if which == Needy::CausesOfErr => gave_err,
+            Status::Err => gave_err,
+            Status::Failed(_) => gave_err || !wait.is_caught || rows.now() >= child.record.term.deadline,
+            Status::Cancelling | Status::Cancelled => true,
+        };
+        if !is_needed {
+            return Ok(Adopted::AsItIs);
+        }
+        let next = child.actor.of.redriven();
+        // An earlier attempt may have got this far.
+        if rows.run(&next).await?.is_none() {
+            match guest.redrive_one(child, Some(deadline)).await {
+                Ok(_) => {}
+                Err(RedriveError::OwnErr) => return Ok(Adopted::AsItIs),
+                Err(fault @ RedriveError::Fault(_)) => return Err(fault),
+                Err(why) => {
+                    return Err(RedriveError::Child {
+                        workflow: guest.runtime.definition.name,
+                        key,
+                        why: Box::new(why),
+                    });
+                }
+            }
+        }
+        Ok(Adopted::Redriven)
+    }
+
+    /// Adds up to `room` descendants to a report. Those that are open or have failed come first.
+    pub(super) fn report_children<'a>(
+        &'a self,
+        report: &'a mut RunReport,
+        room: &'a mut usize,
+    ) -> BoxFuture<'a, Result<(), RunError>> {
+        Box::pin(async move {
+            let mut started: Vec<_> =
+                report.instances.iter().filter(|instance| instance.child.is_some()).collect();
+            started.sort_by_key(|instance| instance.state.is_done());
+            for instance in started {
+                let Some((guest, run)) = self.child_of(instance).filter(|_| *room > 0) else { continue };
+                if report.child_of(instance).is_some() {
+                    continue;
+                }
+                *room -= 1;
+                let mut run = match guest.report_alone(&run, Versions::All, MAX_REPORTED / 10).await {
+                    Err(RunError::NoSuchRun(_)) => continue,
+                    run => run?,
+                };
+                if run.parent.is_some() {
+                    guest.report_children(&mut run, room).await?;
+                }
+                report.children.push(ChildReport {
+                    workflow: guest.runtime.definition.name.to_owned(),
+                    node: instance.node.clone(),
+                    run,
+                });
+            }
+            Ok(())
+        })
+    }
+
+    /// The children of a run, without detached runs.
+    pub(super) async fn children_of(&self, traced: &Traced) -> Result<Vec<(Core, RunId)>, Fault> {
+        let mut children = Vec::new();
+        for instance in &traced.instances {
+            if let Some((guest, run)) = self.child_of(instance)
+                && self.rows().follow(&run, 0).await?.is_some_and(|child| child.record.links.parent.is_some())
+            {
+                children.push((guest, run));
+            }
+        }
+        Ok(children)
+    }
+
+    fn child_of(&self, instance: &InstanceReport) -> Option<(Core, RunId)> {
+        let key = instance.child.as_ref()?;
+        let node = self.runtime.definition.nodes.iter().position(|node| node.name == instance.node)?;
+        let guest = self.guest(node.into()).ok()?;
+        let run = guest.run_id(key);
+        Some((guest, run))
+    }
+
+    fn guest(&self, node: NodeIndex) -> Result<Core, Fault> {
+        Ok(Core { runtime: self.runtime.guest(node)?, moved_from: Vec::new(), locator: None, ..self.clone() })
+    }
+}

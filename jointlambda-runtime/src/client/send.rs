@@ -1,0 +1,289 @@
+//! Sends messages to a run by its key.
+//!
+//! The first attempt to send a message records where the topic's log ends. Every attempt then tries the positions from
+//! there on, until one holds the message's id. A position is final before a sender passes it, so a message is stored
+//! once.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, try_join};
+use thiserror::Error;
+
+use super::{Core, MAX_KEY_BYTES, MAX_REDRIVES, OtherDeployment, Status, status_of};
+use crate::{
+    codec,
+    commit::{Decider, first_ok, wait::Waiting},
+    error::{Fault, chain},
+    id::{Digest, RowKey},
+    send::sweepers::SweeperOf,
+    store::{
+        payload::ROW_INLINE_MAX,
+        runs::Run,
+        timers::{Timer, Timers},
+        topics::{Entry, Reader, Receipt, TopicRows},
+    },
+    timer::wait::Waker,
+    wire::envelope::Ended,
+};
+
+/// The reason why a message was not accepted.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum SendError {
+    /// No run has this key.
+    #[error("there is no run with the key `{}`: start it first", .0.escape_debug())]
+    NoSuchRun(String),
+    /// The run has ended, or is being cancelled.
+    #[error("the run {0}: only an open run accepts a message")]
+    Ended(Status),
+    /// The workflow does not open this topic, in the version of the run.
+    #[error("the run has no topic `{}`: {}", .topic.escape_debug(), options(.known))]
+    NoSuchTopic {
+        /// The name that was given.
+        topic: String,
+        /// The topics that the run has.
+        known: Vec<String>,
+    },
+    /// The run reads another type from this topic.
+    #[error(
+        "the run reads another type from this topic: send the type of its `Topic`, as the run's version has it"
+    )]
+    OtherType,
+    /// The JSON does not fit the topic's type.
+    #[error("the message does not have the type of its topic: {why}")]
+    NotOfItsType {
+        /// The error of serde.
+        why: String,
+    },
+    /// The message does not fit into a row.
+    #[error(
+        "the message has {bytes} bytes, over the limit of {limit}: store the data elsewhere, and send its URL"
+    )]
+    TooLarge {
+        /// Its size.
+        bytes: usize,
+        /// The limit: 48 KB.
+        limit: usize,
+    },
+    /// The id is empty or too long.
+    #[error("a message id has 1 to {MAX_KEY_BYTES} bytes, not {bytes}")]
+    BadId {
+        /// Its length.
+        bytes: usize,
+    },
+    /// The id was used for another message.
+    #[error("this id already names another message: give each message its own id")]
+    OtherMessage,
+    /// The run has closed the topic.
+    #[error("the run has closed this topic, and reads no more of its messages")]
+    Closed,
+    /// The topic has as many messages as one loop can read.
+    #[error(
+        "the topic is full with {limit} messages: start another run, or raise `#[workflow(max_turns = …)]`"
+    )]
+    Full {
+        /// The `max_turns` of the run.
+        limit: u32,
+    },
+    /// The run is in a table of `moved_from`.
+    #[error(transparent)]
+    OtherDeployment(#[from] OtherDeployment),
+    /// The stores failed, and the message may be stored. Send it again with the same id.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
+fn options(known: &[String]) -> String {
+    if known.is_empty() {
+        "its workflow opens none".to_owned()
+    } else {
+        format!("name one of `{}`", known.join("`, `"))
+    }
+}
+
+/// A message, without its type.
+pub(super) struct Message<'a> {
+    pub(super) topic: &'a str,
+    pub(super) id: &'a str,
+    pub(super) shape: u32,
+    pub(super) value: Bytes,
+}
+
+impl Core {
+    /// Reads a message from JSON, as the type of its topic.
+    pub(super) fn message_of<'a>(
+        &self,
+        topic: &'a str,
+        id: &'a str,
+        json: &str,
+    ) -> Result<Message<'a>, SendError> {
+        let topics = self.runtime.code.links.topics;
+        let Some(message) = topics.iter().find(|known| known.name == topic).map(|known| (known.message)())
+        else {
+            return Err(SendError::NoSuchTopic {
+                topic: topic.to_owned(),
+                known: topics.iter().map(|known| known.name.to_owned()).collect(),
+            });
+        };
+        Ok(Message {
+            topic,
+            id,
+            shape: message.id(),
+            value: message.read(json).map_err(|why| SendError::NotOfItsType { why })?,
+        })
+    }
+
+    pub(super) fn send<'a>(
+        &'a self,
+        key: &'a str,
+        message: Message<'a>,
+    ) -> BoxFuture<'a, Result<(), SendError>> {
+        Box::pin(async move {
+            if !(1..=MAX_KEY_BYTES).contains(&message.id.len()) {
+                return Err(SendError::BadId { bytes: message.id.len() });
+            }
+            if message.value.len() > ROW_INLINE_MAX {
+                return Err(SendError::TooLarge { bytes: message.value.len(), limit: ROW_INLINE_MAX });
+            }
+            let (rows, run) = (self.rows(), self.run_id(key));
+            self.check_moved::<SendError>(&run).await?;
+            let run =
+                rows.follow(&run, MAX_REDRIVES).await?.ok_or_else(|| SendError::NoSuchRun(key.to_owned()))?;
+            let topics = &run.record.links.topics;
+            let Some(known) = topics.iter().find(|known| known.name == message.topic) else {
+                return Err(SendError::NoSuchTopic {
+                    topic: message.topic.to_owned(),
+                    known: topics.iter().map(|known| known.name.clone()).collect(),
+                });
+            };
+            if known.shape != message.shape {
+                return Err(SendError::OtherType);
+            }
+            let topic = TopicRows { runtime: &self.runtime, actor: &run.actor, name: message.topic };
+            // If this client crashes right after it has stored the message, a sweep finds that.
+            Timers::of_deployment(rows, run.record.deployment).check_by(&run, self.soon()).await?;
+            let position = append(topic, &run, &message, known.capacity).await?;
+            Ok(self.wake_reader(topic, position).await?)
+        })
+    }
+
+    /// Continues from the wait for a topic, unless it is past this position.
+    async fn wake_reader(&self, topic: TopicRows<'_>, position: u32) -> Result<(), Fault> {
+        let (rows, readers) = (self.rows(), topic.readers());
+        // The run may have been redriven meanwhile.
+        let ((_, reader), run) = try_join(readers.end(), rows.follow(&topic.actor.run, MAX_REDRIVES)).await?;
+        let Some((reader, run)) =
+            reader.filter(|reader| reader.position <= position).zip(run.filter(Run::is_open))
+        else {
+            return Ok(());
+        };
+        let key = gate_of(&run, &reader);
+        let Some(gate) = rows.get(&key).await?.filter(|gate| gate.check_at.is_some()) else { return Ok(()) };
+        if !self.goes_on {
+            return Timers::of_deployment(rows, run.record.deployment)
+                .set(&key, Timer::Wait, run.record.term.started_at, rows.now())
+                .await;
+        }
+        if run.record.deployment != self.runtime.deployment {
+            return SweeperOf { deployment: run.record.deployment, ..SweeperOf::own(&self.runtime) }
+                .wake(&run.actor, &key)
+                .await;
+        }
+        if gate.check_at > Some(self.soon()) {
+            Timers::of(&self.runtime).set(&key, Timer::Wait, self.soon(), rows.now()).await?;
+        }
+        if let Err(fault) = Waker::of(&self.runtime).wake(&key, gate).await {
+            tracing::warn!(run = %run.actor.run, fault = chain(&fault), "message stored; resuming failed, the sweeper will retry");
+        }
+        Ok(())
+    }
+
+    /// How many messages a run has not read, for each topic that has some.
+    pub(super) async fn unread(&self, run: &Run) -> Result<BTreeMap<String, u32>, Fault> {
+        let mut unread = BTreeMap::new();
+        for known in &run.record.links.topics {
+            let topic = TopicRows { runtime: &self.runtime, actor: &run.actor, name: &known.name };
+            let (length, Some(Entry::Message { .. })) = topic.messages().end().await? else { continue };
+            let read = match topic.readers().end().await?.1 {
+                Some(reader) => reader.position + u32::from(self.has_read(run, &reader).await?),
+                None => 0,
+            };
+            unread.extend((length > read).then(|| (known.name.clone(), length - read)));
+        }
+        Ok(unread)
+    }
+
+    /// Whether a wait has got its message, and has won its `select!` if it is in one.
+    async fn has_read(&self, latest: &Run, reader: &Reader) -> Result<bool, Fault> {
+        let (rows, first) = (self.rows(), self.run_id(&latest.record.key));
+        for redrives in (0..=latest.redrives).rev() {
+            let Some(run) = rows.follow(&first, redrives).await? else { break };
+            let gate = rows.get(&gate_of(&run, reader)).await?.unwrap_or_default();
+            let Some(body) = &gate.body else { continue };
+            let waiting: Waiting = codec::unpack_row(body, "a wait")?;
+            let Some((arm, around)) = waiting.frames.split_last() else {
+                return Ok(waiting
+                    .arrived(&gate)?
+                    .iter()
+                    .flatten()
+                    .any(|slot| matches!(slot.ended, Ended::Returned(_))));
+            };
+            let arms = Decider::of(&self.runtime).arrived(&run.actor.of, around, arm).await?;
+            let own = arms
+                .get(arm.index as usize)
+                .cloned()
+                .flatten()
+                .filter(|own| matches!(own.ended, Ended::Returned(_)));
+            return Ok(own.is_some_and(|own| first_ok::that_count(&arm.fan_in, &arms) == [own]));
+        }
+        Ok(false)
+    }
+
+    fn soon(&self) -> u64 {
+        self.rows().now().saturating_add(self.runtime.pause(0))
+    }
+}
+
+/// Stores a message, unless it is stored. Returns its position. For a run that is over, this only looks for it.
+async fn append(
+    topic: TopicRows<'_>,
+    run: &Run,
+    message: &Message<'_>,
+    capacity: u32,
+) -> Result<u32, SendError> {
+    let (id, value) = (Digest::of(message.id.as_bytes()), Digest::of(&codec::canonical(&message.value)));
+    let (log, ended) = (topic.messages(), SendError::Ended(status_of(&run.row)?));
+    let receipt = if run.is_open() {
+        let (length, last) = log.end().await?;
+        let from = length - u32::from(matches!(last, Some(Entry::Closed)));
+        Some(topic.get_or_create(&topic.receipt(&id), Receipt { from, value }).await?)
+    } else {
+        topic.get(&topic.receipt(&id)).await?
+    };
+    let Some(receipt) = receipt else { return Err(ended) };
+    if receipt.value != value {
+        return Err(SendError::OtherMessage);
+    }
+    for position in receipt.from..capacity {
+        let entry = match run.is_open() {
+            true => Some(
+                topic
+                    .get_or_create(&log.at(position), Entry::Message { id, value: message.value.clone() })
+                    .await?,
+            ),
+            false => topic.get(&log.at(position)).await?,
+        };
+        match entry {
+            Some(Entry::Message { id: there, .. }) if there == id => return Ok(position),
+            Some(Entry::Message { .. }) => {}
+            Some(Entry::Closed) => return Err(SendError::Closed),
+            None => return Err(ended),
+        }
+    }
+    Err(SendError::Full { limit: capacity })
+}
+
+fn gate_of(run: &Run, reader: &Reader) -> RowKey {
+    RowKey::join(&run.actor.of, reader.node, &reader.path, 0, 0)
+}

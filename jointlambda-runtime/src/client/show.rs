@@ -1,0 +1,105 @@
+//! Reads the variables that a workflow publishes with `show(…)`. They are in every commit, so this needs no worker.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use super::{Core, MAX_REDRIVES, RunError, record_of};
+use crate::{
+    backend::StoreError,
+    commit::Decider,
+    definition::StateIndex,
+    error::Fault,
+    id::RunId,
+    lang::machine::{Input, Machine, SHOWN, Step},
+    recovery::walk::RepairVisitor,
+    store::{payload::Values, runs::Run},
+    wire::envelope::{Continuation, Frame},
+};
+
+/// The state that a run publishes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Shown {
+    /// The variables of `show(…)` by name, as they were when the workflow function last reached a call, a fan-out or a
+    /// wait. One that is not declared yet is missing. So is a large one, once the run has ended.
+    pub variables: BTreeMap<String, serde_json::Value>,
+    /// The fan-out that the workflow function waits for, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fan_out: Option<OpenFanOut>,
+}
+
+/// The progress of a fan-out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OpenFanOut {
+    /// The name of its fan-in.
+    pub node: String,
+    /// How many branches have ended.
+    pub arrived: u32,
+    /// How many there are.
+    pub of: u32,
+}
+
+impl Core {
+    pub(super) fn show<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Shown, RunError>> {
+        Box::pin(async move {
+            self.check_moved::<RunError>(run).await?;
+            let latest = self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+            self.of_this_deployment(record_of(&latest.row)?)?;
+            Ok(self.shown(&latest).await?)
+        })
+    }
+
+    pub(super) async fn shown(&self, run: &Run) -> Result<Shown, Fault> {
+        let (runtime, mut shown) = (&self.runtime, Shown::default());
+        let mut machine =
+            Machine::new(runtime.definition, runtime.code, StateIndex(SHOWN), Input::Branches(Vec::new()));
+        let Ok(Step::Shown(published)) = (runtime.code.glue)(&mut machine) else { return Ok(shown) };
+        let vars = match unless_deleted(RepairVisitor::newest(runtime, run).await)? {
+            Some(Continuation::Call(call)) => call.vars,
+            Some(Continuation::Fork(fork)) => {
+                if run.is_open() && fork.fan_in.wait().is_none() {
+                    let frame = Frame::of_first(&fork);
+                    let arrived = Decider::of(runtime)
+                        .arrived(&run.actor.of, &[], &frame)
+                        .await?
+                        .iter()
+                        .flatten()
+                        .count() as u32;
+                    shown.fan_out = Some(OpenFanOut {
+                        node: runtime.node(fork.join)?.name.to_owned(),
+                        arrived,
+                        of: frame.of,
+                    });
+                }
+                fork.vars
+            }
+            _ => Vec::new(),
+        };
+        // A variable comes after one that it shadows.
+        for (index, value) in vars {
+            if let Some(variable) = published.iter().find(|variable| variable.index == index)
+                && let Some(bytes) = unless_deleted(Values::of(runtime).fetch(&run.actor.of, &value).await)?
+            {
+                shown
+                    .variables
+                    .insert(runtime.code.vars[usize::from(index)].to_owned(), (variable.to_json)(&bytes)?);
+            }
+        }
+        Ok(shown)
+    }
+}
+
+/// The end of a run deletes its large values.
+fn unless_deleted<T>(read: Result<T, Fault>) -> Result<Option<T>, Fault> {
+    match read {
+        Err(Fault::Store(StoreError::Corrupt(_))) => Ok(None),
+        read => read.map(Some),
+    }
+}

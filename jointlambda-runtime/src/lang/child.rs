@@ -1,0 +1,259 @@
+//! Child runs, as a workflow function writes them.
+
+use std::{
+    any::Any,
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec::{self, shape::Shapes},
+    definition::{NodeIndex, VarIndex},
+    error::{Failed, Fault},
+    lang::{
+        machine::Workflow,
+        untyped::AnyWorkflow,
+        wait::{Awaited, Begin, Span, Until, Wanted},
+    },
+    wire::envelope::Source,
+};
+
+/// How many ancestors a child run may have.
+pub const MAX_DEPTH: u32 = 16;
+
+/// The variable of a wait that holds its [`Launch`]. A redrive removes it if the child exists.
+pub(crate) const LAUNCH: VarIndex = VarIndex(u16::MAX);
+
+tokio::task_local! {
+    /// How many ancestors the direct call of a child has. A detached one has none.
+    static DEPTH: u32;
+}
+
+/// A workflow that other runs can start: one with `#[workflow(child)]`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be started as a child run",
+    label = "not a workflow with the key `child`",
+    note = "write `#[workflow(child)]` above its function, and name the type that this generates"
+)]
+pub trait Child: Workflow {
+    /// The name of the workflow. Its definition cannot give that in a recursion, while its hash is being computed.
+    #[doc(hidden)]
+    const NAME: &'static str;
+}
+
+/// Runs another workflow, or this one, as a run of its own, and returns its result.
+///
+/// The child has its own definition and placement, and the deadline of its parent. If it fails or is cancelled, its
+/// parent fails, unless [`catch`](crate::plain::catch) is around it. Cancelling or redriving the parent does the same to
+/// the child. A child that loses a race, or passes the time of `within`, is cancelled.
+///
+/// # Panics
+/// In the direct call, if children are nested more than 16 deep. A distributed run fails.
+pub fn child<W: Child>(input: W::Input) -> ChildRun<W> {
+    ChildRun { name: W::NAME, input: Some(Box::new(input)), running: None }
+}
+
+/// A child run: see [`child`].
+#[must_use = "it does nothing unless you `.await` it"]
+pub struct ChildRun<W: Workflow> {
+    /// Kept here, so that only `child` asks for `Child`, and rustc reports its lack once.
+    name: &'static str,
+    input: Option<Box<W::Input>>,
+    running: Option<LocalBoxFuture<'static, W::Output>>,
+}
+
+/// The start of a detached run: see [`ChildRun::detach`].
+#[must_use = "it does nothing unless you `.await` it"]
+pub struct Detach<W: Workflow> {
+    name: &'static str,
+    input: W::Input,
+    key: String,
+}
+
+impl<W: Workflow> ChildRun<W> {
+    /// Starts the run with this idempotency key, as a client would, and does not wait for its end. It has its own
+    /// deadline, and outlives the run that starts it. If the key names a run with another input, the starting run fails.
+    ///
+    /// The direct call runs it on a thread of its own, and ignores the key.
+    pub fn detach(mut self, key: impl Into<String>) -> Detach<W> {
+        Detach { name: self.name, input: self.take(), key: key.into() }
+    }
+
+    fn take(&mut self) -> W::Input {
+        *self.input.take().expect("a child is started once")
+    }
+
+    fn wanted(mut self, is_caught: bool) -> Option<Wanted> {
+        Some(launch::<W>(Source::Child { is_caught, redrives: 0 }, None, &self.take()))
+    }
+}
+
+impl<W: Workflow> Future for ChildRun<W> {
+    type Output = W::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<W::Output> {
+        let running = self.running.take().unwrap_or_else(|| {
+            let depth = DEPTH.try_with(|depth| depth + 1).unwrap_or(1);
+            assert!(depth <= MAX_DEPTH, "{}", too_deep(self.name));
+            Box::pin(DEPTH.scope(depth, W::plain(self.take())))
+        });
+        self.running.insert(running).as_mut().poll(context)
+    }
+}
+
+impl<W: Workflow> IntoFuture for Detach<W> {
+    type Output = ();
+    type IntoFuture = futures_util::future::BoxFuture<'static, ()>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Detach { name, input, key } = self;
+        let run: Detached = Box::new(|| Box::pin(DEPTH.scope(0, async { drop(W::plain(input).await) })));
+        Box::pin(async move { spawn(format!("{name} {key}"), run) })
+    }
+}
+
+/// Makes the direct call of a detached run, on the thread that will poll it.
+type Detached = Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>;
+
+fn spawn(name: String, run: Detached) {
+    #[cfg(feature = "testing")]
+    if let Some(rig) = super::rig::rig() {
+        return rig.detach(name, run());
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .expect("the system has room for a runtime");
+    let thread = std::thread::Builder::new().name(name.escape_debug().to_string());
+    thread.spawn(move || runtime.block_on(run())).expect("the system has a thread");
+}
+
+/// Whether this task is in the direct call of a child.
+#[cfg(feature = "testing")]
+pub(crate) fn is_inside() -> bool {
+    DEPTH.try_with(|_| ()).is_ok()
+}
+
+pub(crate) fn too_deep(name: &str) -> String {
+    format!(
+        "the child run `{name}` would be nested more than {MAX_DEPTH} deep: use a loop, or `.detach(key)`"
+    )
+}
+
+/// What a child is started with.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Launch {
+    /// The key of a detached run. That of a child derives from its wait.
+    pub(crate) key: Option<String>,
+    pub(crate) input: Bytes,
+}
+
+/// The value in the slot of a wait for a child.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    #[serde(rename = "r")]
+    Returned(Bytes),
+    #[serde(rename = "f")]
+    Failed(Failed),
+    /// With the key of the detached run.
+    #[serde(rename = "s")]
+    Started(String),
+}
+
+fn launch<W: Workflow>(source: Source, key: Option<String>, input: &W::Input) -> Wanted {
+    let input = codec::encode_to_travel(input, "the input of a child run");
+    Wanted::Child(source, input.map(|input| codec::pack(&Launch { key, input })))
+}
+
+/// A child inside `catch`.
+#[doc(hidden)]
+pub struct Caught<W: Workflow>(ChildRun<W>, Option<Until>);
+
+/// Takes the place of `catch` in the glue.
+#[doc(hidden)]
+pub fn caught<W: Workflow>(child: ChildRun<W>) -> Caught<W> {
+    Caught(child, None)
+}
+
+impl<W: Workflow> Caught<W> {
+    /// Sets the time limit.
+    pub fn within(self, time: impl Span) -> Self {
+        Caught(self.0, Some(Until::After(time.span())))
+    }
+}
+
+impl<W: Workflow> Awaited for Caught<W> {
+    type Output = Result<W::Output, Failed>;
+
+    fn begin(self) -> Begin {
+        Begin { until: self.1, asked: self.0.wanted(true), precise: false }
+    }
+
+    fn end(answers: Vec<Bytes>) -> Result<Self::Output, Fault> {
+        match codec::unpack(answers.first().ok_or_else(no_result)?, "the end of a child run")? {
+            Outcome::Returned(result) => codec::decode(&result, "the result of a child run").map(Ok),
+            Outcome::Failed(failed) => Ok(Err(failed)),
+            Outcome::Started(_) => Err(no_result()),
+        }
+    }
+}
+
+impl<W: Workflow> Awaited for ChildRun<W> {
+    type Output = W::Output;
+
+    fn begin(self) -> Begin {
+        Begin { until: None, asked: self.wanted(false), precise: false }
+    }
+
+    fn end(answers: Vec<Bytes>) -> Result<W::Output, Fault> {
+        Caught::<W>::end(answers)?.map_err(|_| no_result())
+    }
+}
+
+impl<W: Workflow> Awaited for Detach<W> {
+    type Output = ();
+
+    fn begin(self) -> Begin {
+        Begin {
+            until: None,
+            asked: Some(launch::<W>(Source::Detached, Some(self.key), &self.input)),
+            precise: false,
+        }
+    }
+
+    fn end(_: Vec<Bytes>) -> Result<(), Fault> {
+        Ok(())
+    }
+}
+
+fn no_result() -> Fault {
+    Fault::Poison("a wait for a child run has ended without its result".to_owned())
+}
+
+/// A place where a workflow starts a child.
+#[doc(hidden)]
+pub struct ChildSite {
+    pub(crate) node: NodeIndex,
+    pub(crate) name: &'static str,
+    pub(crate) workflow: fn() -> AnyWorkflow,
+    pub(crate) shapes: [fn(&mut Shapes); 2],
+    pub(crate) decode: crate::lang::function::Decode,
+}
+
+/// The site at `node`.
+#[doc(hidden)]
+pub const fn child_site<W: Child>(node: u16) -> ChildSite {
+    ChildSite {
+        node: NodeIndex(node),
+        name: W::NAME,
+        workflow: AnyWorkflow::of::<W>,
+        shapes: [Shapes::of::<W::Input>, Shapes::of::<W::Output>],
+        decode: |bytes| {
+            Ok(Box::new(codec::decode::<W::Input>(bytes, "the input of a child run")?) as Box<dyn Any + Send>)
+        },
+    }
+}

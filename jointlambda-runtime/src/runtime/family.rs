@@ -1,0 +1,59 @@
+//! The runtimes of a workflow's children. A parent declares all their clouds, so they are made of its backends.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use super::{Parts, Runtime};
+use crate::{
+    definition::NodeIndex,
+    error::Fault,
+    lang::{
+        app::check_child,
+        untyped::{AnyWorkflow, with_descendants},
+    },
+};
+
+/// The guests that have been made, by node.
+pub(super) type Guests = Mutex<HashMap<NodeIndex, Runtime>>;
+
+impl Runtime {
+    /// The runtime of the child at a node. It reads and writes the child's rows, and leaves its calls to its sweeper.
+    pub(crate) fn guest(&self, node: NodeIndex) -> Result<Runtime, Fault> {
+        let mut guests = self.guests.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(guest) = guests.get(&node) {
+            return Ok(guest.clone());
+        }
+        let child = self.relative((self.code.links.child_at(node)?.workflow)())?;
+        let guest = Runtime(Arc::new(Parts { is_guest: true, ..Parts::clone(&child) }));
+        Ok(guests.entry(node).or_insert(guest).clone())
+    }
+
+    /// This runtime, and then those of its descendants. Only on embedded clouds can these invoke their functions.
+    #[doc(hidden)]
+    pub fn family(&self) -> Vec<Runtime> {
+        let children = self.code.links.children.iter().map(|site| (site.workflow)()).collect();
+        let mut all = vec![self.clone()];
+        // A child that does not fit fails the run that starts it.
+        for relative in with_descendants(children).into_iter().filter_map(|child| self.relative(child).ok()) {
+            if all.iter().all(|known| known.deployment != relative.deployment) {
+                all.push(relative);
+            }
+        }
+        all
+    }
+
+    fn relative(&self, child: AnyWorkflow) -> Result<Runtime, Fault> {
+        check_child(self.definition, child.definition)
+            .map_err(|conflict| Fault::Bound(conflict.to_string()))?;
+        let own = |name| self.definition.clouds.iter().position(|cloud| cloud.name == name);
+        let indices: Vec<_> = child.definition.clouds.iter().filter_map(|cloud| own(cloud.name)).collect();
+        let clouds = indices.iter().map(|&at| self.clouds[at].clone()).collect();
+        let here = indices.iter().position(|&at| at == usize::from(self.here));
+        // A descendant may start this workflow again.
+        let options = self.options.clone().child(self.definition, self.options.deadline);
+        let runtime = Runtime::of(child, clouds, options.of_child(child.definition.name));
+        Ok(runtime.on(here.unwrap_or(child.definition.home.into())).ended_before(self.ended_before))
+    }
+}

@@ -1,0 +1,90 @@
+//! Events for the sweeper of any deployment. They are all that parents and children send each other, so neither needs
+//! the other's code or functions.
+//!
+//! Such an event may be lost. The sender has made a timer due before, and a sweep does the same work a minute later.
+
+use std::sync::OnceLock;
+
+use futures_util::future::BoxFuture;
+
+use crate::{
+    backend::{Invoked, SWEEPER},
+    definition::{CloudIndex, CloudSet, FunctionDef, RetryDef},
+    error::Fault,
+    id::{DeploymentId, RowKey},
+    runtime::{Runtime, actor::Actor},
+    send::sender::Sender,
+    store::timers::{Timer, Timers},
+    wire::envelope::{Envelope, Frame, Task, Wake},
+};
+
+/// The sweeper of a deployment whose run rows are in this runtime's home table.
+#[derive(Clone, Copy)]
+pub(crate) struct SweeperOf<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) workflow: &'r str,
+    pub(crate) deployment: DeploymentId,
+}
+
+impl<'r> SweeperOf<'r> {
+    pub(crate) fn own(runtime: &'r Runtime) -> Self {
+        SweeperOf { runtime, workflow: runtime.definition.name, deployment: runtime.deployment }
+    }
+
+    /// Makes it check a wait now.
+    pub(crate) async fn wake(self, actor: &Actor, gate: &RowKey) -> Result<(), Fault> {
+        let rows = self.runtime.home_rows();
+        Timers::of_deployment(rows, self.deployment).set(gate, Timer::Wait, rows.now(), rows.now()).await?;
+        self.send(actor, Vec::new(), Task::Wake(Wake { gate: gate.clone(), until: 0 })).await;
+        Ok(())
+    }
+
+    /// Sends it a task, on the home cloud or on any other that is up. Returns whether one has accepted the event.
+    pub(crate) fn send(self, actor: &'r Actor, frames: Vec<Frame>, task: Task) -> BoxFuture<'r, bool> {
+        Box::pin(async move {
+            let SweeperOf { runtime, workflow, deployment } = self;
+            let envelope =
+                Envelope { deployment, ..Sender::of(runtime).envelope(actor, frames, CloudSet::NONE, task) };
+            let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
+            let home = runtime.canonical_cloud(runtime.definition.home);
+            let others = (0..runtime.clouds.len()).map(CloudIndex::from);
+            let others = others.filter(|&cloud| cloud != home && runtime.canonical_cloud(cloud) == cloud);
+            let mut clouds: Vec<_> = [home].into_iter().chain(others).collect();
+            runtime.circuit_breaker.sort(&mut clouds);
+            for cloud in clouds {
+                let cloud = &runtime.clouds[usize::from(cloud)];
+                match cloud.functions.wake_other(workflow, deployment, wire.clone()).await {
+                    Invoked::Accepted => return true,
+                    why => {
+                        tracing::warn!(workflow, cloud = %cloud.name, ?why, "failed to invoke a sweeper: a run may continue a minute late")
+                    }
+                }
+            }
+            false
+        })
+    }
+}
+
+/// The sweeper on a cloud, as the relay of a parent that has no function of its own.
+pub(crate) fn as_function(on: CloudIndex) -> &'static FunctionDef {
+    static EACH: [OnceLock<FunctionDef>; CloudSet::MOST] = [const { OnceLock::new() }; CloudSet::MOST];
+    EACH[usize::from(on)].get_or_init(|| FunctionDef {
+        name: SWEEPER,
+        doc: "",
+        on,
+        failover: &[],
+        choices: &[],
+        memory_mb: 0,
+        declares_memory: false,
+        timeout_ms: 0,
+        cpu_milli: 0,
+        gpu_gb: 0,
+        retry: RetryDef::NONE,
+        dedupe_before: false,
+        at_most_once: false,
+        pure: false,
+        isolate: true,
+        line: None,
+        batch: None,
+    })
+}

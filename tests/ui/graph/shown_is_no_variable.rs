@@ -1,0 +1,13 @@
+use jointlambda::prelude::*;
+
+jointlambda::workflow! {
+    const AWS: Cloud = Cloud::aws("ap-northeast-1");
+
+    #[workflow(show(stage))]
+    async fn run(x: u32) -> u32 {
+        sleep("1h").await;
+        x
+    }
+}
+
+fn main() {}

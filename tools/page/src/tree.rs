@@ -1,0 +1,76 @@
+//! The state that a run publishes, and the tree of its children.
+
+use jointlambda_runtime::{InstanceState, RunReport, Status};
+use maud::{Markup, html};
+
+use crate::{
+    calls::State,
+    header::{badge, cut},
+};
+
+/// How many steps of one child are listed.
+const MOST_STEPS: usize = 20;
+/// Up to this many children are all unfolded.
+const FEW: usize = 4;
+
+/// The cards, for a run that has any of this.
+pub(crate) fn cards(report: &RunReport) -> Markup {
+    html! {
+        @if !report.shown.is_empty() || !report.unread.is_empty() {
+            section.card.tree aria-label="State" { h2 { "State" } (state(report)) }
+        }
+        @if !report.children.is_empty() {
+            section.card.tree aria-label="Child runs" { h2 { "Child runs" } (children(report)) }
+        }
+    }
+}
+
+fn state(report: &RunReport) -> Markup {
+    html! {
+        dl.facts {
+            @for (name, value) in &report.shown {
+                div { dt { (name) } dd { code { (cut(&value.to_string())) } } }
+            }
+            @for (topic, count) in &report.unread {
+                div { dt { "unread messages of " (topic) } dd { (count) } }
+            }
+        }
+    }
+}
+
+fn children(parent: &RunReport) -> Markup {
+    html! {
+        @for child in &parent.children {
+            @let run = &child.run;
+            details open[parent.children.len() <= FEW || matches!(run.status, Status::Failed(_))] {
+                summary {
+                    strong { (child.workflow) } " " code dir="auto" { (run.key) } " " (badge(&run.status))
+                    @if run.parent.is_none() { " detached" }
+                }
+                div {
+                    @if let Status::Failed(failure) = &run.status { p.trouble dir="auto" { (cut(&failure.to_string())) } }
+                    (state(run))
+                    (steps(run))
+                    (children(run))
+                }
+            }
+        }
+    }
+}
+
+/// The last steps of a child.
+fn steps(run: &RunReport) -> Markup {
+    let earlier = run.instances.len().saturating_sub(MOST_STEPS);
+    html! {
+        p.counts {
+            @if earlier > 0 { span { (earlier) " earlier steps" } }
+            @for step in &run.instances[earlier..] {
+                @let state = State::of(&step.state);
+                span.{ "dot " (state.class()) } {
+                    (step.node) " " (state.name())
+                    @if let InstanceState::Committed { on, .. } = &step.state { " on " (on) }
+                }
+            }
+        }
+    }
+}
