@@ -14,7 +14,11 @@ use std::{
 
 use futures_util::future::join_all;
 use jointlambda::{Fusion, Options, prelude::Ticket};
-use jointlambda_local::{CloudConfig, Config, LocalClouds, Profile, embedded::config_of, virtual_time};
+use jointlambda_local::{
+    CloudConfig, Config, LocalClouds, Profile,
+    embedded::{add_children, config_of},
+    virtual_time,
+};
 use jointlambda_quorum::Quorum;
 use jointlambda_runtime::{
     Runtime,
@@ -165,6 +169,7 @@ async fn trial(runs: &Runs<'_>, outage: Outage, from_request: usize) -> usize {
         epoch_ms: Some(1_800_000_000_000),
         ..config_of(runs.workflow.definition)
     };
+    add_children(runs.workflow, &mut config);
     let own = config.clouds.len();
     config.clouds.extend(["SECOND", "SPARE", "EMPTY"].map(CloudConfig::aws).into_iter().skip(own - 1));
     let clouds = LocalClouds::new(config).unwrap();
@@ -187,12 +192,14 @@ async fn trial(runs: &Runs<'_>, outage: Outage, from_request: usize) -> usize {
             Runtime::of(runs.workflow, backends(Some(cloud)).into(), options.clone()).on(cloud)
         }));
     for (cloud, runtime) in runtimes.iter().enumerate() {
-        clouds.serve(cloud, network.processes[cloud].handler(faults.handler(Arc::new(runtime.clone()))));
+        clouds
+            .serve(cloud, network.processes[cloud].handler(faults.handler(runtime.clone().with_children())));
     }
     let client = Client::of(runs.workflow, backends(None), options);
+    let sweepers: Vec<_> = runtimes.iter().flat_map(Runtime::family).collect();
     let sweep = async |pause| {
         sleep(pause).await;
-        join_all(runtimes.iter().map(|runtime| runtime.sweep(100))).await;
+        join_all(sweepers.iter().map(|runtime| runtime.sweep(100))).await;
     };
 
     let (began, mut started) = (Instant::now(), Vec::new());
@@ -211,6 +218,11 @@ async fn trial(runs: &Runs<'_>, outage: Outage, from_request: usize) -> usize {
         }
     }
     sleep(MINUTE / 6).await;
+    for topic in runs.workflow.topics() {
+        while let Err(error) = client.send_json("0", topic, "id", "7").await {
+            wait(&error).await;
+        }
+    }
     for run in &started {
         while let status @ (Ok(Status::Running) | Err(_)) = client.status(run).await {
             for ticket in TICKETS.take() {

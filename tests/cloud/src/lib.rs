@@ -11,6 +11,7 @@ pub mod disorder;
 pub mod exchange;
 pub mod executions;
 pub mod failover;
+pub mod family;
 pub mod forged;
 pub mod gate;
 pub mod given_up;

@@ -9,6 +9,9 @@ macro_rules! serve_named {
     ($serve:ident) => {
         match std::env::var($crate::named::WORKFLOW).as_deref() {
             Ok("lasting") => $serve::<$crate::lasting::Lasting>($crate::named::PLATFORMS),
+            Ok("parent") => $serve::<$crate::family::Parent>($crate::named::PLATFORMS),
+            Ok("writer") => $serve::<$crate::family::Writer>($crate::named::PLATFORMS),
+            Ok("nested") => $serve::<$crate::family::Nested>($crate::named::PLATFORMS),
             Ok("pair") => $serve::<$crate::pair::Pair>($crate::named::PLATFORMS),
             Ok("iot_pipeline") => $serve::<$crate::named::IotPipeline>($crate::named::PLATFORMS),
             Ok("monte_carlo") => $serve::<$crate::named::MonteCarlo>($crate::named::PLATFORMS),

@@ -22,7 +22,7 @@ fn count(function: &str) -> usize {
 
 #[jointlambda::workflow_mod]
 mod workflow {
-    use jointlambda::prelude::*;
+    use jointlambda::{Topic, child, prelude::*};
 
     use super::{TICKETS, count, effect};
 
@@ -66,6 +66,20 @@ mod workflow {
             }
         };
         there(x + 1_000).await
+    }
+
+    #[topic]
+    const NUMBERS: Topic<u64> = Topic::named("numbers");
+
+    #[workflow]
+    pub(crate) async fn parent() -> u64 {
+        let mut numbers = NUMBERS.open();
+        child::<Part>(numbers.next().await).await
+    }
+
+    #[workflow(child)]
+    async fn part(x: u64) -> u64 {
+        there(x).await
     }
 
     #[function(on = AWS, failover = [ALI])]
@@ -148,6 +162,12 @@ fn a_signal_arrives() {
     let runs =
         Runs::accepting::<Constructs>(vec!["signal".to_owned()], Box::new(|_, result| *result == 1_008));
     survive(&runs, 1, &|| assert_eq!(effects(), [("there", 1_007)].into()));
+}
+
+#[test]
+fn a_message_starts_a_child() {
+    let runs = Runs::accepting::<workflow::Parent>(vec![()], Box::new(|_, result| *result == 8));
+    survive(&runs, 1, &|| assert_eq!(effects(), [("there", 7)].into()));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod command;
 mod examples;
+mod family;
 mod faults;
 mod quorum;
 #[path = "../../../trace/received.rs"]

@@ -3,6 +3,7 @@
 
 mod apps;
 mod backlog;
+mod children;
 mod contract;
 mod crashes;
 mod databases;
