@@ -88,6 +88,7 @@ fn workflows_written_at_random_give_what_the_plain_function_gives() {
         report.wrong.len(),
         wrong.join("\n")
     );
+    assert!(report.tried() * 10 >= report.all() * 9, "rustc takes only {} as plain Rust", report.tried());
     let accepted = report.count(|fate| matches!(fate, Fate::Same));
     assert!(accepted * 10 >= report.tried() * 6, "only {accepted} of {} are accepted", report.tried());
 }

@@ -17,9 +17,12 @@ pub use std::{
 };
 
 pub use ::anyhow::{self, Context, anyhow, bail, ensure};
-pub use jointlambda::prelude::{
-    Cloud, Deserialize, Serialize, Ticket, TimedOut, callback, callbacks, catch, fan_out, join, race, sleep,
-    try_fan_out, try_join,
+pub use jointlambda::{
+    Topic, child,
+    prelude::{
+        Cloud, Deserialize, Serialize, Ticket, TimedOut, callback, callbacks, catch, fan_out, join, race,
+        sleep, try_fan_out, try_join,
+    },
 };
 pub use jointlambda::{prelude::first_ok, select};
 pub use serde_json::{Value, json};
@@ -126,4 +129,27 @@ fn digest(shown: &dyn Debug, value: &dyn Any) -> u64 {
     let mut hasher = DefaultHasher::new();
     bits.map_or_else(|| format!("{shown:?}"), |bits| bits.to_string()).hash(&mut hasher);
     hasher.finish() % 1000
+}
+
+pub use self::children::{Twice, twice};
+
+#[jointlambda::workflow_mod]
+mod children {
+    use jointlambda::prelude::*;
+
+    const AWS: Cloud = Cloud::aws("us-east-1");
+
+    /// The child of all programs.
+    #[workflow(child)]
+    pub async fn twice(x: u64) -> u64 {
+        if x >= 1_000 {
+            sleep("1 day").await;
+        }
+        double_in_child(x).await
+    }
+
+    #[function]
+    async fn double_in_child(x: u64) -> u64 {
+        super::doubled(x)
+    }
 }

@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::future::LocalBoxFuture;
 use jointlambda::{
-    RunError, Workflow,
+    RunError, Topic, Workflow,
     private::{Args, Code, Copies, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
 };
 use jointlambda_testing::{Attempt, Conditions};
@@ -139,6 +139,9 @@ fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), St
     take_calls();
     // Tickets for texts are never answered.
     let still = Conditions::default().answer("1s", 7_u64).answer("5h", true).deadline("9000 days");
+    let messages = if (current().code)().links.topics.is_empty() { 0 } else { 5_u64 };
+    let still =
+        (1..=messages).fold(still, |still, message| still.send("0s", &Topic::named("inbox"), message));
     // Tests each program in one of two ways: as it is deployed, or with an event for each call.
     let still = if random.bool() { still } else { still.without_fusion() };
     let plain = catch_unwind(AssertUnwindSafe(|| still.plain::<Current<T>>(input))).ok();

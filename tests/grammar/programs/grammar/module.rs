@@ -75,9 +75,17 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
         }
         _ = writeln!(items, "{function}");
     }
-    let (subroutines, body) = hoisted(body);
+    let (subroutines, mut body) = hoisted(body);
     items += &subroutines;
-    let head = if is_workflow { "#[workflow] " } else { "" };
+    let mut head = if is_workflow { "#[workflow] " } else { "" };
+    if body.contains("inbox") {
+        body = body.replacen('{', "{ let mut inbox = INBOX.open();", 1);
+        if is_workflow {
+            head = "#[workflow(show(inbox))] ";
+            items += "#[topic] ";
+        }
+        items += "const INBOX: Topic<u64> = Topic::named(\"inbox\");\n";
+    }
     let output = match returns {
         Returns::Text => "String",
         Returns::Result => "Result<String, String>",

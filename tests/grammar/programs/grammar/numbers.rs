@@ -319,6 +319,19 @@ pub(super) const NUMBERS: &[Form] = &[
         "{ let (ticket, answer) = callback::<String>(); _ = send(vec![ticket]).await; \
          match answer.within(\"10m\").await { Ok(text) => text.len() as u64, Err(TimedOut) => { ‹match #b› } } }",
     ),
+    // Children. One with an input over 999 sleeps for a day before its call.
+    (1, "child", "child::<Twice>(#n % 1000).await"),
+    (1, "child", "catch(child::<Twice>(#n % 1000)).within(\"1 day\").await.unwrap_or(3)"),
+    (1, "child that is cancelled", "catch(child::<Twice>(#n + 1000)).within(\"5h\").await.unwrap_or(#n)"),
+    (1, "detached run", "{ let at = #n % 1000; child::<Twice>(at).detach(format!(\"run {at}\")).await; at }"),
+    // Messages. Five are sent at the start, and no more.
+    (2, "message", "inbox.next().within(\"1 day\").await.unwrap_or(#n)"),
+    (1, "message", "{ sleep(\"5h\").await; inbox.next_or_close().await.unwrap_or(0) }"),
+    (
+        1,
+        "select on a topic",
+        "(select! { y = inbox.next(), if ‹condition #C› => { let @a = y; ‹match ~an #b› } () = sleep(\"5h\") => 0 })",
+    ),
     // Iterators and closures.
     (
         1,

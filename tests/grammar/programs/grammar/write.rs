@@ -108,6 +108,7 @@ impl Writer {
             && (matches!(exit, Exit::Function(Returns::Result) | Exit::FallibleBranch)
                 || !form.contains("#q"))
             && (self.place.is_loop || !form.contains("#j"))
+            && (self.place.branch == 0 || !form.contains("inbox"))
             && FUNCTIONS.iter().all(|(name, _)| !is_hidden(name) || !calls(form, name))
     }
 
