@@ -1,0 +1,3 @@
+//! The command of the shop.
+
+jointlambda::main!(cart::Shop);

@@ -1,0 +1,3 @@
+//! The command of the agent.
+
+jointlambda::main!(chat::Chat);
