@@ -48,13 +48,29 @@ impl Postgres {
     /// Starts a new server with more settings, such as `max_connections=10`.
     pub fn start_with<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Self {
         let mut server = Postgres::empty(disk, settings);
-        let data = server.data();
-        server.run(
-            "initdb",
-            &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", &data],
-        );
+        server.create_data();
         server.begin();
         server
+    }
+
+    /// Creates the data directory. `initdb` computes for a second, so it runs once and its files are copied.
+    fn create_data(&self) {
+        static ARCHIVE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+            let template = Postgres::empty::<&str>(Disk::IsQuick, &[]);
+            template.run(
+                "initdb",
+                &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", "data"],
+            );
+            let packed = template.command("tar").args(["-cf", "-", "data"]).output().expect("tar starts");
+            assert!(packed.status.success(), "tar: {}", String::from_utf8_lossy(&packed.stderr));
+            packed.stdout
+        });
+        let archive = self.folder.path().join("data.tar");
+        fs::write(&archive, &*ARCHIVE).expect("it can be written");
+        let input = fs::File::open(&archive).expect("it was just written");
+        fs::remove_file(archive).expect("it is ours");
+        let unpacked = self.command("tar").args(["-xf", "-"]).stdin(input).status();
+        assert!(unpacked.is_ok_and(|status| status.success()), "failed to unpack the data directory");
     }
 
     fn empty<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Self {
