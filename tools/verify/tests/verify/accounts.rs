@@ -145,7 +145,7 @@ impl Accounts {
         ]);
         command.args(arguments).arg("--terraform").arg(self.path("terraform")).arg("--out").arg(self.out());
         // The credentials and endpoints of a developer must not reach it.
-        let kept = ["PATH", "HOME", "CARGO", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"];
+        let kept = ["PATH", "HOME", "CARGO", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN", "GOGC"];
         command.env_clear().envs(env::vars().filter(|(name, _)| kept.contains(&name.as_str())));
         command.envs(self.variables.clone()).env("CARGO_TARGET_DIR", self.path("target"));
         let mut child =
