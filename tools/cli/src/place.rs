@@ -205,6 +205,7 @@ impl At {
 
 /// The store of a workflow in the directory of `--store`. In an application each workflow has a folder there,
 /// unless it had the whole directory before it joined.
+#[cfg(feature = "ui")]
 pub(super) fn store_of(cli: &Cli, directory: &Path) -> PathBuf {
     folder_of(cli, cli.workflow, directory)
 }
