@@ -93,14 +93,20 @@ fn expand_links(model: &Model, lowered: &Lowered) -> TokenStream {
     });
     let topics =
         lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
+    let all = &lowered.topics;
+    let distinct = all.get(1).map(|second| {
+        let why = "two topics of the workflow have one name: rename one";
+        quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why);)
+    });
     // A `use` in the workflow function may name a child.
     let imports = lowered.items.iter().filter(|item| matches!(item, syn::Item::Use(_)));
     quote!({
         #(#[allow(unused_imports)] #imports)*
+        #distinct
         __private::Links {
             is_child: #is_child,
             children: &[#(#children),*],
-            topics: &__private::distinct([#(#topics),*]),
+            topics: &[#(#topics),*],
         }
     })
 }

@@ -213,17 +213,12 @@ pub const fn any_topic<T: Travel>(topic: &Topic<T>) -> AnyTopic {
     AnyTopic { name: topic.name, message: AnswerType::of::<T> }
 }
 
-/// Refuses two topics of one name, at compile time: they would read each other's messages.
+/// Whether no two topics have one name. They would read each other's messages.
 #[doc(hidden)]
-pub const fn distinct<const N: usize>(topics: [AnyTopic; N]) -> [AnyTopic; N] {
+pub const fn distinct<const N: usize>(names: [&str; N]) -> bool {
     let mut pair = 0;
-    while pair < N * N {
-        let (one, other) = (pair / N, pair % N);
-        assert!(
-            one == other || !topics[one].name.eq_ignore_ascii_case(topics[other].name),
-            "two topics of the workflow have one name: rename one"
-        );
+    while pair < N * N && (pair / N == pair % N || !names[pair / N].eq_ignore_ascii_case(names[pair % N])) {
         pair += 1;
     }
-    topics
+    pair == N * N
 }
