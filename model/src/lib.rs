@@ -101,6 +101,7 @@ pub mod limited;
 pub mod losers;
 pub mod messages;
 mod model;
+pub mod moves;
 mod mutation;
 mod platform;
 pub mod properties;

@@ -12,6 +12,7 @@ use crate::{
     losers::Losers,
     messages::Messages,
     model::Protocol,
+    moves::{Beside, Moves},
     quorum::{Quorum, Request},
     scripts::Scripts,
     shapes::{
@@ -293,6 +294,11 @@ pub fn children_and_messages() -> impl Iterator<Item = Report> {
     children.chain(std::iter::once_with(|| Messages { mutation: None }.check(1)))
 }
 
+/// Checks a move beside signals, and beside a cancellation.
+pub fn moves() -> impl Iterator<Item = Report> {
+    [Beside::TwoSignals, Beside::Cancel].into_iter().map(|beside| Moves { beside, mutation: None }.check(2))
+}
+
 /// The losers of two nested races.
 pub fn losers() -> Losers {
     Losers { faults: 1, mutation: None }
@@ -378,7 +384,7 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
     let others = others.chain(trees.into_iter().map(Tree::check));
     let others = others.chain(clocks().into_iter().map(Clocks::check));
     let others = others.chain(std::iter::once_with(|| losers().check()));
-    let others = others.chain(children_and_messages());
+    let others = others.chain(children_and_messages()).chain(moves());
     let others = others.chain(versions().into_iter().map(Versions::check));
     let others = others.chain(waits.into_iter().map(Waits::check));
     let others = others.chain(limited().into_iter().map(Limited::check));

@@ -1,6 +1,6 @@
-//! Children and messages keep their promises, and each wrong version of them is found.
+//! Children, messages and moves keep their promises, and each wrong version of them is found.
 
-use jointlambda_model::{children, messages, scripts::Scripts, suite};
+use jointlambda_model::{children, messages, moves, scripts::Scripts, suite};
 
 #[test]
 fn children_and_messages_hold() {
@@ -43,6 +43,31 @@ fn each_mutant_of_messages_is_found() {
         (TimeoutConsumes, READ_IN_ORDER),
     ] {
         let report = Messages { mutation: Some(wrong) }.hunt(0, property);
+        assert!(report.violates(property), "{wrong:?}: {report}");
+    }
+}
+
+#[test]
+fn moves_hold() {
+    for report in suite::moves() {
+        println!("{report}");
+        assert!(report.violated.is_empty() && report.shown.contains(&moves::MOVED_LATER), "{report}");
+    }
+}
+
+#[test]
+fn each_mutant_of_moves_is_found() {
+    use moves::{Beside::*, Mutation::*, *};
+    for (wrong, beside, property) in [
+        (WakerIgnoresFence, TwoSignals, ONE_CALL),
+        (IgnoresLostFence, TwoSignals, ONE_CALL),
+        (NoSweep, TwoSignals, NOT_STUCK),
+        (NoFate, Cancel, CANCEL_HOLDS),
+        (EndsFirst, Cancel, NEVER_SEEN_CANCELLED),
+        (NoSecondRead, TwoSignals, SIGNAL_COUNTS),
+        (BringsNoSignals, TwoSignals, SIGNAL_COUNTS),
+    ] {
+        let report = Moves { beside, mutation: Some(wrong) }.hunt(1, property);
         assert!(report.violates(property), "{wrong:?}: {report}");
     }
 }
