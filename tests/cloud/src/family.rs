@@ -42,7 +42,7 @@ jointlambda::workflow! {
         2 * length
     }
 
-    #[function(on = AWS, memory = 256, timeout = "20s")]
+    #[function(on = AWS, failover = [ALI], memory = 256, timeout = "20s")]
     async fn write(length: usize) -> String {
         "x".repeat(length)
     }

@@ -71,7 +71,8 @@ mod workflow {
     #[topic]
     const NUMBERS: Topic<u64> = Topic::named("numbers");
 
-    #[workflow]
+    // The timer in a store that was down stays until it is due.
+    #[workflow(deadline = "1d")]
     pub(crate) async fn parent() -> u64 {
         let mut numbers = NUMBERS.open();
         child::<Part>(numbers.next().await).await
