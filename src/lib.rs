@@ -323,8 +323,9 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        ChildReport, InstanceReport, InstanceState, OpenFanOut, ParentRun, PurgeError, RedriveError, RunList,
-        RunReport, RunSummary, SendError, Shown, SignalError, UnseenCloud, Which,
+        ChildReport, InstanceReport, InstanceState, MAX_UPGRADED, OpenFanOut, ParentRun, PurgeError,
+        RedriveError, RunList, RunReport, RunSummary, RunUpgrade, SendError, Shown, SignalError, UnseenCloud,
+        UpgradeError, UpgradeMode, Upgraded, Which,
         child::{ChildRun, Detach},
         topic::Next,
     };

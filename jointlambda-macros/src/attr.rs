@@ -68,6 +68,7 @@ pub(crate) struct WorkflowArgs {
     pub(crate) deadline_ms: Option<WithSpan<u64>>,
     pub(crate) is_child: bool,
     pub(crate) show: Vec<Ident>,
+    pub(crate) lock: Option<WithSpan<String>>,
 }
 
 /// A cloud that a key may name.
@@ -149,6 +150,16 @@ const WORKFLOW: &[Key] = &[
     key("deadline", "deadline = \"400d\""),
     key("child", "child"),
     key("show", "show(stage, total)"),
+    key("lock", "lock = \"orders.lock\""),
+];
+
+const UPGRADE: &[Key] = &[
+    key("from", "from = \"3f2a91c0\""),
+    key("var", "var = coupon"),
+    key("arg", "arg = charge::currency"),
+    key("branch", "branch = map"),
+    key("topic", "topic = \"cart\""),
+    key("workflow", "workflow = order"),
 ];
 
 pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> FunctionArgs {
@@ -188,11 +199,30 @@ pub(crate) fn workflow(args: TokenStream, diagnostics: &mut Diagnostics) -> Work
             "deadline" => workflow.deadline_ms = entry.value(value::DURATION, value::duration, diagnostics),
             "version" => workflow.version = entry.value("a text", value::text, diagnostics),
             "child" => workflow.is_child = entry.flag(diagnostics).is_some(),
+            "lock" => {
+                workflow.lock = entry.value("a path from the root of the package", value::text, diagnostics)
+            }
             "show" => workflow.show = entry.variables(diagnostics),
             _ => workflow.public_callbacks = entry.value("`public`", value::public, diagnostics),
         }
     }
     workflow
+}
+
+/// The keys of `#[upgrade]` with their values, each a text or a path.
+pub(crate) fn upgrade(args: TokenStream, diagnostics: &mut Diagnostics) -> Vec<(&'static str, String)> {
+    let all = entries(args, "#[upgrade]", UPGRADE, diagnostics).into_iter().filter_map(|entry| {
+        let value = match &entry.shape {
+            Shape::Value(path)
+                if entry.key.name != "from" && syn::parse2::<syn::Path>(path.clone()).is_ok() =>
+            {
+                path.to_string().replace(' ', "")
+            }
+            _ => entry.value("a text", value::text, diagnostics)?.value,
+        };
+        Some((entry.key.name, value))
+    });
+    all.collect()
 }
 
 fn retry(entry: &Entry, diagnostics: &mut Diagnostics) -> RetryArgs {

@@ -41,7 +41,7 @@ pub(crate) fn hash(model: &Model, lowered: &Lowered, tables: &Tables) -> u64 {
 /// texts. Two ways to write the same value (`"1m"`, `"60s"`) give the same text.
 pub(crate) fn text(model: &Model, lowered: &Lowered, tables: &Tables) -> String {
     let mut text = String::new();
-    sources(&mut text, model);
+    sources(&mut text, model, Bodies::Included);
     for node in &lowered.nodes {
         let crate::lower::Node { name, kind, resume, tail, pure, next, line, span: _ } = node;
         let kind = match kind {
@@ -65,27 +65,49 @@ pub(crate) fn text(model: &Model, lowered: &Lowered, tables: &Tables) -> String 
     text
 }
 
+/// The part of a layout that only the macros know. With a lock file all glue runs before a commit, so two binaries with one
+/// layout can serve one run, whatever their glue is.
+pub(crate) fn layout(model: &Model, lowered: &Lowered) -> u64 {
+    let mut text = String::new();
+    sources(&mut text, model, Bodies::LeftOut);
+    for node in &lowered.nodes {
+        let wait = if let NodeKind::Join { wait, .. } = node.kind { wait } else { None };
+        _ = writeln!(text, "node {wait:?} {:?} {:?}", node.next, node.line);
+    }
+    fnv1a(&text)
+}
+
+#[derive(PartialEq)]
+enum Bodies {
+    Included,
+    LeftOut,
+}
+
 /// Adds the facts that the user wrote.
-fn sources(text: &mut String, model: &Model) {
+fn sources(text: &mut String, model: &Model, bodies: Bodies) {
     for Cloud { ident, provider, region } in &model.clouds {
         // The first letter is a capital. Another text here would change the hash of every definition.
         let (first, rest) = provider.id().split_at(1);
         let provider = first.to_uppercase() + rest;
         _ = writeln!(text, "cloud {ident} {provider} {:?}", region.value());
     }
+    let block = |body| if bodies == Bodies::Included { normal::block(body) } else { String::new() };
     let Workflow { sig, body, max_turns, max_branches, max_calls, version, .. } = &model.workflow;
     _ = writeln!(text, "home {}", model.workflow.home());
     _ = writeln!(text, "bounds {max_turns} {max_branches} {max_calls}");
     _ = writeln!(text, "version {version:?}");
-    _ = writeln!(text, "workflow {} {}", normal::signature(sig), normal::block(body));
+    _ = writeln!(text, "workflow {} {}", normal::signature(sig), block(body));
     if model.workflow.is_child {
         text.push_str("child\n");
+    }
+    if model.workflow.lock.is_some() {
+        text.push_str("lock\n");
     }
     for name in &model.workflow.show {
         _ = writeln!(text, "show {name}");
     }
     for Subroutine { sig, body, .. } in &model.subroutines {
-        _ = writeln!(text, "subroutine {} {}", normal::signature(sig), normal::block(body));
+        _ = writeln!(text, "subroutine {} {}", normal::signature(sig), block(body));
     }
     for function in &model.functions {
         let placement = &function.placement;

@@ -29,6 +29,7 @@ mod scan;
 mod source;
 mod subroutines;
 mod suggest;
+mod upgrade;
 mod validate;
 mod value;
 

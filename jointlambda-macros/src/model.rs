@@ -23,6 +23,8 @@ pub(crate) struct Model {
     pub(crate) constants: Vec<String>,
     /// Those with `#[topic]`.
     pub(crate) topics: Vec<Ident>,
+    /// The `#[upgrade]` functions of the module.
+    pub(crate) upgrades: Vec<crate::upgrade::Upgrade>,
     /// Whether the module imports jointlambda's `child`. Otherwise one that is not awaited is the user's own.
     pub(crate) imports_child: bool,
     /// The names of the `async fn`s beside them that are no functions of the workflow.
@@ -170,6 +172,8 @@ pub(crate) struct Workflow {
     pub(crate) is_child: bool,
     /// `show(…)`.
     pub(crate) show: Vec<Ident>,
+    /// `lock = "…"`.
+    pub(crate) lock: Option<LitStr>,
 }
 
 impl Workflow {

@@ -17,6 +17,7 @@ use crate::{
     diagnostics::Diagnostics,
     scan::{self, Head, RawItem},
     source::{BrokenItem, BrokenKind, CloudItem, Declares, FnItem, Item, OtherItem, Role, Source},
+    upgrade::Upgrade,
 };
 
 pub(crate) fn parse(tokens: TokenStream, diagnostics: &mut Diagnostics) -> Source {
@@ -37,7 +38,7 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
                     "`#[{marker}]` belongs on a function\nhelp: write it above an `async fn`, or remove it"
                 ),
             );
-            other(raw)
+            other(raw, diagnostics)
         }
         (_, None) if !raw.is_whole() => {
             match raw.attributes.last() {
@@ -50,16 +51,27 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
             let tokens = raw.rest.into_iter().collect();
             Item::Broken(BrokenItem { kind: BrokenKind::Other, ident: None, tokens })
         }
-        (_, None) => other(raw),
+        (_, None) => other(raw, diagnostics),
     }
 }
 
-fn other(mut raw: RawItem) -> Item {
+fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
     let is_constant = matches!(raw.head(), Head::Const { .. });
     let marks = raw
         .attributes
         .extract_if(.., |attribute| is_constant && attribute.name().is_some_and(|name| name == "topic"));
     let is_topic = marks.count() > 0;
+    let marked = raw
+        .attributes
+        .extract_if(.., |attribute| attribute.name().is_some_and(|name| name == "upgrade"))
+        .next();
+    let upgrade = marked.and_then(|attribute| {
+        let args = match attribute.content.stream().into_iter().nth(1) {
+            Some(TokenTree::Group(args)) => args.stream(),
+            _ => TokenStream::new(),
+        };
+        Upgrade::parse(&attribute.name()?, args, raw.to_token_stream(), diagnostics).map(Box::new)
+    });
     let declares = match raw.head() {
         Head::Type { ident } => Some(Declares::Type(ident.clone())),
         Head::Fn { is_async, ident } => ident.map(|ident| Declares::Fn { ident: ident.clone(), is_async }),
@@ -67,7 +79,7 @@ fn other(mut raw: RawItem) -> Item {
         Head::Macro { ident } => Some(Declares::Macro(ident.clone())),
         Head::Other => None,
     };
-    Item::Other(OtherItem { declares, is_topic, tokens: raw.to_token_stream() })
+    Item::Other(OtherItem { declares, is_topic, upgrade, tokens: raw.to_token_stream() })
 }
 
 /// Removes `#[function]` and `#[workflow]` from the item's attributes and parses them. If a function has
@@ -92,7 +104,7 @@ fn take_markers(raw: &mut RawItem, diagnostics: &mut Diagnostics) -> Option<(Ide
         let role = if marker == "function" {
             Role::Function(Box::new(attr::function(args, diagnostics)))
         } else {
-            Role::Workflow(attr::workflow(args, diagnostics))
+            Role::Workflow(Box::new(attr::workflow(args, diagnostics)))
         };
         if counts {
             taken = Some((marker, role));
@@ -174,11 +186,11 @@ fn constant(raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
         Ok((ident, ty, input.parse::<TokenStream>()?))
     };
     let Ok((ident, ty, rest)) = head.parse2(raw.rest.iter().cloned().collect()) else {
-        return other(raw);
+        return other(raw, diagnostics);
     };
     if !matches!(&ty, Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "Cloud"))
     {
-        return other(raw);
+        return other(raw, diagnostics);
     }
     let tokens = raw.to_token_stream();
     let initialiser = |input: ParseStream<'_>| {

@@ -107,6 +107,7 @@ pub(crate) fn resolve(
         by_name,
         constants: constants.collect(),
         topics: topics.collect(),
+        upgrades: source.others().filter_map(|other| other.upgrade.as_deref().cloned()).collect(),
         imports_child,
         helpers: helpers.collect(),
         workflows: source.workflows().map(|(item, _)| item.sig.ident.to_string()).collect(),
@@ -145,6 +146,7 @@ fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Work
         deadline_ms: value(args.deadline_ms),
         is_child: args.is_child,
         show: args.show.clone(),
+        lock: args.lock.as_ref().map(|path| syn::LitStr::new(&path.value, path.span)),
     })
 }
 

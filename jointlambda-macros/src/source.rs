@@ -57,7 +57,7 @@ pub(crate) struct FnItem {
 
 pub(crate) enum Role {
     Function(Box<FunctionArgs>),
-    Workflow(WorkflowArgs),
+    Workflow(Box<WorkflowArgs>),
 }
 
 pub(crate) struct OtherItem {
@@ -65,6 +65,7 @@ pub(crate) struct OtherItem {
     pub(crate) declares: Option<Declares>,
     /// Whether it is a constant with `#[topic]`.
     pub(crate) is_topic: bool,
+    pub(crate) upgrade: Option<Box<crate::upgrade::Upgrade>>,
     pub(crate) tokens: TokenStream,
 }
 
@@ -132,7 +133,7 @@ impl Source {
 
     pub(crate) fn workflows(&self) -> impl Iterator<Item = (&FnItem, &WorkflowArgs)> {
         self.fns().filter_map(|item| match &item.role {
-            Role::Workflow(args) => Some((item, args)),
+            Role::Workflow(args) => Some((item, &**args)),
             Role::Function(_) => None,
         })
     }

@@ -33,6 +33,7 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
     free_type_name(source, diagnostics);
     free_words(source, diagnostics);
     one_cursor(source, diagnostics);
+    crate::upgrade::validate(source, diagnostics);
     unconditional(source, diagnostics);
     regions(source, diagnostics);
     let of_keys = diagnostics.len();

@@ -200,6 +200,16 @@ impl RowKey {
         self.0.split('/').nth(1) == Some("t")
     }
 
+    /// The gate of the wait for a child run.
+    pub(crate) fn child(of: &Incarnation, Birth(run, node): Birth, path: &[u32]) -> Self {
+        RowKey(named(of, node, path, &format!("/c{run:x}")))
+    }
+
+    /// The gate of a wait for a message, after `number` other waits for this topic.
+    pub(crate) fn reader(of: &Incarnation, topic: u16, number: u32) -> Self {
+        RowKey(format!("{of}/r/{topic}.{number}"))
+    }
+
     /// A row of a topic. `of` is the run's first incarnation.
     pub(crate) fn topic(of: &Incarnation, topic: &str, row: impl fmt::Display) -> Self {
         RowKey(format!("{of}/m/{}/{row}", Digest::of(topic.as_bytes())))
@@ -414,6 +424,17 @@ pub(crate) mod batch_rows {
     /// Whether calls may gather in a row with this index.
     pub(crate) fn is_one(index: u32) -> bool {
         !(SHARED..OWN).contains(&index)
+    }
+}
+
+/// Where the wait for a child was first committed. A move gives the wait another node, and keeps this.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Birth(u32, NodeIndex);
+
+impl Birth {
+    /// `later` is the incarnation, if earlier ones may have had other nodes.
+    pub(crate) fn new(later: Option<Incarnation>, node: NodeIndex) -> Self {
+        Birth(later.map_or(0, |of| Digest(of.0).short()), node)
     }
 }
 

@@ -38,6 +38,8 @@ mod timer;
 
 mod recovery;
 
+mod upgrade;
+
 mod handler;
 
 pub mod client;
@@ -47,9 +49,9 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    ChildReport, Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, OpenFanOut, OtherDeployment, ParentRun,
-    PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SendError, Shown, SignalError,
-    StartError, Status, Which,
+    ChildReport, Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment,
+    ParentRun, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, RunUpgrade, SendError,
+    Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, Which,
 };
 pub use definition::{fusion_plan::Fusion, placement};
 pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
@@ -72,6 +74,8 @@ pub use runtime::{Options, Runtime, clocks::ClocksApart, pace};
 #[doc(hidden)]
 pub use store::layout;
 pub use sweep::Swept;
+#[doc(hidden)]
+pub use upgrade::saved::Saved;
 pub use wire::{
     envelope, keys,
     ticket::{NoTicket, Ticket},

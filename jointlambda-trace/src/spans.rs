@@ -183,6 +183,7 @@ impl<'t> Writer<'t> {
                 let links = self.link(&failure.at, &failure.path).into_iter().collect();
                 ("failed", self.error(&failure.to_string()), links)
             }
+            End::Moved => ("moved", Status::Unset, Vec::new()),
             _ => ("cancelled", Status::Unset, Vec::new()),
         };
         let id = SpanId::of(&self.run.of, Part::End, NodeIndex(0), &[]);

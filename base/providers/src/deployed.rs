@@ -54,6 +54,9 @@ pub const CALLBACKS_TIMEOUT_S: u64 = 30;
 /// first says where the workflow's clouds are: a JSON object with the settings of each. The second is the
 /// [`Placement`], as JSON.
 pub const DESCRIBE: &str = "--describe";
+
+/// The argument that makes a deployed program count the open runs of other deployments. The settings come on stdin.
+pub const OPEN_RUNS: &str = "--open-runs";
 /// The variable with the [`Placement`] of a deployed program, as JSON.
 pub const PLACEMENT: &str = "JOINTLAMBDA_PLACEMENT";
 /// The variable with the placement and the deadline of each descendant that has them in the settings, as JSON.

@@ -45,6 +45,29 @@ pub struct Description {
     /// own if it has topics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_sweepers: Vec<String>,
+    /// Set if the workflow's lock file needs attention.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lock: Option<Lock>,
+}
+
+/// What is to be done about a lock file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Lock {
+    /// Its path.
+    pub path: String,
+    /// The text for a file that is empty, or the error of `lock --check`.
+    pub first: Result<String, String>,
+}
+
+/// The open runs of a workflow that need earlier deployments. A program counts up to 10,000.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct OpenRuns {
+    /// The name of the workflow.
+    pub workflow: String,
+    /// How many belong to other deployments.
+    pub earlier: usize,
+    /// How many others have moved, and may have sent tickets with the public URL of an earlier deployment.
+    pub moved: usize,
 }
 
 /// An application.

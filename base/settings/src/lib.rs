@@ -87,12 +87,26 @@ pub struct File {
     /// is yes.
     #[serde(default)]
     pub fusion: Option<bool>,
+    /// How the runs of definitions without workers move.
+    #[serde(default)]
+    pub upgrade: Upgrade,
     /// Traces and logs.
     #[serde(default)]
     pub telemetry: Telemetry,
     /// Settings of single workflows, by their names. [`for_workflow`] applies them.
     #[serde(default)]
     pub workflows: BTreeMap<String, WorkflowSection>,
+}
+
+/// How the runs of definitions without workers move to the current one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Upgrade {
+    /// Workers move each run when it is due.
+    #[default]
+    Automatic,
+    /// Only the command `upgrade` does.
+    Manual,
 }
 
 /// Where traces go, and how functions write logs.

@@ -26,6 +26,7 @@ mod names;
 mod options;
 pub mod poll_backoff;
 pub mod process;
+mod releases;
 pub mod secret;
 pub mod table_clock;
 pub mod timeouts;
@@ -43,7 +44,7 @@ pub use self::{
 };
 use jointlambda_providers::{
     Provider,
-    deployed::{ALLOW_HTTP, PLACEMENT, Placement, QUORUM},
+    deployed::{ALLOW_HTTP, OPEN_RUNS, PLACEMENT, Placement, QUORUM},
 };
 use jointlambda_runtime::{
     app::AnyApp,
@@ -302,6 +303,7 @@ pub fn describe(
         app: None,
         descendants: Vec::new(),
         other_sweepers: Vec::new(),
+        lock: None,
     }
 }
 
@@ -316,17 +318,23 @@ fn described_cloud(def: &CloudDef) -> description::Cloud {
 /// Answers `cargo jointlambda` if it started this program. Otherwise returns `None`.
 pub fn answer(app: &AnyApp, platforms: &[Platform], provider: Provider) -> Option<ExitCode> {
     let mut arguments = env::args().skip(1);
-    (arguments.next()? == DESCRIBE).then(|| {
-        let described = described(app, platforms, provider, arguments);
-        match described {
-            Ok(described) => {
-                println!("{}", serde_json::to_string(&described).expect("strings and numbers are JSON"));
-                ExitCode::SUCCESS
-            }
-            Err(error) => {
-                eprintln!("error: {error}");
-                ExitCode::from(2)
-            }
+    let answer = match &*arguments.next()? {
+        DESCRIBE => described(app, platforms, provider, arguments)
+            .map(|described| serde_json::to_string(&described))
+            .map_err(|error| error.to_string()),
+        OPEN_RUNS => {
+            releases::open_runs(app, platforms.to_vec().leak()).map(|runs| serde_json::to_string(&runs))
+        }
+        _ => return None,
+    };
+    Some(match answer {
+        Ok(json) => {
+            println!("{}", json.expect("strings and numbers are JSON"));
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::from(2)
         }
     })
 }
@@ -351,6 +359,7 @@ fn described(
         app: app::described(app),
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
         other_sweepers: other_sweepers.collect(),
+        lock: releases::lock(workflow),
         ..describe(definition, platforms, provider, clouds.as_deref())
     })
 }

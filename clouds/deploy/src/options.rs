@@ -11,7 +11,7 @@ use jointlambda_runtime::{
     keys::{Keys, NoSecret},
     runtime::Options,
 };
-use jointlambda_settings::{ErrorTexts, File, Mistake, Telemetry};
+use jointlambda_settings::{ErrorTexts, File, Mistake, Telemetry, Upgrade};
 
 use crate::SettingsError;
 
@@ -21,11 +21,14 @@ use crate::SettingsError;
 /// # Errors
 /// The text is no valid `jointlambda.toml`.
 pub fn options(text: &str) -> Result<Options, SettingsError> {
-    let File { deadline, retention, fusion, telemetry, .. } = File::read(text)?;
+    let File { deadline, retention, fusion, telemetry, upgrade, .. } = File::read(text)?;
     let fusion = if fusion == Some(false) { Fusion::Off } else { Fusion::On };
     let mut options = Options::default().fusion(fusion);
     if telemetry.sweeper.is_some() {
         options = options.exported();
+    }
+    if upgrade == Upgrade::Manual {
+        options = options.upgrades_manually();
     }
     if let Some(deadline) = deadline {
         options = options.deadline(deadline.duration());

@@ -14,7 +14,7 @@ pub mod workflows {
     const HOME: Cloud = Cloud::server("home");
 
     /// Asks for a payment, and ships the order if it comes in time.
-    #[workflow]
+    #[workflow(lock = "order.lock")]
     pub async fn order(id: u64) -> Result<String> {
         let (ticket, payment) = callback::<u64>();
         send(format!("order-{id}"), ticket.to_string()).await?;

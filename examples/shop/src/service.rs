@@ -18,7 +18,7 @@ use tokio::{
     signal::unix::{SignalKind, signal},
 };
 
-use crate::{Mailing, Order, Reminder, Shop};
+use super::{Mailing, Order, Reminder, Shop};
 
 const SETTINGS: &str = r#"clouds.HOME.database = "$DATABASE_URL""#;
 

@@ -12,6 +12,7 @@ use syn::{Pat, Stmt, spanned::Spanned};
 
 mod choices;
 mod encode;
+mod lock;
 mod waits;
 
 use super::{
@@ -143,7 +144,7 @@ impl<'a> Glue<'a> {
         let advanced = advanced(self.lowered, &self.model.advancing_methods);
         let advanced =
             advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
-        let (downcasts, shown) = (self.downcasts(&copies), self.shown());
+        let (downcasts, shown, stored) = (self.downcasts(&copies), self.shown(), self.stored_types());
         let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
             #[cfg(not(rust_analyzer))]
@@ -178,6 +179,7 @@ impl<'a> Glue<'a> {
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
                     #shown
+                    #stored
                     _ => #m.unknown_state(),
                 }
             }

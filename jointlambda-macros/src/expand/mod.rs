@@ -14,7 +14,7 @@ use std::collections::HashSet;
 
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
-use syn::{Type, spanned::Spanned};
+use syn::{Item, Type, spanned::Spanned};
 
 use crate::{
     lower::Lowered,
@@ -48,7 +48,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         let (name, inferred) = (&sig.ident, sig.inputs.iter().map(|_| quote!(_)));
         quote!(__private::compiles(#name as fn(#(#inferred),*) -> _))
     });
-    let links = expand_links(model, lowered);
+    let (links, locked) = (expand_links(model, lowered), glue.locked());
     let (implementation, editor) = (expand_impl(model), editor::expand(model));
     quote! {
         #workflow_type
@@ -71,6 +71,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 vars: &[#(#vars),*],
                 retried: &[#(#retried),*],
                 links: #links,
+                locked: #locked,
             };
             #[cfg(not(rust_analyzer))]
             #[allow(warnings, clippy::all, trivial_casts)]
@@ -98,10 +99,9 @@ fn expand_links(model: &Model, lowered: &Lowered) -> TokenStream {
         let why = "two topics of the workflow have one name: rename one";
         quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why);)
     });
-    // A `use` in the workflow function may name a child.
-    let imports = lowered.items.iter().filter(|item| matches!(item, syn::Item::Use(_)));
+    let imports = imports(lowered);
     quote!({
-        #(#[allow(unused_imports)] #imports)*
+        #imports
         #distinct
         __private::Links {
             is_child: #is_child,
@@ -109,6 +109,20 @@ fn expand_links(model: &Model, lowered: &Lowered) -> TokenStream {
             topics: &[#(#topics),*],
         }
     })
+}
+
+/// The imports of the workflow function that may name a child: all but those from its own enums and modules.
+fn imports(lowered: &Lowered) -> TokenStream {
+    let is_local = |root: &Ident| {
+        lowered.items.iter().any(|item| matches!(item, Item::Enum(syn::ItemEnum { ident, .. }) | Item::Mod(syn::ItemMod { ident, .. }) if ident == root))
+    };
+    let imports = lowered.items.iter().filter(|item| match item {
+        Item::Use(import) if !lowered.children.is_empty() => {
+            !matches!(&import.tree, syn::UseTree::Path(path) if is_local(&path.ident))
+        }
+        _ => false,
+    });
+    quote!(#(#[allow(unused_imports)] #imports)*)
 }
 
 fn expand_type(model: &Model) -> TokenStream {

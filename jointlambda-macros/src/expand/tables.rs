@@ -63,6 +63,7 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
             public_callbacks: #public_callbacks,
             deadline_ms: #deadline_ms,
             longest_wait_ms: #longest_wait_ms,
+            lock: ::core::option::Option::None,
         }
     }
 }

@@ -23,6 +23,7 @@ use crate::{
 mod branches;
 mod choices;
 mod drawn;
+mod labels;
 mod loops;
 mod operands;
 mod select;
@@ -31,6 +32,7 @@ mod suspends;
 mod waits;
 
 use drawn::drawn_let;
+pub(super) use labels::Labels;
 use loops::Loop;
 pub(super) use operands::is_field;
 pub(super) use select::may_fail;
@@ -222,6 +224,7 @@ impl Builder<'_> {
         if self.cursor.is_none() {
             return;
         }
+        self.label_value(var, &expr);
         let Var { ident, mutable, ty, .. } = &self.out.vars[var];
         let mut pat = binding(ident);
         if let (true, Pat::Ident(pat)) = (*mutable, &mut pat) {
@@ -311,6 +314,7 @@ impl Builder<'_> {
     }
 
     fn local(&mut self, written: &Local) {
+        self.label_let(written);
         let mut local = written.clone();
         let Some(init) = &mut local.init else {
             self.declare(&local.pat);

@@ -23,8 +23,10 @@ pub(super) fn analyse(model: &Model, lowered: &mut Lowered) {
             && (lowered.shown.is_empty() || lowered.states[resume].region != RegionId::WORKFLOW);
         let node = &mut lowered.nodes[id];
         node.next = next.into_iter().collect();
-        node.tail = tail;
-        node.pure = pure;
+        // With a lock file the rows alone describe a run, so each wait and each fan-in commits.
+        let commits = model.workflow.lock.is_some() && matches!(node.kind, NodeKind::Join { .. });
+        node.tail = tail && !commits;
+        node.pure = pure && !commits;
     }
     for (node, home) in join_homes(model, lowered) {
         // The row of a wait is in the run's home table, so that a client or a sweep needs that table only.

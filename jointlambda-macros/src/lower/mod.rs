@@ -89,6 +89,8 @@ pub(crate) struct Lowered {
     cursors_in_branches: Vec<Expr>,
     /// The variables of `show(…)`.
     pub(crate) shown: VarSet,
+    /// For a lock file.
+    pub(crate) labels: build::Labels,
     /// The longest wait that is written as a literal, in milliseconds.
     pub(crate) longest_wait_ms: u64,
     /// The names that mean a variable in one place, and something else in another.

@@ -80,11 +80,11 @@ pub trait Functions: Send + Sync {
 /// What [`Functions::record`] counts.
 #[derive(Clone, Copy, Debug)]
 pub enum Measured {
-    /// A run was started or redriven.
+    /// A run was started, redriven or moved.
     RunStarted,
     /// A run has ended.
     RunEnded {
-        /// `returned`, `err`, `failed` or `cancelled`.
+        /// `returned`, `err`, `failed`, `cancelled` or `moved`.
         status: &'static str,
     },
     /// A function has run once.

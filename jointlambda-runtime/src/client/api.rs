@@ -25,7 +25,7 @@ use crate::{
 
 /// Starts runs of the workflow `W` and reads their results.
 pub struct Client<W = Untyped> {
-    core: Core,
+    pub(super) core: Core,
     workflow: PhantomData<fn() -> W>,
 }
 
@@ -85,6 +85,7 @@ impl Client {
             moved_from: Vec::new(),
             sent_again: Arc::default(),
             goes_on: true,
+            upgrades: false,
             locator: None,
         };
         Client { core, workflow: PhantomData }

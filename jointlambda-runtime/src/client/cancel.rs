@@ -12,7 +12,11 @@ use crate::{
     id::{DeploymentId, RowKey, RunId},
     recovery::{repair::Repair, stranded::Stranded},
     runtime::actor::Actor,
-    store::timers::{Timer, Timers},
+    store::{
+        runs::Run,
+        timers::{Timer, Timers},
+    },
+    upgrade::Mover,
     wire::record::{CANCEL, END, RunRecord},
 };
 
@@ -48,6 +52,9 @@ impl Core {
             // sweep comes within a minute.
             let soon = rows.now().saturating_add(self.runtime.pause(0));
             check_at(row.check_at.map_or(soon, |at| at.min(soon))).await?;
+            if !rows.may_cancel(&actor, &record).await? {
+                return self.cancel_successor(Run::of(run, row.clone())?).await;
+            }
             if !rows.mark_run(&actor, CANCEL, bytes::Bytes::new()).await? {
                 return Err(RunError::NoSuchRun(run));
             }
@@ -59,6 +66,19 @@ impl Core {
             Repair::of(&self.runtime).stop(&actor, &record, None).await?;
             self.status_here(&run).await
         })
+    }
+
+    /// Cancels the run that a move makes. The mover may have crashed, so this helps it, or waits for a sweep.
+    async fn cancel_successor(&self, old: Run) -> Result<Status, RunError> {
+        let (mut left, next) = (Duration::from_millis(2 * self.runtime.pause(0)), old.actor.of.redriven());
+        if let Ok(mover) = Mover::of(&self.runtime, &old).await {
+            _ = mover.finish().await;
+        }
+        while self.rows().run(&next).await?.is_none() {
+            left = left.checked_sub(CHECK_EVERY).ok_or(RunError::Moving)?;
+            backoff::pause(CHECK_EVERY).await;
+        }
+        self.cancel(&next).await
     }
 
     /// Waits until the run's own version has stopped it, for the time of two sweeps. If nothing runs that version,

@@ -12,7 +12,7 @@ use crate::{
     definition::NodeIndex,
     dispatch::children::{SEALED, key_of},
     error::Fault,
-    id::{RowKey, RunId},
+    id::{Birth, RowKey, RunId},
     lang::child::LAUNCH,
     recovery::{repair::Repair, report::InstanceReport, traced::Traced},
     runtime::actor::Actor,
@@ -71,6 +71,7 @@ impl RunReport {
 /// An open wait for a child, in a run that is redriven.
 struct Open {
     node: NodeIndex,
+    birth: Birth,
     path: Vec<u32>,
     is_caught: bool,
     redrives: u8,
@@ -105,14 +106,14 @@ impl Core {
     ) -> Result<usize, RedriveError> {
         let mut open = Vec::new();
         left.visit_fan_outs(&[], &mut |path, fork| {
-            if let Some(Source::Child { is_caught, redrives }) =
+            if let Some(Source::Child { is_caught, redrives, birth }) =
                 fork.fan_in.wait().and_then(|wait| wait.source())
                 && fork.branches == [Continuation::Answer]
             {
                 let has_launch = fork.vars.iter().any(|(index, _)| *index == LAUNCH);
                 open.push(self.adopt(
                     old,
-                    Open { node: fork.join, path: path.to_vec(), is_caught, redrives, has_launch },
+                    Open { node: fork.join, birth, path: path.to_vec(), is_caught, redrives, has_launch },
                     deadline,
                     which,
                 ));
@@ -142,11 +143,11 @@ impl Core {
         which: Needy,
     ) -> Result<Adopted, RedriveError> {
         let gate =
-            self.rows().get(&RowKey::join(&old.of, wait.node, &wait.path, 0, 0)).await?.unwrap_or_default();
+            self.rows().get(&RowKey::child(&old.of, wait.birth, &wait.path)).await?.unwrap_or_default();
         if wait.has_launch && gate.slots.contains_key(&SEALED) {
             return Ok(Adopted::NotStarted);
         }
-        let (guest, key) = (self.guest(wait.node)?, key_of(old, wait.node, &wait.path));
+        let (guest, key) = (self.guest(wait.node)?, key_of(old, wait.birth, &wait.path));
         let (rows, run) = (self.rows(), guest.run_id(&key));
         let Some(mut child) = rows.follow(&run, wait.redrives.into()).await? else {
             return Ok(Adopted::NotStarted);

@@ -30,6 +30,9 @@ pub enum RunError {
     /// The run was cancelled.
     #[error("the run was cancelled")]
     Cancelled,
+    /// The run was not cancelled, because a move of it is unfinished.
+    #[error("the run is moving to another definition: finish that with `upgrade`, and try again")]
+    Moving,
     /// The start of [`Client::run`](super::Client::run) has failed.
     #[error(transparent)]
     NotStarted(#[from] StartError),
@@ -101,6 +104,9 @@ pub enum RedriveError {
     /// The run is a child. Its parent would not wait for the new run.
     #[error("the run is a child of {0}: redrive that one")]
     IsChild(ParentRun),
+    /// The run cannot continue on this definition. Nothing was changed.
+    #[error("cannot upgrade the run: {0}")]
+    Refused(String),
     /// A child run cannot be redriven.
     #[error("failed to redrive the child run `{key}` of `{workflow}`: {why}")]
     Child {

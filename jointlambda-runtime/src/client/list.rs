@@ -63,7 +63,7 @@ pub struct RunSummary {
     /// Whether the run is open, and no worker of its version runs. AWS and Alibaba Cloud cannot tell.
     #[serde(default)]
     pub has_no_worker: bool,
-    /// Whether the run was redriven.
+    /// Whether the run was redriven, or has moved to another definition.
     #[serde(default)]
     pub is_redriven: bool,
 }
@@ -133,6 +133,12 @@ impl Core {
                 }
             }
         })
+    }
+
+    /// The keys of the open runs of the workflow's other deployments.
+    pub(super) async fn open_of_other_versions(&self, most: usize) -> Result<Vec<RowKey>, Fault> {
+        self.open(&self.versions().await?.iter().skip(1).map(|version| version.id).collect::<Vec<_>>(), most)
+            .await
     }
 
     /// This deployment, and the others of the same workflow that the table knows of.

@@ -16,6 +16,7 @@ mod send;
 mod show;
 mod signal;
 mod traced;
+mod upgrade;
 
 use std::{
     collections::HashSet,
@@ -36,6 +37,7 @@ pub use self::{
     report::{MAX_REPORTED, RunReport},
     send::SendError,
     show::{OpenFanOut, Shown},
+    upgrade::{MAX_UPGRADED, RunUpgrade, UpgradeError, UpgradeMode, Upgraded},
 };
 use crate::{
     backend::{Row, Table},
@@ -67,6 +69,8 @@ struct Core {
     sent_again: Arc<Mutex<HashSet<RunId>>>,
     /// Whether the client continues a run that it has answered.
     goes_on: bool,
+    /// Whether a redrive takes runs of other definitions.
+    upgrades: bool,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<locate::Locator>>,
 }

@@ -7,8 +7,9 @@ use crate::{
     id::{Incarnation, ObjectsOf, RunId},
     recovery::traced,
     runtime::clocks::EVENTS_LEFT_FOR,
-    store::payload::Values,
+    store::{payload::Values, runs::Run},
     time::Timestamp,
+    upgrade::earlier::Earlier,
     wire::envelope::CloudSet,
 };
 use futures_util::future::BoxFuture;
@@ -47,10 +48,21 @@ impl Core {
             while let Some(run) = next.take() {
                 let Some(row) = self.rows().run(&run).await? else { break };
                 let Some(end) = ended(&row)? else { return Err(PurgeError::NotEnded(status_of(&row)?)) };
-                let (record, has_children) = (record_of(&row)?, !runtime.code.links.children.is_empty());
-                // A child of any version has its rows in the tables of its parent, but only its own version finds its children.
-                let record =
-                    if runtime.is_guest && !has_children { record } else { self.of_this_deployment(record)? };
+                let record = record_of(&row)?;
+                let is_own = record.deployment == runtime.deployment;
+                let earlier = Earlier::of(runtime, &record)
+                    .ok()
+                    .filter(|_| !is_own)
+                    .map(|earlier| Core { runtime: earlier.runtime, ..self.clone() });
+                let (core, is_read) = (earlier.as_ref().unwrap_or(self), is_own || earlier.is_some());
+                let has_children = !core.runtime.code.links.children.is_empty();
+                // A child of any version, or a run that has moved, has its rows in these tables. But only its own definition finds its children.
+                let is_here = runtime.is_guest || Run::is_moved(&row);
+                let record = if is_read || is_here && !has_children {
+                    record
+                } else {
+                    self.of_this_deployment(record)?
+                };
                 if !runtime.is_guest
                     && let Some(parent) = record.links.parent
                     && self
@@ -66,8 +78,9 @@ impl Core {
                 next = redriven_as(&row)?;
                 links.push(Link { run: run.clone(), started_at });
                 if has_children {
-                    for (guest, child) in
-                        self.children_of(&traced::traced(runtime, &run, &row, traced::MOST).await?).await?
+                    for (guest, child) in core
+                        .children_of(&traced::traced(&core.runtime, &run, &row, traced::MOST).await?)
+                        .await?
                     {
                         guest.collect(&child, links).await?;
                     }

@@ -18,6 +18,7 @@ use crate::{
         runs::{MAX_REDRIVES, Run},
     },
     time::Timestamp,
+    upgrade::earlier::Earlier,
     wire::{
         envelope::{CloudSet, Continuation, Term},
         record::{CANCEL, END, Link, REDRIVEN, RunRecord},
@@ -50,7 +51,7 @@ impl Core {
         deadline: Option<Timestamp>,
     ) -> BoxFuture<'_, Result<RunId, RedriveError>> {
         Box::pin(async move {
-            let (run, row, redrives) = (old.actor.run, old.row, old.redrives);
+            let (run, row, redrives) = (old.actor.run.clone(), old.row.clone(), old.redrives);
             let status = status_of(&row)?;
             match status {
                 Status::Failed(_) | Status::Err | Status::Cancelled => {}
@@ -66,7 +67,13 @@ impl Core {
             if redrives >= MAX_REDRIVES {
                 return Err(RedriveError::TooOften);
             }
-            let record = self.of_this_deployment(record_of(&row)?)?;
+            let earlier = self.earlier(&old, &status).await?;
+            let record =
+                if earlier.is_some() { record_of(&row)? } else { self.of_this_deployment(record_of(&row)?)? };
+            let reader = Core {
+                runtime: earlier.as_ref().map_or(&self.runtime, |earlier| &earlier.runtime).clone(),
+                ..self.clone()
+            };
             self.rows().learn_time().await?;
             let failed = Actor::client_or_sweep(run.clone(), record.term);
             let now = self.rows().start_time(&failed.of.redriven());
@@ -78,10 +85,10 @@ impl Core {
             if status == Status::Cancelled {
                 Cleaner::of(&self.runtime).clear_ended(&failed, &row).await?;
             }
-            let mut left = match self
+            let mut left = match reader
                 .take_over(&failed, &record, status == Status::Err)
                 .await
-                .and_then(|left| check_calls(self.runtime.definition, &[], &left).map(|()| left))
+                .and_then(|left| check_calls(reader.runtime.definition, &[], &left).map(|()| left))
             {
                 Ok(left) => left,
                 // Another client may redrive the run at the same time, and be faster. Then the stored values are
@@ -100,14 +107,18 @@ impl Core {
             };
             if status == Status::Err
                 && left.first_call().is_none()
-                && self
+// Other code may do something else after a wait.
+&& !(self.upgrades && self.runtime.definition.lock.is_some() && left.waits()) && reader
                     .redrive_children(&failed, &mut left.clone(), term.deadline, Needy::CausesOfErr)
                     .await?
                     == 0
             {
                 return Err(RedriveError::OwnErr);
             }
-            self.redrive_children(&failed, &mut left, term.deadline, Needy::All).await?;
+            reader.redrive_children(&failed, &mut left, term.deadline, Needy::All).await?;
+            if let Some(earlier) = &earlier {
+                left = earlier.translate(&old, &left).await?;
+            }
             // The link comes first, so that the key leads to every run that continues. It also holds the start
             // time of the new run, so that all clients that redrive this run use the same names for what they
             // store.
@@ -121,12 +132,7 @@ impl Core {
             // A call that is made again has its full time again.
             left.begin_times(started_at, term.deadline);
             let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
-            let new = NewRun {
-                key: &record.key,
-                input: record.input,
-                kept_until: record.kept_until,
-                parent: record.links.parent.as_deref(),
-            };
+            let new = NewRun::after(&record);
             if let Some(row) = start::create(&self.runtime, &again, new, left).await?
                 && !self.runtime.is_guest
             {
@@ -141,6 +147,21 @@ impl Core {
             Values::of(&self.runtime).delete(&failed.of, ObjectsOf::Work, CloudSet::ALL).await?;
             Ok(again.run)
         })
+    }
+
+    /// The definition of a run that this client upgrades. Refuses the run before anything is written.
+    async fn earlier(&self, old: &Run, status: &Status) -> Result<Option<Earlier<'_>>, RedriveError> {
+        if !self.upgrades || old.record.deployment == self.runtime.deployment {
+            return Ok(None);
+        }
+        let earlier = Earlier::of(&self.runtime, &old.record)?;
+        // The redrive itself reports what cannot be read.
+        if let Ok(left) =
+            redrive::left_of(&earlier.runtime, &old.actor, &old.record, *status == Status::Err).await
+        {
+            earlier.translate(old, &left).await?;
+        }
+        Ok(Some(earlier))
     }
 
     /// Collects what is left to do in an ended run, with its values. First it decides every open part as

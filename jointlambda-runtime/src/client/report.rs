@@ -15,7 +15,7 @@ use crate::{
     runtime::actor::Actor,
     store::runs::Run,
     time::Timestamp,
-    wire::trace_id::TraceId,
+    wire::{record::REDRIVEN, trace_id::TraceId},
 };
 
 /// The maximum number of instances in a report.
@@ -37,6 +37,9 @@ pub struct RunReport {
     pub ended_at: Option<Timestamp>,
     /// How often the run was redriven.
     pub redrives: usize,
+    /// How often it has moved to another definition. The report lacks the instances of other definitions.
+    #[serde(default)]
+    pub moves: usize,
     /// The id of the run's trace. Each redrive has a trace of its own, and this is the last one.
     #[serde(default)]
     pub trace_id: TraceId,
@@ -102,12 +105,14 @@ impl Core {
             let mut instances = Vec::new();
             let (mut truncated, mut unseen) = (false, Vec::new());
             let mut run = run.clone();
-            let mut redrives = 0;
+            let (mut redrives, mut moves) = (0, 0);
             loop {
                 let row = self.rows().run(&run).await?.ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
                 let record = match versions {
-                    Versions::Own => self.of_this_deployment(record_of(&row)?)?,
-                    Versions::All => record_of(&row)?,
+                    Versions::Own if !row.slots.contains_key(&REDRIVEN) => {
+                        self.of_this_deployment(record_of(&row)?)?
+                    }
+                    _ => record_of(&row)?,
                 };
                 let is_of_another_version = record.deployment != self.runtime.deployment;
                 let actor = Actor::client_or_sweep(run.clone(), record.term);
@@ -137,6 +142,7 @@ impl Core {
                 };
                 instances.extend(found.into_iter().filter(counts));
                 match next {
+                    Some(next) if Run::is_moved(&row) => (run, moves) = (next, moves + 1),
                     Some(next) if redrives < MAX_REDRIVES => (run, redrives) = (next, redrives + 1),
                     _ => {
                         let ended_at =
@@ -158,6 +164,7 @@ impl Core {
                             deadline: record.term.deadline,
                             ended_at,
                             redrives,
+                            moves,
                             trace_id: TraceId::of(&parent.map_or(actor.of, |parent| parent.root.0)),
                             instances,
                             truncated,

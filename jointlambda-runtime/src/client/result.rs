@@ -8,7 +8,7 @@ use crate::{
     codec::Dialect,
     id::{DeploymentId, Incarnation, RunId},
     lang::untyped::{AnyInput, AnyOutput},
-    store::payload::Values,
+    store::{payload::Values, runs::Run},
     wire::envelope::Ended,
 };
 
@@ -74,6 +74,7 @@ impl Core {
                 Ok(Some(AnyOutput(Values::of(&self.runtime).fetch(&of, &value).await?, dialect)))
             }
             Some(Ended::Failed(failure)) => Err(RunError::Failed(failure)),
+            Some(Ended::Cancelled) if Run::is_moved(row) => Ok(None),
             Some(Ended::Cancelled) => Err(RunError::Cancelled),
             // A migrated run never ends in this store.
             None if dialect == Dialect::Unnumbered => Err(OtherDeployment { theirs, ours }.into()),

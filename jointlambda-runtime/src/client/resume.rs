@@ -45,7 +45,8 @@ impl Core {
         let ours = self.runtime.deployment;
         if record.deployment != ours {
             // For example, a browser repeats its request during a release.
-            if self.rows().has_workers(record.deployment).await? == Some(true) {
+            if record.links.lock.is_some() || self.rows().has_workers(record.deployment).await? == Some(true)
+            {
                 return Ok(run);
             }
             return Err(StartError::OtherDeployment { key: key.to_owned(), theirs: record.deployment, ours });

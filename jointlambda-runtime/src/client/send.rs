@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, try_join};
 use thiserror::Error;
 
-use super::{Core, MAX_KEY_BYTES, MAX_REDRIVES, OtherDeployment, Status, status_of};
+use super::{Core, MAX_KEY_BYTES, MAX_REDRIVES, OtherDeployment, Status, redrive::redriven_as, status_of};
 use crate::{
     codec,
     commit::{Decider, first_ok, wait::Waiting},
@@ -151,13 +151,31 @@ impl Core {
             let run =
                 rows.follow(&run, MAX_REDRIVES).await?.ok_or_else(|| SendError::NoSuchRun(key.to_owned()))?;
             let topics = &run.record.links.topics;
+            let is_read = topics
+                .iter()
+                .any(|known| known.name == message.topic && known.shapes.contains(&message.shape));
+            let is_ours = || {
+                self.runtime
+                    .code
+                    .links
+                    .topics
+                    .iter()
+                    .any(|own| own.name == message.topic && (own.message)().id() == message.shape)
+            };
+            if !is_read
+                && run.record.deployment != self.runtime.deployment
+                && is_ours()
+                && self.moves_for_message(&run.actor.run).await?
+            {
+                return self.send(key, message).await;
+            }
             let Some(known) = topics.iter().find(|known| known.name == message.topic) else {
                 return Err(SendError::NoSuchTopic {
                     topic: message.topic.to_owned(),
                     known: topics.iter().map(|known| known.name.clone()).collect(),
                 });
             };
-            if known.shape != message.shape {
+            if !known.shapes.contains(&message.shape) {
                 return Err(SendError::OtherType);
             }
             let topic = TopicRows { runtime: &self.runtime, actor: &run.actor, name: message.topic };
@@ -178,7 +196,7 @@ impl Core {
         else {
             return Ok(());
         };
-        let key = gate_of(&run, &reader);
+        let key = gate_of(&run, topic.name, &reader);
         let Some(gate) = rows.get(&key).await?.filter(|gate| gate.check_at.is_some()) else { return Ok(()) };
         if !self.goes_on {
             return Timers::of_deployment(rows, run.record.deployment)
@@ -206,7 +224,7 @@ impl Core {
             let topic = TopicRows { runtime: &self.runtime, actor: &run.actor, name: &known.name };
             let (length, Some(Entry::Message { .. })) = topic.messages().end().await? else { continue };
             let read = match topic.readers().end().await?.1 {
-                Some(reader) => reader.position + u32::from(self.has_read(run, &reader).await?),
+                Some(reader) => reader.position + u32::from(self.has_read(run, &known.name, &reader).await?),
                 None => 0,
             };
             unread.extend((length > read).then(|| (known.name.clone(), length - read)));
@@ -215,11 +233,16 @@ impl Core {
     }
 
     /// Whether a wait has got its message, and has won its `select!` if it is in one.
-    async fn has_read(&self, latest: &Run, reader: &Reader) -> Result<bool, Fault> {
-        let (rows, first) = (self.rows(), self.run_id(&latest.record.key));
-        for redrives in (0..=latest.redrives).rev() {
-            let Some(run) = rows.follow(&first, redrives).await? else { break };
-            let gate = rows.get(&gate_of(&run, reader)).await?.unwrap_or_default();
+    async fn has_read(&self, latest: &Run, topic: &str, reader: &Reader) -> Result<bool, Fault> {
+        let (rows, mut next, mut chain) = (self.rows(), Some(self.run_id(&latest.record.key)), Vec::new());
+        while let Some(run) = next
+            && let Some(row) = rows.run(&run).await?
+        {
+            next = redriven_as(&row)?;
+            chain.push(Run::of(run, row)?);
+        }
+        for run in chain.iter().rev() {
+            let gate = rows.get(&gate_of(run, topic, reader)).await?.unwrap_or_default();
             let Some(body) = &gate.body else { continue };
             let waiting: Waiting = codec::unpack_row(body, "a wait")?;
             let Some((arm, around)) = waiting.frames.split_last() else {
@@ -269,7 +292,10 @@ async fn append(
         let entry = match run.is_open() {
             true => Some(
                 topic
-                    .get_or_create(&log.at(position), Entry::Message { id, value: message.value.clone() })
+                    .get_or_create(
+                        &log.at(position),
+                        Entry::Message { id, shape: message.shape, value: message.value.clone() },
+                    )
                     .await?,
             ),
             false => topic.get(&log.at(position)).await?,
@@ -284,6 +310,7 @@ async fn append(
     Err(SendError::Full { limit: capacity })
 }
 
-fn gate_of(run: &Run, reader: &Reader) -> RowKey {
-    RowKey::join(&run.actor.of, reader.node, &reader.path, 0, 0)
+fn gate_of(run: &Run, topic: &str, reader: &Reader) -> RowKey {
+    let index = run.record.links.topics.iter().take_while(|known| known.name != topic).count();
+    RowKey::reader(&run.actor.of, index as u16, reader.number)
 }

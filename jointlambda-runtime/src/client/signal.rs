@@ -98,7 +98,8 @@ impl Core {
             let mut asked = self.asked(claims).await?;
             loop {
                 let taken = self.answer_in(&asked, claims, answer).await?;
-                if taken == AnswerResult::ByTheWait {
+                // A move does not close the old wait, so that may take an answer that it no longer passes on.
+                if taken == AnswerResult::ByTheWait && record_of(&asked.row)?.links.lock.is_none() {
                     return Ok(());
                 }
                 // The run may have been redriven since it was read. Then the run that continues it may have
@@ -122,7 +123,7 @@ impl Core {
             let Some(row) = row else { continue };
             let mut asked =
                 WaitingRun { rows, chain: vec![Incarnation::of(&run, claims.started_at)], run, row };
-            while asked.chain.len() <= MAX_REDRIVES
+            while asked.chain.len() <= 2 * MAX_REDRIVES
                 && let Some(next) = redriven_as(&asked.row)?
                 && let Some(row) = rows.run(&next).await?
             {
@@ -145,11 +146,14 @@ impl Core {
         let keys: Vec<_> = chain.iter().map(|of| RowKey::ticket(of, claims.id)).collect();
         let gates = rows.get_many(&keys).await?;
         let mut is_given = false;
-        for (of, gate) in chain.iter().zip(&gates) {
+        for (of, gate) in chain.iter().zip(&gates).rev() {
             let Some(gate) = gate else { continue };
             match self.slot(of, gate, claims, answer).await? {
                 // An answer also counts in the run that continues a redriven one, and so does a timeout.
-                Slot::Same => is_given = true,
+                Slot::Same => {
+                    is_given = true;
+                    break;
+                }
                 Slot::Other => return Err(SignalError::Answered),
                 Slot::TimedOut => return Err(SignalError::TooLate),
                 Slot::Open | Slot::Closed => {}

@@ -38,7 +38,11 @@ impl Core {
             self.check_moved::<RunError>(run).await?;
             let (mut all, mut run) = (Vec::new(), run.clone());
             while let Some(row) = self.rows().run(&run).await? {
-                self.of_this_deployment(record_of(&row)?)?;
+                if let Err(other) = self.of_this_deployment(record_of(&row)?) {
+                    // It may have moved here since.
+                    run = redriven_as(&row)?.ok_or(other)?;
+                    continue;
+                }
                 all.push(traced::traced(&self.runtime, &run, &row, traced::MOST).await?);
                 match redriven_as(&row)? {
                     Some(next) if all.len() <= MAX_REDRIVES => run = next,

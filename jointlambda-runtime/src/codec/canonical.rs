@@ -20,6 +20,12 @@ pub(crate) fn are_alike(one: &[u8], other: &[u8]) -> bool {
     one == other || matches!((arrange(one, true), arrange(other, true)), (Ok(one), Ok(other)) if one == other)
 }
 
+/// The length of the first value in some bytes.
+pub(super) fn length_of(bytes: &[u8]) -> Option<usize> {
+    let mut copy = Copy { from: Reader::new(bytes), to: Vec::new(), also_lists: false, depth: 0 };
+    copy.value().ok().map(|()| bytes.len() - copy.from.rest.len())
+}
+
 fn arrange(bytes: &[u8], also_lists: bool) -> Result<Vec<u8>, Malformed> {
     let mut copy =
         Copy { from: Reader::new(bytes), to: Vec::with_capacity(bytes.len()), also_lists, depth: 0 };

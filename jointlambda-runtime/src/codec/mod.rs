@@ -7,6 +7,7 @@
 //! `Vec<u8>`, takes one byte for each number.
 
 mod canonical;
+pub(crate) mod convert;
 mod read;
 pub(crate) mod shape;
 #[cfg(test)]

@@ -20,7 +20,7 @@ mod refusal;
 
 use std::{
     any::{TypeId, type_name},
-    cell::Cell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
     panic::{AssertUnwindSafe, catch_unwind},
 };
@@ -106,6 +106,14 @@ impl Shapes {
         self.digest.update(u64::MAX.to_be_bytes());
     }
 
+    /// A short digest of one type.
+    pub(crate) fn id(add: fn(&mut Shapes)) -> u32 {
+        let mut shapes = Shapes::new();
+        add(&mut shapes);
+        let [a, b, c, d, ..] = shapes.finish();
+        u32::from_be_bytes([a, b, c, d])
+    }
+
     pub(crate) fn finish(self) -> [u8; 32] {
         self.digest.finalize().into()
     }
@@ -125,6 +133,14 @@ fn part(of: Key, name: &str) -> Key {
 thread_local! {
     /// The parts of the current type that were seen so far.
     static SEEN: Cell<Parts> = const { Cell::new(Parts::NONE) };
+    /// The name of each `T` of an `Answer<T>` or `Answers<T>` that was seen. Their shapes leave it out.
+    static ANSWERS: RefCell<BTreeSet<&'static str>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// The [id](Shapes::id) of a type, and the names of the types of the signals that it can wait for.
+pub(crate) fn with_answers(add: fn(&mut Shapes)) -> (u32, BTreeSet<&'static str>) {
+    ANSWERS.take();
+    (Shapes::id(add), ANSWERS.take())
 }
 
 /// Distinguishes types within a process.
@@ -137,6 +153,12 @@ fn type_key<T: ?Sized>() -> Key {
     }
     if name.starts_with("core::ops::range::RangeInclusive<") {
         SEEN.set(Parts { has_closed_range: true, ..SEEN.get() });
+    }
+    if let Some((_, inner)) = name
+        .strip_prefix("jointlambda_runtime::lang::wait::Answer")
+        .and_then(|rest| rest.strip_suffix('>')?.split_once('<'))
+    {
+        ANSWERS.with_borrow_mut(|all| all.insert(inner));
     }
     part(ROOT, name)
 }

@@ -126,6 +126,15 @@ impl<'r> Cleaner<'r> {
         })
     }
 
+    /// Ends a run that another one continues. Its parent hears nothing.
+    pub(crate) async fn end_moved(self, actor: &Actor) -> Result<(), Fault> {
+        let end = codec::pack_row(&Arrived::of(Ended::Cancelled, CloudSet::NONE, self.runtime.stamp(actor)));
+        if self.rows.end_run(actor, end.clone(), OnEnd::KeepTimer).await?.fresh {
+            self.runtime.record(Measured::RunEnded { status: "moved" });
+        }
+        self.clear(actor, end).await
+    }
+
     fn record(self, ended: &Ended) {
         let status = match ended {
             Ended::Returned(_) => "returned",
@@ -157,7 +166,7 @@ impl<'r> Cleaner<'r> {
             workflow: &wait.workflow,
             deployment: parent.record.deployment,
         };
-        sweeper.wake(&parent.actor, &RowKey::join(&parent.actor.of, wait.node, &wait.path, 0, 0)).await
+        sweeper.wake(&parent.actor, &RowKey::child(&parent.actor.of, wait.birth, &wait.path)).await
     }
 
     /// Removes an ended run from the run index.

@@ -232,10 +232,10 @@ impl<'r> Gates<'r> {
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let home = self.runtime.definition.home;
-            let mut before = waiting.term.origin;
+            let (mut before, mut chain) = (waiting.term.origin, Vec::new());
             // Each run except the first has a row with its start time. The last of them is this run.
             while let Some(of) = before {
-                self.bring_answers_of(&of, actor, waiting).await?;
+                chain.push(of);
                 let next = of.redriven();
                 if next == waiting.run {
                     break;
@@ -243,8 +243,10 @@ impl<'r> Gates<'r> {
                 let row = self.runtime.rows(home)?.get(&RowKey::run(&next)).await?;
                 before = row.and_then(|row| row.inc).map(|inc| Incarnation::of(&next, inc));
             }
-            if waiting.watched().is_some() {
-                self.bring_answers_of(&waiting.incarnation(), actor, waiting).await?;
+            chain.extend(waiting.watched().map(|_| waiting.incarnation()));
+            // If two runs have different answers, the older one's came too late, and its client was told so.
+            for of in chain.iter().rev() {
+                self.bring_answers_of(of, actor, waiting).await?;
             }
             Ok(())
         })

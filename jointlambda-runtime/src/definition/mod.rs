@@ -6,6 +6,7 @@
 
 pub mod fusion_plan;
 pub(crate) mod index;
+pub mod lock;
 pub mod placement;
 pub mod races;
 
@@ -64,6 +65,9 @@ pub struct Definition {
     /// The longest wait that the workflow function writes as a literal, in milliseconds.
     #[serde(skip)]
     pub longest_wait_ms: u64,
+    /// Set if it has a lock file.
+    #[serde(skip)]
+    pub lock: Option<&'static lock::Lock>,
 }
 
 /// A named cloud of a workflow.
@@ -445,5 +449,6 @@ impl Definition {
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        lock: None,
     };
 }

@@ -15,10 +15,9 @@ use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
     commit::{Decider, wait::Waiting},
-    definition::NodeIndex,
     error::{Failed, Fault},
     flow::bounds::repetitions,
-    id::{Digest, RowKey, RunId},
+    id::{Birth, Digest, RowKey, RunId},
     lang::child::{LAUNCH, Launch, MAX_DEPTH, Outcome, too_deep},
     runtime::{Runtime, actor::Actor},
     send::sweepers::SweeperOf,
@@ -37,8 +36,8 @@ use crate::{
 pub(crate) const SEALED: u32 = 2;
 
 /// The key of the child that is started at a place.
-pub(crate) fn key_of(actor: &Actor, node: NodeIndex, path: &[u32]) -> String {
-    format!("child-{}", Digest::of(RowKey::instance(&actor.origin(), node, path).as_str().as_bytes()))
+pub(crate) fn key_of(actor: &Actor, birth: Birth, path: &[u32]) -> String {
+    format!("child-{}", Digest::of(RowKey::child(&actor.origin(), birth, path).as_str().as_bytes()))
 }
 
 /// The key of the run that a fan-in starts, if it starts one. That of a detached run is known once it has started.
@@ -49,7 +48,7 @@ pub(crate) fn key_in_report(
     arrived: &[Option<Arrived>],
 ) -> Option<String> {
     match (frame.fan_in.wait()?.source()?, arrived) {
-        (Source::Child { .. }, _) => Some(key_of(actor, frame.join, path)),
+        (Source::Child { birth, .. }, _) => Some(key_of(actor, birth, path)),
         (Source::Detached, [Some(Arrived { ended: Ended::Returned(value), .. })]) => {
             match codec::unpack(value.bytes()?, "a key") {
                 Ok(Outcome::Started(key)) => Some(key),
@@ -141,8 +140,14 @@ impl<'r> ChildWait<'r> {
         }
         let (rows, key, started_at) =
             (self.runtime.home_rows(), RowKey::run(&child.actor.run), child.actor.term.started_at);
-        rows.mark_run(&child.actor, CANCEL, Bytes::new()).await?;
         let timers = Timers::of_deployment(rows, child.record.deployment);
+        if child.is_open() && !rows.may_cancel(&child.actor, &child.record).await? {
+            timers.check_by(child, rows.now()).await?;
+            return Err(
+                StoreError::Unavailable("a child run is moving to another definition".to_owned()).into()
+            );
+        }
+        rows.mark_run(&child.actor, CANCEL, Bytes::new()).await?;
         timers
             .set(&key, Timer::RunCheck { started_at }, rows.now(), child.row.looked_at.unwrap_or(started_at))
             .await?;
@@ -188,6 +193,10 @@ impl<'r> ChildWait<'r> {
             Ended::Failed(failure) => self.failed(failure.cause.clone())?,
             // The parent's own cancellation must not fail it, or be caught.
             Ended::Cancelled if !self.parent().await?.is_open() => return Ok(None),
+            // A run that this one continues may have timed out, and cancelled it.
+            Ended::Cancelled if self.runtime.is_over(self.waiting.wait().until.unwrap_or(u64::MAX)).await => {
+                return Ok(None);
+            }
             Ended::Cancelled => self.failed(format!("the run `{key}` was cancelled"))?,
         }))
     }
@@ -223,7 +232,18 @@ impl<'r> ChildWait<'r> {
             )));
         }
         let (workflow, run, path) = (definition.name.to_owned(), self.actor.run.clone(), self.waiting.path());
-        let parent = Parent { workflow, key: own.key, run, started_at, node, path, depth, calls, root };
+        let parent = Parent {
+            workflow,
+            key: own.key,
+            run,
+            started_at,
+            node,
+            birth: self.birth(),
+            path,
+            depth,
+            calls,
+            root,
+        };
         let input = match self.launch().await {
             // The end of the parent has deleted it. The row still keeps a slow dispatcher from starting the child.
             Err(Fault::Store(StoreError::Corrupt(_))) => Bytes::new(),
@@ -243,7 +263,8 @@ impl<'r> ChildWait<'r> {
                 if old.record.input != Digest::of(&codec::canonical(&input)) {
                     return Err(refused(StartError::OtherInput { key }));
                 }
-                if old.is_open() && old.row.looked_at.is_none() {
+                // An earlier delivery may have crashed after creating it. Otherwise this would repeat its first calls.
+                if self.actor.attempt > 1 && old.is_open() && old.row.looked_at.is_none() {
                     hand_over(&guest, &old).await;
                 }
             }
@@ -273,6 +294,7 @@ impl<'r> ChildWait<'r> {
             input: Digest::of(&codec::canonical(input)),
             kept_until: rows.expires_at(&term),
             parent,
+            links: 0,
         };
         Ok(match start::create_or_fail(&guest, &actor, new, first).await? {
             Some(row) => (Run::of(actor.run, row.clone())?.actor, Some(row)),
@@ -281,7 +303,14 @@ impl<'r> ChildWait<'r> {
     }
 
     fn key(self) -> String {
-        key_of(self.actor, self.waiting.frame.join, &self.waiting.path())
+        key_of(self.actor, self.birth(), &self.waiting.path())
+    }
+
+    fn birth(self) -> Birth {
+        match self.waiting.wait().source() {
+            Some(Source::Child { birth, .. }) => birth,
+            _ => Birth::default(),
+        }
     }
 
     pub(super) fn stored_launch(self) -> Option<&'r Value> {

@@ -9,7 +9,7 @@ use crate::{
     lang::answers,
     runtime::{Runtime, actor::Actor},
     store::topics::{Entry, Reader, TopicRows},
-    wire::envelope::{Arrived, Ended, Source, Value},
+    wire::envelope::{Arrived, Ended, Failure, Source, Value},
 };
 
 /// Reads the message of a wait.
@@ -19,17 +19,31 @@ pub(super) async fn poll(
     waiting: &Waiting,
     poller: Poller,
 ) -> Result<Option<Arrived>, Fault> {
-    let Some(Source::Message { topic, position, number, closes }) = waiting.wait().source() else {
+    let Some(Source::Message { topic: index, position, number, closes }) = waiting.wait().source() else {
         return Ok(None);
     };
-    let topic = rows(runtime, actor, topic)?;
+    let (topic, index) = (rows(runtime, actor, index)?, usize::from(index));
     if poller != Poller::Waker {
-        register(topic, waiting, number, position).await?;
+        register(topic, number, position).await?;
     }
     let key = topic.messages().at(position);
     let entry =
         if closes { Some(topic.get_or_create(&key, Entry::Closed).await?) } else { topic.get(&key).await? };
     let ended = match entry {
+        Some(Entry::Message { shape, value, .. })
+            if shape != (runtime.code.links.topics[index].message)().id()
+                && let Some(described) = runtime.described() =>
+        {
+            match described.message(index, shape, &value) {
+                Ok(value) => Ended::Returned(Value::Inline(value)),
+                Err(refusal) => Ended::Failed(Failure::new(
+                    runtime.node(waiting.frame.join)?.name,
+                    waiting.path(),
+                    format!("failed to read a message: {refusal}"),
+                    1,
+                )),
+            }
+        }
         Some(Entry::Message { value, .. }) => Ended::Returned(Value::Inline(value)),
         Some(Entry::Closed) if closes => Ended::Err(Value::Inline(answers::timed_out()?)),
         Some(Entry::Closed) | None => return Ok(None),
@@ -44,11 +58,11 @@ pub(crate) fn awaited(runtime: &Runtime, actor: &Actor, waiting: &Waiting) -> Op
 }
 
 /// Tells senders which wait to wake, unless a newer one has done so.
-async fn register(topic: TopicRows<'_>, waiting: &Waiting, number: u32, position: u32) -> Result<(), Fault> {
+async fn register(topic: TopicRows<'_>, number: u32, position: u32) -> Result<(), Fault> {
     let readers = topic.readers();
     let (mut length, mut last) = readers.end().await?;
     while last.is_none_or(|last| last.number < number) {
-        let own = Reader { number, position, node: waiting.frame.join, path: waiting.path() };
+        let own = Reader { number, position };
         last = Some(topic.get_or_create(&readers.at(length), own).await?);
         length += 1;
     }

@@ -121,8 +121,13 @@ pub(crate) fn start<'a>(
         runtime.log_clocks_apart();
         check_clock(runtime)?;
         let kept_until = rows.expires_at(&actor.term);
-        Ok(create_or_fail(runtime, &actor, NewRun { key, input: digest, kept_until, parent: None }, first)
-            .await?)
+        Ok(create_or_fail(
+            runtime,
+            &actor,
+            NewRun { key, input: digest, kept_until, parent: None, links: 0 },
+            first,
+        )
+        .await?)
     })
 }
 
@@ -133,6 +138,22 @@ pub(crate) struct NewRun<'a> {
     pub(crate) input: Digest,
     pub(crate) kept_until: Timestamp,
     pub(crate) parent: Option<&'a Parent>,
+    /// How many moves and redrives lead to it. Only a workflow with a lock file records that.
+    pub(crate) links: u8,
+}
+
+impl<'a> NewRun<'a> {
+    /// The run that continues another.
+    pub(crate) fn after(old: &'a RunRecord) -> Self {
+        let links = old.links.lock.as_ref().map_or(0, |locked| locked.links.saturating_add(1));
+        NewRun {
+            key: &old.key,
+            input: old.input,
+            kept_until: old.kept_until,
+            parent: old.links.parent.as_deref(),
+            links,
+        }
+    }
 }
 
 /// Runs the first glue. If that is broken, the run is still created, and fails.
@@ -169,7 +190,7 @@ pub(super) async fn create_or_fail(
 pub(crate) fn create<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
-    NewRun { key, input, kept_until, parent }: NewRun<'a>,
+    NewRun { key, input, kept_until, parent, links }: NewRun<'a>,
     mut first: Continuation,
 ) -> BoxFuture<'a, Result<Option<Row>, Fault>> {
     Box::pin(async move {
@@ -180,9 +201,15 @@ pub(crate) fn create<'a>(
         if stored.is_some() {
             objects |= CloudSet::of(home);
         }
+        let versions = || {
+            runtime.definition.lock.into_iter().flat_map(|lock| &lock.file).flat_map(|file| &file.versions)
+        };
         let topics = runtime.code.links.topics.iter().map(|topic| TopicRecord {
             name: topic.name.to_owned(),
-            shape: (topic.message)().id(),
+            shapes: versions()
+                .filter_map(|version| version.topic(topic.name))
+                .chain([(topic.message)().id()])
+                .collect(),
             capacity: runtime.definition.max_turns,
         });
         let record = RunRecord {
@@ -194,7 +221,11 @@ pub(crate) fn create<'a>(
             objects,
             summary: stored.is_some().then(|| Summary::of(&first)),
             first: stored.unwrap_or(Value::Inline(inline)),
-            links: Links { parent: parent.cloned().map(Box::new), topics: topics.collect() },
+            links: Links {
+                parent: parent.cloned().map(Box::new),
+                topics: topics.collect(),
+                lock: runtime.locked(links),
+            },
         };
         let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
         let created = runtime.home_rows().create_run(&actor.run, &record, &events).await?;

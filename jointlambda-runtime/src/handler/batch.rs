@@ -97,7 +97,10 @@ impl<'r> Batches<'r> {
             members.sort_unstable_by_key(|member| member.call.node);
             members.dedup_by_key(|member| member.call.node);
             let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.instance.frames));
-            let ids = open.iter().map(|(member, _)| id_of(&member.instance)).collect();
+            let ids = open
+                .iter()
+                .map(|(member, _)| id_of(self.runtime, &member.instance, member.call.carried_id()))
+                .collect();
             let about = About::of_batch(ids);
             let (ran, loaded, _) = future::join3(
                 decider.executor.batch(batch.function, &args, remaining, &about),

@@ -314,7 +314,7 @@ impl<'r> Receiver<'r> {
         let load = decider.executor.load(&actor.of, node.resume, frames, call.vars.clone());
         let user = async {
             timing::point!("begun", event = actor.event.0);
-            let about = call_info::about(runtime, instance, line.inner_call());
+            let about = call_info::about(runtime, instance, line.inner_call(), call.carried_id());
             let decided = || decider.settled_or_lost(instance);
             let failed =
                 || async { runtime.rows(function.on)?.increment(&at.row().attempts(), &actor.term).await };

@@ -8,10 +8,10 @@ use crate::{
     codec,
     commit::{Decider, finish::Cleaner},
     error::Fault,
-    id::{Digest, RowKey},
+    id::Digest,
     lang::current::{About, Home, Place},
     runtime::Runtime,
-    store::instance::Instance,
+    store::instance::{Instance, call_id},
     wire::{
         envelope::{CloudSet, path},
         record::RunRecord,
@@ -26,24 +26,36 @@ struct Rows {
     instance: Instance,
     /// The call itself, if it is only a part of that instance.
     call: Option<Instance>,
+    carried_id: Option<Digest>,
 }
 
 /// What a function may know that runs for this instance, or for `call`, a part of it.
-pub(crate) fn about(runtime: &Runtime, instance: &Instance, call: Option<&Instance>) -> About {
-    About::of(Arc::new(Rows { runtime: runtime.clone(), instance: instance.clone(), call: call.cloned() }))
+pub(crate) fn about(
+    runtime: &Runtime,
+    instance: &Instance,
+    call: Option<&Instance>,
+    carried_id: Option<Digest>,
+) -> About {
+    About::of(Arc::new(Rows {
+        runtime: runtime.clone(),
+        instance: instance.clone(),
+        call: call.cloned(),
+        carried_id,
+    }))
 }
 
-/// The id of a call. It derives from the run that was started first, also in a redrive of that run.
-pub(crate) fn id_of(instance: &Instance) -> String {
-    let actor = &instance.actor;
-    let origin = actor.term.origin.unwrap_or(actor.of);
-    let name = RowKey::instance(&origin, instance.node, &path(&instance.frames, &instance.turns));
-    Digest::of(name.as_str().as_bytes()).to_string()
+/// The id of a call, as its function sees it.
+pub(crate) fn id_of(
+    runtime: &Runtime,
+    Instance { actor, frames, node, turns, .. }: &Instance,
+    carried: Option<Digest>,
+) -> String {
+    carried.unwrap_or_else(|| call_id(runtime.definition, actor, *node, &path(frames, turns))).to_string()
 }
 
 impl Home for Rows {
     fn id(&self) -> String {
-        id_of(self.call.as_ref().unwrap_or(&self.instance))
+        id_of(&self.runtime, self.call.as_ref().unwrap_or(&self.instance), self.carried_id)
     }
 
     fn place(&self) -> Place {

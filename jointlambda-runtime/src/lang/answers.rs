@@ -21,6 +21,7 @@ pub struct TimedOut;
 
 /// A type of answer: how to read it from JSON, and how to recognise its tickets.
 pub struct AnswerType {
+    pub(crate) name: &'static str,
     shape: fn(&mut Shapes),
     id: fn() -> u32,
     read: fn(&str) -> Result<Bytes, String>,
@@ -33,7 +34,7 @@ impl AnswerType {
             let answer: T = serde_json::from_str(json).map_err(|error| error.to_string())?;
             encode(&answer).map_err(|fault| fault.to_string())
         };
-        AnswerType { shape: Shapes::of::<T>, id: shape_of::<T>, read }
+        AnswerType { name: std::any::type_name::<T>(), shape: Shapes::of::<T>, id: shape_of::<T>, read }
     }
 
     pub(crate) fn add_shape(&self, shapes: &mut Shapes) {
@@ -67,10 +68,7 @@ pub(crate) fn shape_of<T: Travel>() -> u32 {
     if let Some(&shape) = KNOWN.lock().unwrap_or_else(PoisonError::into_inner).get(&TypeId::of::<T>()) {
         return shape;
     }
-    let mut shapes = Shapes::new();
-    shapes.of::<T>();
-    let [a, b, c, d, ..] = shapes.finish();
-    let shape = u32::from_be_bytes([a, b, c, d]);
+    let shape = Shapes::id(Shapes::of::<T>);
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(TypeId::of::<T>(), shape);
     shape
 }

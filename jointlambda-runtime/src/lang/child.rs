@@ -8,13 +8,17 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
+use jointlambda_lock::Kind;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{self, shape::Shapes},
     definition::{NodeIndex, VarIndex},
     error::{Failed, Fault},
+    id::Birth,
     lang::{
+        answers::shape_of,
+        lock::Form,
         machine::Workflow,
         untyped::AnyWorkflow,
         wait::{Awaited, Begin, Span, Until, Wanted},
@@ -88,7 +92,11 @@ impl<W: Workflow> ChildRun<W> {
     }
 
     fn wanted(mut self, is_caught: bool) -> Option<Wanted> {
-        Some(launch::<W>(Source::Child { is_caught, redrives: 0 }, None, &self.take()))
+        Some(launch::<W>(
+            Source::Child { is_caught, redrives: 0, birth: Birth::default() },
+            None,
+            &self.take(),
+        ))
     }
 }
 
@@ -189,6 +197,10 @@ impl<W: Workflow> Caught<W> {
 impl<W: Workflow> Awaited for Caught<W> {
     type Output = Result<W::Output, Failed>;
 
+    fn form() -> Form {
+        ChildRun::<W>::form().fallible()
+    }
+
     fn begin(self) -> Begin {
         Begin { until: self.1, asked: self.0.wanted(true), precise: false }
     }
@@ -205,6 +217,10 @@ impl<W: Workflow> Awaited for Caught<W> {
 impl<W: Workflow> Awaited for ChildRun<W> {
     type Output = W::Output;
 
+    fn form() -> Form {
+        Form::of(Kind::Child, Some(shape_of::<W::Output>()))
+    }
+
     fn begin(self) -> Begin {
         Begin { until: None, asked: self.wanted(false), precise: false }
     }
@@ -216,6 +232,10 @@ impl<W: Workflow> Awaited for ChildRun<W> {
 
 impl<W: Workflow> Awaited for Detach<W> {
     type Output = ();
+
+    fn form() -> Form {
+        Form::of(Kind::Detach, None)
+    }
 
     fn begin(self) -> Begin {
         Begin {

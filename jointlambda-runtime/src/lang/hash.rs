@@ -42,7 +42,8 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     let mut digest = Sha256::new();
     digest.update(FORMATS.to_be_bytes());
     digest.update(tables.hash.to_be_bytes());
-    digest.update(shapes(tables, code, signatures));
+    let shapes = shapes(tables, code, signatures);
+    digest.update(shapes);
     for name in code
         .links
         .children
@@ -54,7 +55,11 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     }
     let whole: [u8; 32] = digest.finalize().into();
     let (first, _) = whole.split_first_chunk().expect("a digest has more bytes than a hash");
-    Definition { hash: u64::from_be_bytes(*first), ..*tables }
+    let own = Definition { hash: u64::from_be_bytes(*first), ..*tables };
+    match code.locked {
+        Some(locked) => (locked.apply)(locked, own, shapes),
+        None => own,
+    }
 }
 
 /// The shapes of what the workflow and its functions take and return, of the variables that live across

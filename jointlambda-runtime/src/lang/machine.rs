@@ -30,7 +30,12 @@ use crate::{
     codec::shape::Shapes,
     definition::{Definition, NodeIndex, StateIndex, VarIndex},
     error::{Failed, Fault},
-    lang::{answers::AnswerType, child::ChildSite, topic::AnyTopic},
+    lang::{
+        answers::AnswerType,
+        child::ChildSite,
+        lock::{Locked, StoredTypes},
+        topic::AnyTopic,
+    },
     wire::envelope::{Call, Continuation, Frame, Value, Vars},
 };
 
@@ -65,6 +70,8 @@ pub struct Code {
     pub retried: &'static [(u16, Codec)],
     /// How its runs are connected to other runs and to clients.
     pub links: Links,
+    /// Set if it has a lock file.
+    pub locked: Option<&'static Locked>,
 }
 
 /// How the runs of a workflow are connected to other runs and to clients.
@@ -98,6 +105,8 @@ pub enum Step {
     Types(Types),
     /// The answer in the state [`SHOWN`].
     Shown(Vec<var::Shown>),
+    /// The answer in the state [`STORED`](super::lock::STORED).
+    Stored(StoredTypes),
 }
 
 /// The types that only the glue knows, and no table.
@@ -198,7 +207,7 @@ impl Machine {
         loop {
             match step {
                 Step::Next(continuation) => return Ok(continuation),
-                Step::Types(_) | Step::Shown(_) => {
+                Step::Types(_) | Step::Shown(_) | Step::Stored(_) => {
                     return Err(Fault::Poison(format!("state {} runs nothing", self.state)));
                 }
                 Step::Goto(state) => {

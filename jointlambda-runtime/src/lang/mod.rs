@@ -11,6 +11,7 @@ pub(crate) mod hash;
 #[cfg(feature = "testing")]
 pub(crate) mod hooks;
 pub(crate) mod in_place;
+pub(crate) mod lock;
 pub mod machine;
 pub(crate) mod mailbox;
 pub mod plain;

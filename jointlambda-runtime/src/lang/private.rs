@@ -38,6 +38,7 @@ pub use crate::{
         answers::AnswerType,
         child::{Child, caught, child_site},
         hash::Hashed,
+        lock::{Described, Locked, LockedNode, LockedVar, STORED, StoredTypes, Type, Upgrade},
         machine::{
             Code, Codec, Links, Machine, Outcome, SHAPES, SHOWN, Start, Step, Travel, Types, Var, Workflow,
             borrows::Copies,

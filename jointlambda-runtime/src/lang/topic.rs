@@ -4,6 +4,7 @@ use std::{fmt, future::pending, marker::PhantomData, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use jointlambda_lock::Kind;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,6 +12,7 @@ use crate::{
     lang::{
         answers::{AnswerType, TimedOut},
         current::CurrentCall,
+        lock::Form,
         machine::Travel,
         wait::{Answer, Awaited, Begin, Span, Until, Wanted, Within, within},
     },
@@ -65,6 +67,12 @@ pub struct Messages<T> {
     is_closed: bool,
     #[serde(skip)]
     of: PhantomData<fn() -> T>,
+}
+
+/// The encoded cursor of a topic that a moved run has never opened.
+pub(crate) fn new_cursor(topic: &str) -> Bytes {
+    let cursor = Messages { topic: topic.to_owned(), ..Topic::<()>::named("new").open() };
+    crate::codec::encode(&cursor, "a cursor").expect("it holds a text and numbers")
 }
 
 /// The next message: see [`Messages::next`].
@@ -179,6 +187,10 @@ impl<T> Request<T> {
 impl<T: Travel> Awaited for Request<T> {
     type Output = T;
 
+    fn form() -> Form {
+        Form::of(Kind::Message, None)
+    }
+
     fn begin(self) -> Begin {
         Begin { until: None, asked: Some(Wanted::Message(self.0)), precise: false }
     }
@@ -190,6 +202,10 @@ impl<T: Travel> Awaited for Request<T> {
 
 impl<T: Travel> Awaited for Attempt<T> {
     type Output = Result<T, TimedOut>;
+
+    fn form() -> Form {
+        Request::<T>::form().fallible()
+    }
 
     fn begin(self) -> Begin {
         Begin { until: self.1, ..self.0.begin() }

@@ -12,6 +12,7 @@ use crate::{
     codec::{self, Dialect},
     definition::{Definition, NodeIndex},
     error::Fault,
+    lang::lock::Described,
 };
 
 /// Takes the place of the workflow's type in `Client<W>` and the like, where it is not known.
@@ -32,6 +33,25 @@ impl AnyWorkflow {
     /// The workflow `W`.
     pub fn of<W: Workflow>() -> Self {
         AnyWorkflow { definition: W::definition(), type_name: type_name::<W>(), code: W::code() }
+    }
+
+    /// The workflow as its lock file describes it. `None` if it has none.
+    #[doc(hidden)]
+    pub fn described(&self) -> Option<Described> {
+        Described::of(self.definition, self.code)
+    }
+
+    /// The workflow as it would be compiled with this text in its lock file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lock(self, text: &str) -> Self {
+        AnyWorkflow {
+            definition: self
+                .definition
+                .lock
+                .map_or(self.definition, |lock| Box::leak(Box::new(lock.with_text(text)))),
+            ..self
+        }
     }
 
     /// The workflows that it starts as children, once for each place.

@@ -19,7 +19,10 @@ use crate::{
     codec::{self, travel::Travel},
     error::Fault,
     id::{DeploymentId, RunId, TicketId},
-    lang::{answers::shape_of, current::CurrentCall, glue_context::GlueContext, mailbox, topic::Requested},
+    lang::{
+        answers::shape_of, current::CurrentCall, glue_context::GlueContext, lock::Form, mailbox,
+        topic::Requested,
+    },
     time::Timestamp,
     wire::{
         envelope::{Source, Watch},
@@ -32,6 +35,7 @@ pub use crate::lang::answers::TimedOut;
 use borrowed::Handle;
 #[doc(hidden)]
 pub use borrowed::{Lend, Lent, lend, read};
+use jointlambda_lock::Kind;
 
 /// A span of time: a [`Duration`], or a text such as `"90s"`, `"2h"` or `"3 days"`.
 #[diagnostic::on_unimplemented(
@@ -334,6 +338,12 @@ async fn plain<T: Travel>(id: TicketId, wanted: u32) -> Vec<T> {
 pub trait Awaited {
     /// The output of the wait.
     type Output;
+    /// Describes the wait for a lock file.
+    #[doc(hidden)]
+    fn form() -> Form {
+        Form::of(Kind::Sleep, None)
+    }
+
     /// Says what to wait for.
     fn begin(self) -> Begin;
     /// Combines the answers into the output.
@@ -378,6 +388,10 @@ impl Awaited for Sleep {
 
 impl<T: Travel> Awaited for Answer<T> {
     type Output = T;
+    fn form() -> Form {
+        Form::of(Kind::Signal, Some(shape_of::<T>()))
+    }
+
     fn begin(self) -> Begin {
         let asked = Asked { id: self.id.unread(), wanted: 1, of: 1, watch: self.id.last_watch() };
         Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
@@ -389,6 +403,10 @@ impl<T: Travel> Awaited for Answer<T> {
 
 impl<T: Travel> Awaited for Answers<T> {
     type Output = Vec<T>;
+    fn form() -> Form {
+        Form::of(Kind::Signals, Some(shape_of::<T>()))
+    }
+
     fn begin(self) -> Begin {
         let asked = Asked { id: self.id, wanted: self.wanted, of: self.of, watch: None };
         Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
@@ -400,6 +418,10 @@ impl<T: Travel> Awaited for Answers<T> {
 
 impl<T: Travel> Awaited for Within<Answer<T>> {
     type Output = Result<T, TimedOut>;
+    fn form() -> Form {
+        Answer::<T>::form().fallible()
+    }
+
     fn begin(self) -> Begin {
         Begin { until: Some(Until::After(self.time)), ..self.answer.begin() }
     }
@@ -413,6 +435,10 @@ impl<T: Travel> Awaited for Within<Answer<T>> {
 
 impl<T: Travel> Awaited for Within<Answers<T>> {
     type Output = Result<Vec<T>, TimedOut>;
+    fn form() -> Form {
+        Answers::<T>::form().fallible()
+    }
+
     fn begin(self) -> Begin {
         Begin { until: Some(Until::After(self.time)), ..self.answer.begin() }
     }
@@ -429,6 +455,11 @@ fn no_answer() -> Fault {
 pub struct Waited<W>(PhantomData<fn() -> W>);
 
 impl<W: Awaited> Waited<W> {
+    /// Describes the wait for a lock file.
+    pub fn form(&self) -> Form {
+        W::form()
+    }
+
     /// Combines the answers into the output.
     ///
     /// # Errors

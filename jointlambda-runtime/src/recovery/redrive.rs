@@ -14,9 +14,13 @@ use crate::{
     error::Fault,
     recovery::traversal::{Limits, Traversal},
     runtime::{Runtime, actor::Actor},
-    store::instance::{Full, Instance},
+    store::{
+        instance::{Full, Instance, call_id},
+        payload::Values,
+    },
     wire::{
-        envelope::{Arrived, Call, CloudSet, Continuation, Ended, Frame, Stamp, Value},
+        continuation::CALL_ID,
+        envelope::{Arrived, Call, CloudSet, Continuation, Ended, Frame, Stamp, Value, path},
         record::RunRecord,
     },
 };
@@ -37,7 +41,7 @@ pub(crate) fn left_of<'a>(
         let found = traversal.go_on(&visitor, &limits).await;
         traversal.done?;
         let mut left = whole(&[], &mut found.into_iter().collect())?;
-        visitor.load_values(&mut left).await?;
+        load_values(runtime, actor, &mut left).await?;
         Ok(left)
     })
 }
@@ -75,12 +79,17 @@ impl Visitor for TakeOver<'_> {
     type Found = Found;
     type Fault = Fault;
 
-    async fn call(&self, at: At, call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
+    async fn call(&self, at: At, mut call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
         let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         let settled = self.settled(&instance, &visit.mark).await?;
         // The call returned the `Err` that ended the branch or run, so it is called again.
         let gave_it = |settled: &Settled| is_an_end(settled) && settled.stamp().is_some_and(|by| by.is_err);
         let settled = settled.filter(|settled| !(visit.mark.gave_err && gave_it(settled)));
+        if self.runtime.definition.lock.is_some() && call.carried_id().is_none() {
+            let id =
+                call_id(self.runtime.definition, self.actor, call.node, &path(&instance.frames, &call.turns));
+            call.vars.push((CALL_ID, Value::Inline(codec::pack(&id))));
+        }
         self.go_on(instance, settled, Left::All(Continuation::Call(call)), visit);
         Ok(())
     }
@@ -181,20 +190,24 @@ impl TakeOver<'_> {
         };
         visit.found.push((visit.mark.branch.clone(), left));
     }
+}
 
-    /// Replaces values that were stored for the failed run by their bytes.
-    async fn load_values(&self, left: &mut Continuation) -> Result<(), Fault> {
-        let stored = left.values_mut().into_iter().filter(|value| !matches!(value, Value::Inline(_)));
-        let (values, of) = (self.decider.values, &self.actor.of);
-        // The futures are created first. If their closure were held across an await, this could not be
-        // spawned.
-        let brought = stored.map(|value| async move {
-            *value = Value::Inline(values.fetch(of, value).await?);
-            Ok::<_, Fault>(())
-        });
-        let brought: Vec<_> = brought.collect();
-        stream::iter(brought).buffer_unordered(CONCURRENCY).try_collect().await
-    }
+/// Replaces values that were stored for a run by their bytes.
+pub(crate) async fn load_values(
+    runtime: &Runtime,
+    actor: &Actor,
+    left: &mut Continuation,
+) -> Result<(), Fault> {
+    let stored = left.values_mut().into_iter().filter(|value| !matches!(value, Value::Inline(_)));
+    let (values, of) = (Values::of(runtime), &actor.of);
+    // The futures are created first. If their closure were held across an await, this could not be
+    // spawned.
+    let brought = stored.map(|value| async move {
+        *value = Value::Inline(values.fetch(of, value).await?);
+        Ok::<_, Fault>(())
+    });
+    let brought: Vec<_> = brought.collect();
+    stream::iter(brought).buffer_unordered(CONCURRENCY).try_collect().await
 }
 
 /// Combines what is left of a branch.

@@ -11,6 +11,7 @@ use crate::{
     id::{Incarnation, RunId},
     recovery::report::{self, FoundInstances, InstanceReport},
     runtime::{Runtime, actor::Actor},
+    store::runs::Run,
     time::Timestamp,
     wire::{
         envelope::{Arrived, Ended, Failure},
@@ -108,6 +109,8 @@ pub enum End {
     Failed(Failure),
     /// It was cancelled.
     Cancelled,
+    /// It continues on another definition.
+    Moved,
 }
 
 impl From<Ended> for End {
@@ -132,8 +135,12 @@ pub(crate) fn traced<'a>(
         let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
         let end = row.slots.get(&END).map(|end| codec::unpack_row::<Arrived>(end, "the end of a run"));
         let started_at = record.term.started_at;
-        let ended =
-            end.transpose()?.map(|end| (started_at.saturating_add(end.stamp.at_ms), End::from(end.ended)));
+        let ended = end.transpose()?.map(|end| {
+            (
+                started_at.saturating_add(end.stamp.at_ms),
+                if Run::is_moved(row) { End::Moved } else { End::from(end.ended) },
+            )
+        });
         let actor = Actor::client_or_sweep(run.clone(), record.term);
         let returned = matches!(ended, Some((_, End::Returned | End::Err)));
         let FoundInstances { instances, is_cut, unseen } =

@@ -5,6 +5,7 @@ mod children;
 mod fork;
 mod loops;
 mod newest;
+mod resting;
 mod skip_turns;
 mod waits;
 mod wide;
@@ -13,6 +14,7 @@ use std::sync::Mutex;
 
 use tokio::time::Instant;
 
+pub(crate) use resting::Resting;
 pub(crate) use waits::Waits;
 
 use crate::{
@@ -299,6 +301,10 @@ impl<'a> RepairVisitor<'a> {
             return match self.purpose {
                 Purpose::Stop if self.is_tail(&instance) => {
                     self.arrive(instance.frames, arrived, found).await
+                }
+                Purpose::Resume { .. } if self.runtime.definition.lock.is_some() => {
+                    self.note(|waits| (waits.is_busy, waits.is_fenced) = (true, true));
+                    Ok(())
                 }
                 _ => Ok(()),
             };

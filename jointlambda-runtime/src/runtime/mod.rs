@@ -9,6 +9,7 @@ mod options;
 pub mod pace;
 pub(crate) mod process;
 pub(crate) mod resend_policy;
+mod versions;
 
 use std::{collections::HashMap, fmt, ops::Deref, sync::Arc, time::Duration};
 
@@ -86,6 +87,7 @@ pub struct Parts {
     /// Whether this is the runtime of a child, on the backends of its parent. Those cannot invoke its functions.
     pub(crate) is_guest: bool,
     guests: Arc<family::Guests>,
+    versions: Arc<versions::Versions>,
     /// How many entries some logs had when this process last read them.
     pub(crate) log_lengths: Arc<std::sync::Mutex<HashMap<RowKey, u32>>>,
 }
@@ -139,6 +141,7 @@ impl Runtime {
             is_guest: false,
             guests: Arc::default(),
             log_lengths: Arc::default(),
+            versions: Arc::default(),
         }))
     }
 
@@ -152,7 +155,13 @@ impl Runtime {
     /// The same runtime on the same clouds under other names, and so of another deployment.
     pub(crate) fn with_clouds(&self, clouds: Arc<[Backend]>) -> Self {
         let deployment = deployment_of(self.definition, &clouds);
-        Runtime(Arc::new(Parts { clouds, deployment, guests: Arc::default(), ..Parts::clone(self) }))
+        Runtime(Arc::new(Parts {
+            clouds,
+            deployment,
+            guests: Arc::default(),
+            versions: Arc::default(),
+            ..Parts::clone(self)
+        }))
     }
 
     /// Sets the cloud where this code runs. Outcomes that are decided here are recorded with it. The default

@@ -41,6 +41,8 @@ pub struct Options {
     pub(crate) pace: Option<Pace>,
     /// Whether ended runs stay in the run index until a sweep has exported them.
     pub(crate) is_exported: bool,
+    /// Whether runs of definitions without workers move only by `upgrade`.
+    pub(crate) upgrades_manually: bool,
     /// Whether `deadline` was set, perhaps to the default.
     pub(crate) has_deadline: bool,
     /// The placement and the deadline of descendants, where the settings have them.
@@ -58,6 +60,7 @@ impl Default for Options {
             placed: None,
             pace: None,
             is_exported: false,
+            upgrades_manually: false,
             has_deadline: false,
             children: Vec::new(),
         }
@@ -108,6 +111,12 @@ impl Options {
     #[must_use]
     pub fn exported(self) -> Self {
         Options { is_exported: true, ..self }
+    }
+
+    /// Keeps workers from moving the due runs of definitions that have no workers.
+    #[must_use]
+    pub fn upgrades_manually(self) -> Self {
+        Options { upgrades_manually: true, ..self }
     }
 
     /// Uses a definition with another placement, which [`Definition::placed`] made from the workflow's own.

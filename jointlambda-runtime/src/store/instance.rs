@@ -6,11 +6,11 @@ use jointlambda_providers::bounds::SLOTS;
 use crate::{
     definition::{CloudIndex, Definition, NodeDef, NodeIndex},
     error::Fault,
-    id::{Incarnation, RowKey, TicketId},
+    id::{Digest, Incarnation, RowKey, TicketId},
     runtime::actor::Actor,
     time::Timestamp,
     wire::{
-        envelope::{Arrived, Call, CloudSet, Envelope, Failure, Frame, Stamp, path},
+        envelope::{Arrived, Call, CloudSet, Envelope, Failure, Frame, Source, Stamp, path},
         record::END,
         stamp::Inside,
     },
@@ -107,6 +107,13 @@ impl Instance {
     }
 }
 
+/// The id of a call at `path`. A redrive keeps it. With a lock file, nodes may change their meaning: so each run of a key
+/// has its own ids, and a call that is made again carries its old one.
+pub(crate) fn call_id(definition: &Definition, actor: &Actor, node: NodeIndex, path: &[u32]) -> Digest {
+    let of = if definition.lock.is_some() { actor.of } else { actor.origin() };
+    Digest::of(RowKey::instance(&of, node, path).as_str().as_bytes())
+}
+
 /// The cloud whose table holds the rows of a fan-in.
 pub(crate) fn join_home(definition: &Definition, join: NodeIndex) -> CloudIndex {
     definition.node(join).map_or(definition.home, |node| definition.home_of(node))
@@ -124,6 +131,8 @@ pub(crate) struct JoinRows<'i> {
     width: u32,
     /// Set for a fan-in that waits for answers from outside. The ticket names its only row.
     ticket: Option<TicketId>,
+    /// Set for a wait for a child or a message. The other side finds its row without knowing its node.
+    source: Option<Source>,
 }
 
 impl<'i> JoinRows<'i> {
@@ -131,14 +140,24 @@ impl<'i> JoinRows<'i> {
     pub(crate) fn of(definition: &Definition, of: &'i Incarnation, around: &[Frame], frame: &Frame) -> Self {
         let (cloud, path) = (join_home(definition, frame.join), path(around, &frame.turns));
         let ticket = frame.fan_in.wait().filter(|wait| wait.watch.is_none()).and_then(|wait| wait.ticket);
-        JoinRows { cloud, of, join: frame.join, path, width: frame.width(), ticket }
+        JoinRows {
+            cloud,
+            of,
+            join: frame.join,
+            path,
+            width: frame.width(),
+            ticket,
+            source: frame.fan_in.wait().and_then(|wait| wait.source()),
+        }
     }
 
     /// A row of a level. The leaves are level 0.
     pub(crate) fn at(&self, level: u32, index: u32) -> RowKey {
-        match self.ticket {
-            Some(ticket) => RowKey::ticket(self.of, ticket),
-            None => RowKey::join(self.of, self.join, &self.path, level, index),
+        match (self.ticket, self.source) {
+            (Some(ticket), _) => RowKey::ticket(self.of, ticket),
+            (_, Some(Source::Child { birth, .. })) => RowKey::child(self.of, birth, &self.path),
+            (_, Some(Source::Message { topic, number, .. })) => RowKey::reader(self.of, topic, number),
+            _ => RowKey::join(self.of, self.join, &self.path, level, index),
         }
     }
 

@@ -27,7 +27,7 @@ use crate::{
     runtime::{Runtime, actor::Actor},
     store::instance::join_home,
     wire::{
-        continuation::PartMut,
+        continuation::{CALL_ID, PartMut},
         envelope::{Arrived, CloudSet, Continuation, Ended, Frame, Place, Stored, Value, path},
         row::Output,
     },
@@ -316,7 +316,8 @@ impl<'r> Values<'r> {
                 let limit = function.batch.map_or(limit, |_| limit.min(ROW_INLINE_MAX));
                 let shared = depth * (FRAME_OVERHEAD + SHARED_INLINE + limits);
                 let limit = limit.saturating_sub(ENVELOPE_OVERHEAD + around + shared);
-                let vars = call.vars.iter_mut().map(|(_, value)| value);
+                let vars =
+                    call.vars.iter_mut().filter(|(index, _)| *index != CALL_ID).map(|(_, value)| value);
                 take_largest(iter::once(&mut call.args).chain(vars), limit, 0, function.on, &mut large);
             }
             PartMut::FanOut { vars, first_calls } => {

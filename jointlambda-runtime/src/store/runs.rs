@@ -14,7 +14,7 @@ use crate::{
     id::{RowKey, RunId},
     runtime::actor::Actor,
     time::Timestamp,
-    wire::record::{CANCEL, END, Link, REDRIVEN, RunRecord},
+    wire::record::{CANCEL, END, FATE, Link, REDRIVEN, RunRecord},
 };
 
 /// What the end of a run does to the run's timer.
@@ -34,7 +34,7 @@ pub(crate) struct Run {
     pub(crate) actor: Actor,
     pub(crate) record: RunRecord,
     pub(crate) row: Row,
-    /// How many links led to it.
+    /// How many redrives led to it. Moves do not count.
     pub(crate) redrives: usize,
 }
 
@@ -42,6 +42,11 @@ impl Run {
     pub(crate) fn of(run: RunId, row: Row) -> Result<Self, Fault> {
         let record: RunRecord = codec::unpack_row(row.body.as_deref().unwrap_or_default(), "a run row")?;
         Ok(Run { actor: Actor::client_or_sweep(run, record.term), record, row, redrives: 0 })
+    }
+
+    /// Whether a move, and no redrive, makes the run that continues it.
+    pub(crate) fn is_moved(row: &Row) -> bool {
+        matches!(fate(row), Ok(Some(_)))
     }
 
     /// Whether it has neither ended nor been cancelled.
@@ -68,7 +73,7 @@ impl Rows<'_> {
         Ok(row.filter(|row| row.inc == Some(actor.term.started_at)))
     }
 
-    /// Reads a run, and follows the links of up to `redrives` redrives.
+    /// Reads a run, and follows the links of its moves, and of up to `redrives` redrives.
     pub(crate) fn follow<'a>(
         &'a self,
         run: &'a RunId,
@@ -77,16 +82,31 @@ impl Rows<'_> {
         Box::pin(async move {
             let Some(mut row) = self.run(run).await? else { return Ok(None) };
             let (mut run, mut followed) = (run.clone(), 0);
-            while followed < redrives
+            while (followed < redrives || Run::is_moved(&row))
                 && let Some(link) = row.slots.get(&REDRIVEN)
             {
                 let next = codec::unpack_row::<Link>(link, "the link to a redriven run")?.run;
                 // A link without a run: the client that redrove it crashed before it created the run.
                 let Some(there) = self.run(&next).await? else { break };
-                (run, row, followed) = (next, there, followed + 1);
+                (run, row, followed) = (next, there, followed + usize::from(!Run::is_moved(&row)));
             }
             Ok(Some(Run { redrives: followed, ..Run::of(run, row)? }))
         })
+    }
+
+    /// Decides for good whether a run moves to `link`, or is cancelled. Returns the first decision.
+    pub(crate) async fn decide_fate(self, actor: &Actor, link: Option<Link>) -> Result<Option<Link>, Fault> {
+        let filled = self.fill_run(actor, FATE, Arrival::NEVER_FULL, codec::pack_row(&link)).await?;
+        if filled.fresh && !filled.gone {
+            Ok(link)
+        } else {
+            fate(&self.run_of(actor).await?.unwrap_or_default())
+        }
+    }
+
+    /// Whether a run may be marked as cancelled. Otherwise it is moving, and the run that continues it must be.
+    pub(crate) async fn may_cancel(self, actor: &Actor, record: &RunRecord) -> Result<bool, Fault> {
+        Ok(record.links.lock.is_none() || self.decide_fate(actor, None).await?.is_none())
     }
 
     /// Subscribes to the end of a run. Call it before the read or the start, so that no end in between is missed.
@@ -158,4 +178,8 @@ impl Rows<'_> {
         let arrival = Arrival { value, mode, ..self.arrival(&actor.term, slot, of) };
         self.arrive(&RowKey::run(&actor.run), &arrival).await
     }
+}
+
+fn fate(row: &Row) -> Result<Option<Link>, Fault> {
+    row.slots.get(&FATE).map_or(Ok(None), |fate| codec::unpack_row(fate, "the fate of a run"))
 }

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     backend::Row,
     codec,
-    definition::NodeIndex,
     error::Fault,
     id::{Digest, RowKey},
     runtime::{Runtime, actor::Actor},
@@ -25,7 +24,7 @@ const MOST_REMEMBERED: usize = 4_096;
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Entry {
     #[serde(rename = "m")]
-    Message { id: Digest, value: Bytes },
+    Message { id: Digest, shape: u32, value: Bytes },
     /// No entry follows.
     #[serde(rename = "x")]
     Closed,
@@ -37,8 +36,6 @@ pub(crate) struct Reader {
     /// It rises from one entry to the next.
     pub(crate) number: u32,
     pub(crate) position: u32,
-    pub(crate) node: NodeIndex,
-    pub(crate) path: Vec<u32>,
 }
 
 /// The row of a message id.

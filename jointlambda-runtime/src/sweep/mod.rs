@@ -5,6 +5,7 @@
 //! beside running functions.
 
 mod export;
+mod moves;
 mod other_versions;
 
 use std::time::Duration;
@@ -27,6 +28,7 @@ use crate::{
     runtime::{Runtime, actor::Actor},
     store::{
         rows::Rows,
+        runs::Run,
         timers::{Timer, Timers},
         topics,
     },
@@ -34,7 +36,7 @@ use crate::{
     timer::wait::Waker,
     wire::{
         envelope::{CloudSet, Ended, Failure, Term},
-        record::{CANCEL, END, RunRecord},
+        record::{CANCEL, END, FATE, RunRecord},
     },
 };
 
@@ -273,7 +275,11 @@ impl<'r> Sweeper<'r> {
         // First of all, so that a run that fails every time does not keep others from their turn.
         let next = self.runtime.next_check(&record.term, now);
         self.timers.set(key, Timer::RunCheck { started_at }, next, now).await?;
-        if row.slots.contains_key(&CANCEL) {
+        // The client may have crashed between its two writes.
+        let is_doomed = row.slots.contains_key(&FATE) && !Run::is_moved(&row);
+        if row.slots.contains_key(&CANCEL)
+            || is_doomed && self.rows.mark_run(&actor, CANCEL, bytes::Bytes::new()).await?
+        {
             swept.cancelled += usize::from(self.repair.stop(&actor, &record, until).await?);
             return Ok(());
         }
@@ -287,6 +293,9 @@ impl<'r> Sweeper<'r> {
         match self.repair.resume(&actor, &record, Some(when), until).await {
             Ok(resumed) => {
                 swept.invoked += resumed.sent;
+                if resumed.waits.is_fenced {
+                    Box::pin(moves::finish(self.runtime, &Run::of(run.clone(), row.clone())?)).await?;
+                }
                 if let Err(fault) = &resumed.done {
                     tracing::warn!(%run, fault = chain(fault), "not wholly re-driven");
                 }

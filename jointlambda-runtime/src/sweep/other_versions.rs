@@ -32,6 +32,9 @@ impl Runtime {
                 let is_other = family.iter().all(|own| own.deployment != deployment)
                     && deployment != DeploymentId::UNNUMBERED;
                 if is_other && rows.has_workers(deployment).await? == Some(false) {
+                    if self.definition.lock.is_some() && !self.options.upgrades_manually {
+                        Box::pin(super::moves::move_due(self, deployment, until)).await?;
+                    }
                     for band in [Band::Young, Band::Old] {
                         sweep(self, deployment, band, until).await?;
                     }

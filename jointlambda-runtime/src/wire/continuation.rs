@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use crate::{
     codec,
     definition::{NodeIndex, VarIndex},
+    id::Digest,
     time::Timestamp,
     wire::{
         fan_in::{FanIn, Launch},
@@ -89,6 +90,9 @@ impl<'de> Deserialize<'de> for Fork {
 /// Encoded variables, by the index that the macros gave them.
 pub type Vars = Vec<(VarIndex, Value)>;
 
+/// The variable of a call that holds its id, if a workflow with a lock file makes the call again.
+pub(crate) const CALL_ID: VarIndex = VarIndex(u16::MAX - 1);
+
 /// A part of a continuation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Part<'c> {
@@ -114,6 +118,14 @@ pub(crate) enum PartMut<'c> {
         first_calls: Vec<NodeIndex>,
     },
     End(&'c mut Value),
+}
+
+impl Call {
+    /// The id that it had in an earlier run: see [`CALL_ID`].
+    pub(crate) fn carried_id(&self) -> Option<Digest> {
+        let (_, id) = self.vars.last().filter(|(index, _)| *index == CALL_ID)?;
+        codec::unpack(id.bytes()?, "an id").ok()
+    }
 }
 
 impl From<Fork> for Continuation {

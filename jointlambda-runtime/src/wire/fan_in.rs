@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::value::Value;
-use crate::{id::TicketId, time::Timestamp};
+use crate::{
+    id::{Birth, TicketId},
+    time::Timestamp,
+};
 
 /// What a fan-in waits for.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,6 +85,8 @@ pub enum Source {
         is_caught: bool,
         /// Which of its runs counts: the one after this many redrives.
         redrives: u8,
+        /// Its key and its gate derive from this.
+        birth: Birth,
     },
     /// The start of a detached run.
     #[serde(rename = "d")]

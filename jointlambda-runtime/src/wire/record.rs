@@ -1,10 +1,12 @@
 //! The content of a run row.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    definition::NodeIndex,
-    id::{DeploymentId, Digest, Incarnation, RunId},
+    definition::{CloudIndex, NodeIndex},
+    id::{Birth, DeploymentId, Digest, Incarnation, RunId},
     time::Timestamp,
     wire::{
         envelope::{CloudSet, Term, Value},
@@ -20,6 +22,9 @@ pub(crate) const CANCEL: u32 = 1;
 pub(crate) const REDRIVEN: u32 = 2;
 /// The slot that is filled once a client has started the run again, and sent its open calls.
 pub(crate) const SENT_AGAIN: u32 = 3;
+
+/// The slot that decides whether a run with a lock file moves or is cancelled. It holds an optional [`Link`].
+pub(crate) const FATE: u32 = 4;
 
 /// The body of a run row.
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,6 +50,20 @@ pub(crate) struct RunRecord {
 pub(crate) struct Links {
     pub(crate) parent: Option<Box<Parent>>,
     pub(crate) topics: Vec<TopicRecord>,
+    pub(crate) lock: Option<Locked>,
+}
+
+/// What another definition needs, besides the lock file, to read a run.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Locked {
+    /// Its hash, without a placement.
+    pub(crate) definition: u64,
+    /// Identifies the tables of the other clouds.
+    pub(crate) tables: u32,
+    /// With a placement, for each node: the cloud with its rows, and whether it is a tail.
+    pub(crate) placed: Vec<(CloudIndex, bool)>,
+    /// How many moves and redrives lead to this run.
+    pub(crate) links: u8,
 }
 
 /// The wait for a child run.
@@ -56,6 +75,7 @@ pub(crate) struct Parent {
     pub(crate) run: RunId,
     pub(crate) started_at: Timestamp,
     pub(crate) node: NodeIndex,
+    pub(crate) birth: Birth,
     pub(crate) path: Vec<u32>,
     /// How many ancestors the child has.
     pub(crate) depth: u32,
@@ -69,14 +89,15 @@ pub(crate) struct Parent {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct TopicRecord {
     pub(crate) name: String,
-    pub(crate) shape: u32,
+    /// The types that it takes: its own, and those in the lock file.
+    pub(crate) shapes: BTreeSet<u32>,
     /// How many messages it takes.
     pub(crate) capacity: u32,
 }
 
 impl Links {
     fn is_empty(&self) -> bool {
-        self.parent.is_none() && self.topics.is_empty()
+        self.parent.is_none() && self.topics.is_empty() && self.lock.is_none()
     }
 }
 

@@ -15,6 +15,8 @@ use jointlambda::{
     RunError, Topic, Workflow,
     private::{Args, Code, Copies, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
 };
+use jointlambda_lock::{File, Input, Move, Recipe};
+use jointlambda_runtime::untyped::AnyWorkflow;
 use jointlambda_testing::{Attempt, Conditions};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
@@ -134,8 +136,29 @@ pub fn main(programs: &'static [Program]) {
     }
 }
 
+/// Records a program that has a lock file twice, under two hashes. Each site and variable must find itself again.
+fn check_lock(workflow: AnyWorkflow) -> Result<(), Box<dyn std::error::Error>> {
+    let (Some(described), mut file) = (workflow.described(), File::default()) else { return Ok(()) };
+    described.record(&mut file, false)?;
+    (file.current, file.versions[0].hash) = Default::default();
+    described.record(&mut file, true)?;
+    let file: File = file.to_string().parse()?;
+    for (at, site) in file.versions[0].sites.iter().enumerate() {
+        let plan = Move::new(&file, &[], 0)
+            .ok_or("the file is empty")?
+            .plan(at)
+            .map_err(|refusal| refusal.to_string())?;
+        let is_copied = |(recipe, (_, index)): (&Recipe, &(String, u16))| matches!(recipe, Recipe::Same(Input::Variable(old)) if old == index);
+        if plan.to != at || !plan.variables.iter().zip(&site.keeps).all(is_copied) {
+            return Err(format!("{site:?} moves by {plan:?}").into());
+        }
+    }
+    Ok(())
+}
+
 /// Compares distributed runs with the plain one. Fails with a description of the first run that differs.
 fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), String> {
+    check_lock(AnyWorkflow::of::<Current<T>>()).map_err(|why| format!("lock\t{why}\t"))?;
     take_calls();
     // Tickets for texts are never answered.
     let still = Conditions::default().answer("1s", 7_u64).answer("5h", true).deadline("9000 days");

@@ -244,7 +244,7 @@ pub(super) struct ResumeArgs {
 
 impl From<ResumeArgs> for AgainArgs {
     fn from(ResumeArgs { run, latency, retention, json, full }: ResumeArgs) -> Self {
-        AgainArgs { run, latency, times: Times { deadline: None, retention }, json, full }
+        AgainArgs { run, latency, times: Times { deadline: None, retention }, json, full, upgrade: false }
     }
 }
 
@@ -253,6 +253,9 @@ impl From<ResumeArgs> for AgainArgs {
 pub(super) struct AgainArgs {
     #[command(flatten)]
     pub(super) run: StoredRun,
+    /// Continue it on this definition, if it has another one of the lock file
+    #[arg(long)]
+    pub(super) upgrade: bool,
     /// How long the services take: none, tokyo, wan or realistic
     #[arg(long, value_name = "PROFILE", default_value = "none")]
     pub(super) latency: Profile,
@@ -403,7 +406,11 @@ pub(super) fn command(
         .subcommands([
             run, resume, result, list, status, trace, signal, send, cancel, redrive, purge, graph, plan, show,
         ]);
-    let command = command.subcommand(super::doctor::command(&name));
+    let command = command.subcommands([
+        super::lock::command(&name),
+        super::upgrade::command(&name),
+        super::doctor::command(&name),
+    ]);
     #[cfg(feature = "deployed")]
     let command = command.subcommands([super::logs::command(&name), super::quorum::command(&name)]);
     #[cfg(feature = "ui")]

@@ -88,6 +88,7 @@ pub(super) struct Instances<'r> {
     run: Run<'r>,
     deadline: Timestamp,
     redrives: usize,
+    moves: usize,
     trace_id: TraceId,
     instances: &'r [InstanceReport],
     truncated: bool,
@@ -108,7 +109,7 @@ pub(super) struct Instances<'r> {
 impl<'r> Instances<'r> {
     /// `ended` is what the run returned, if that is to be shown.
     pub(super) fn of(run: &RunId, report: &'r RunReport, ended: Option<&Ended>) -> Result<Self, Trouble> {
-        let RunReport { started_at, ended_at, deadline, redrives, truncated, .. } = *report;
+        let RunReport { started_at, ended_at, deadline, redrives, moves, truncated, .. } = *report;
         let run = Run { started_at, ended_at, ..Run::new(&report.key, run, &report.status) };
         let run = match ended {
             Some(ended) => run.ended(ended)?,
@@ -125,6 +126,7 @@ impl<'r> Instances<'r> {
             run,
             deadline,
             redrives,
+            moves,
             trace_id: report.trace_id,
             instances: &report.instances,
             truncated,

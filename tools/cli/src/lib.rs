@@ -14,6 +14,7 @@ mod input;
 mod interrupt;
 mod json;
 mod list;
+mod lock;
 #[cfg(feature = "deployed")]
 mod logs;
 mod operate;
@@ -38,6 +39,7 @@ mod trace;
 mod tree;
 #[cfg(feature = "ui")]
 mod ui;
+mod upgrade;
 mod usage;
 #[cfg(feature = "deployed")]
 pub mod workers;
@@ -151,7 +153,12 @@ impl Cli {
                 let args = args::parse::<ResumeArgs>(matches)?.into();
                 run::again(args, run::Begin::Resume, &self)
             }
-            "redrive" => run::again(args::parse::<AgainArgs>(matches)?, run::Begin::Redrive, &self),
+            "redrive" => {
+                let args: AgainArgs = args::parse(matches)?;
+                let begin = if args.upgrade { run::Begin::RedriveUpgraded } else { run::Begin::Redrive };
+                run::again(args, begin, &self)
+            }
+            "upgrade" => upgrade::upgrade(&args::parse(matches)?, &self),
             "purge" => operate::purge(&args::parse::<StoredRun>(matches)?, &self),
             "graph" => {
                 let args: GraphArgs = args::parse(matches)?;
@@ -238,6 +245,7 @@ fn execute(mut all: Vec<Cli>, verb: &str, matches: &ArgMatches) -> Result<ExitCo
         "list" => list::list(&args::parse::<ListArgs>(matches)?, &all),
         #[cfg(feature = "deployed")]
         "quorum" => quorum::quorum(args::parse(matches)?, &all[0]),
+        "lock" => lock::lock(&args::parse(matches)?, &all),
         "doctor" => doctor::doctor(&args::parse(matches)?, &all),
         #[cfg(feature = "ui")]
         "ui" => ui::ui(&args::parse(matches)?, all),

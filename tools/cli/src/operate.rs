@@ -193,6 +193,9 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     if let Some(ended_at) = report.ended_at {
         text.push_str(&format!(", {} after its start", after(ended_at)));
     }
+    if report.moves > 0 {
+        text.push_str("; it has moved from another definition");
+    }
     if report.redrives > 0 {
         let times = if report.redrives == 1 { "time" } else { "times" };
         text.push_str(&format!("; it was redriven {} {times}", report.redrives));

@@ -67,7 +67,7 @@ pub(super) fn run(
 
 /// Continues a run and prints the report, as [`run`] does.
 pub(super) fn again(args: AgainArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let AgainArgs { run, latency, times, json, full } = args;
+    let AgainArgs { run, latency, times, json, full, .. } = args;
     let (id, at) = (run.key().to_owned(), run.at);
     let args = RunArgs {
         input: None,
@@ -95,6 +95,7 @@ pub(super) enum Begin {
     Start(AnyInput),
     Resume,
     Redrive,
+    RedriveUpgraded,
 }
 
 impl Begin {
@@ -105,6 +106,7 @@ impl Begin {
             Begin::Start(input) => client.start_any(key, input).await?,
             Begin::Resume => client.resume(&run).await.map(|_| run)?,
             Begin::Redrive => client.redrive(&run).await?,
+            Begin::RedriveUpgraded => client.redrive_upgraded(&run).await?,
         })
     }
 }
@@ -224,7 +226,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     let before = match (&args.store, &begin) {
         (Some(_), Begin::Start(_) | Begin::Resume) => before(clouds.client(), &key).await?,
         (None, _) => Before::Nothing,
-        (_, Begin::Redrive) => Before::Started,
+        (_, Begin::Redrive | Begin::RedriveUpgraded) => Before::Started,
     };
     let progress = Arc::new(Progress::new(definition));
     clouds.clouds().observe(progress.clone());
@@ -485,6 +487,7 @@ fn not_run(error: &EmbeddedError) -> Trouble {
             "`resume` and `result` need no input; one that holds a `HashSet` is another each time, as it has no order",
         ),
         EmbeddedError::Run(RunError::Cancelled) => return cancelled(),
+EmbeddedError::Run(RunError::OtherDeployment(_)) | EmbeddedError::Redrive(RedriveError::OtherDeployment(_)) => Trouble::of(error).hint("with a lock file, `upgrade` moves an open run here, and `redrive --upgrade` a failed one"),
         other => Trouble::of(other),
     };
     trouble.code(FAILED)

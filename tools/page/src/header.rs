@@ -38,6 +38,7 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
                 div { dt { "started" } dd { (time(calls.from)) } }
                 div { dt { @if has_ended { "took" } @else { "runs for" } } dd { (figures::duration(took)) } }
                 @if !has_ended { div { dt { "deadline" } dd { (time(report.deadline)) } } }
+                @if report.moves > 0 { div { dt { "moved" } dd { (times(report.moves)) } } }
                 @if report.redrives > 0 { div { dt { "redriven" } dd { (times(report.redrives)) } } }
                 div { dt { "run id" } dd { code { (run.id.to_string()) } } }
                 div { dt { "trace id" } dd { code { (report.trace_id.to_string()) } } }

@@ -71,6 +71,7 @@ const fn workflow(
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        lock: None,
     }
 }
 

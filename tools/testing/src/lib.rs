@@ -57,9 +57,14 @@ mod purity;
 mod rig;
 mod trial;
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{
+    path::Path,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
-use jointlambda_runtime::{Fusion, Travel, client::RunError, machine::Workflow, topic::Topic, wait::Span};
+use jointlambda_runtime::{
+    Fusion, Travel, client::RunError, machine::Workflow, topic::Topic, untyped::AnyWorkflow, wait::Span,
+};
 use jointlambda_testkit::fault::Schedule;
 
 use answers::Answers;
@@ -102,6 +107,14 @@ where
     W::Input: Clone,
 {
     Conditions::default().every_fault::<W>(input, check)
+}
+
+/// Moves a run of an earlier definition to `W`, and runs it to its end. `upgrade KEY --dry-run --save FILE` writes the file.
+///
+/// # Panics
+/// If the file cannot be read, or the run cannot move.
+pub fn upgrade<W: Workflow>(file: impl AsRef<Path>) -> Result<W::Output, RunError> {
+    Conditions::default().upgrade::<W>(file)
 }
 
 /// The conditions of a test: how its clouds behave, and the answers that the workflow gets.
@@ -260,6 +273,15 @@ impl Conditions {
         W::Input: Clone,
     {
         decoded(Trials::of::<W>(self, input, drop).first().ended)
+    }
+
+    /// Like [`upgrade`], under these conditions. Times count from when the run was saved. Of the tickets that it had made by
+    /// then, only those that it waited for are answered. Its open children start again.
+    ///
+    /// # Panics
+    /// In the same cases.
+    pub fn upgrade<W: Workflow>(&self, file: impl AsRef<Path>) -> Result<W::Output, RunError> {
+        decoded(trial::upgraded(self, AnyWorkflow::of::<W>(), file.as_ref()))
     }
 
     /// Like [`every_fault`], under these conditions. Faults from [`fault`](Self::fault) also happen in each

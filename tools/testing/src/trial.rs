@@ -2,7 +2,9 @@
 
 use std::{
     collections::HashSet,
+    fs,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    path::Path,
     sync::{Arc, Mutex, PoisonError},
     thread,
     time::{Duration, UNIX_EPOCH},
@@ -11,7 +13,7 @@ use std::{
 use futures_util::future::LocalBoxFuture;
 use jointlambda_local::{Config, Profile, virtual_time};
 use jointlambda_runtime::{
-    Fusion, Travel,
+    Fusion, Saved, Travel,
     backend::Backend,
     client::RunError,
     definition::races::Races,
@@ -108,9 +110,32 @@ fn longest_detached(workflow: AnyWorkflow) -> Duration {
 pub(crate) struct Trials<'c> {
     conditions: &'c Conditions,
     workflow: AnyWorkflow,
-    input: Box<dyn Fn() -> AnyInput + Sync>,
+    begin: Begin,
     /// The calls of the direct call, if runs are compared with it.
     expected: Option<Vec<Call>>,
+}
+
+/// What a run begins with.
+enum Begin {
+    Input(Box<dyn Fn() -> AnyInput + Sync>),
+    /// An encoded [`Saved`].
+    Saved(Vec<u8>),
+}
+
+/// Continues the run in a file of `upgrade --save`, from the time at which it was saved.
+pub(crate) fn upgraded(
+    conditions: &Conditions,
+    workflow: AnyWorkflow,
+    file: &Path,
+) -> Result<AnyOutput, RunError> {
+    let bytes = fs::read(file).unwrap_or_else(|error| panic!("failed to read {}: {error}", file.display()));
+    let Saved { at, deadline, .. } = Saved::read(&bytes)
+        .unwrap_or_else(|fault| panic!("{} is no file of `upgrade --save`: {fault}", file.display()));
+    let conditions = conditions
+        .clone()
+        .starting_at(UNIX_EPOCH + Duration::from_millis(at))
+        .deadline(Duration::from_millis(deadline.saturating_sub(at)));
+    Trials { conditions: &conditions, workflow, begin: Begin::Saved(bytes), expected: None }.first().ended
 }
 
 impl<'c> Trials<'c> {
@@ -131,7 +156,12 @@ impl<'c> Trials<'c> {
         // An input need not be `Sync`.
         let input = Mutex::new(input);
         let input = move || AnyInput::of(input.lock().unwrap_or_else(PoisonError::into_inner).clone());
-        Trials { conditions, workflow: AnyWorkflow::of::<W>(), input: Box::new(input), expected }
+        Trials {
+            conditions,
+            workflow: AnyWorkflow::of::<W>(),
+            begin: Begin::Input(Box::new(input)),
+            expected,
+        }
     }
 
     pub(crate) fn every_fault(&self, check: &dyn Fn(Result<AnyOutput, RunError>)) -> usize {
@@ -229,7 +259,14 @@ impl<'c> Trials<'c> {
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
         let (guard, begun) = (starting.write().await, Instant::now());
-        let run = harness.start_any("test", &*self.input).await?;
+        let run = match &self.begin {
+            Begin::Input(input) => harness.start_any("test", &**input).await?,
+            Begin::Saved(bytes) => Saved::read(bytes)
+                .expect("it was read before")
+                .restore(&harness.sweeper, "test")
+                .await
+                .map_err(|why| format!("the run cannot move: {why}"))?,
+        };
         drop(guard);
         let (runs, sent) = ([run], self.conditions.messages.send(&harness.client, faults, "test", begun));
         let ended = tokio::select! {

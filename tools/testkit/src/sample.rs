@@ -174,6 +174,7 @@ pub static ALL: Definition = Definition {
     public_callbacks: true,
     deadline_ms: None,
     longest_wait_ms: 0,
+    lock: None,
 };
 
 /// A workflow without calls.
@@ -195,6 +196,7 @@ pub static NOTHING: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    lock: None,
 };
 
 /// A workflow with two calls that run as one instance, and one call after them.
@@ -229,4 +231,5 @@ pub static LINE: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    lock: None,
 };

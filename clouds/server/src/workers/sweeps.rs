@@ -29,6 +29,13 @@ impl Sweeps {
 
 async fn sweep(sweeps: Sweeps, stage: &Stage) {
     let Sweeps { runtime, exporter, every } = sweeps;
+    // An empty file has no runs to move yet.
+    let locked = runtime
+        .described()
+        .filter(|described| !described.lock.file.as_ref().is_ok_and(|file| file.versions.is_empty()));
+    if let Some(Err(why)) = locked.map(|described| described.check()) {
+        tracing::error!(workflow = runtime.definition().name, %why, "open runs of other versions may be unable to move");
+    }
     let mut warned_at = None::<Instant>;
     loop {
         pause(every).await;

@@ -9,7 +9,7 @@ use super::{Context, Glue, ident, ident_at, index, machine, rewrite};
 use crate::lower::{Bound, NodeId, NodeKind, Op, StateId, VarId, VarSet, Wait, of_region, slept};
 
 /// The name of the witness for the wait at a node.
-fn waited(node: NodeId) -> Ident {
+pub(super) fn waited(node: NodeId) -> Ident {
     ident(&format!("__w{node}"))
 }
 

@@ -68,11 +68,13 @@ impl Builder<'_> {
         let name = self.model.functions[function].ident.to_string();
         let node = self.node(&name, NodeKind::Call { function, is_caught }, span);
         self.outline.push(Outline::Call(node));
+        self.label_call(node, &name, &args);
         let resume = self.suspend(node, |resume| Op::Call { node, function, args, resume });
         if let Some(resume) = resume {
             self.open(resume);
         }
         let outcome = self.temporary(span);
+        self.label_result(outcome, node);
         let (pat, ty) =
             (binding(&self.out.vars[outcome].ident), self.model.functions[function].output.clone());
         self.push(Op::Outcome { pat, ty: Box::new(ty), is_caught });
@@ -250,6 +252,9 @@ impl Builder<'_> {
             self.open(resume);
         }
         let var = self.temporary(span);
+        if let Outcomes::Waited(node) = from {
+            self.label_result(var, node);
+        }
         self.push(Op::Branches { var, from });
         self.path(var)
     }

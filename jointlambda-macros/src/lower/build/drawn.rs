@@ -14,11 +14,18 @@ use crate::lower::constructs::{Word, is_sleep};
 /// Code as it was written, on one line and shortened.
 pub(super) fn compact(tokens: &impl ToTokens) -> String {
     const LONGEST: usize = 48;
+    let text = written(tokens);
+    if text.chars().count() > LONGEST {
+        text.chars().take(LONGEST - 1).chain(['…']).collect()
+    } else {
+        text
+    }
+}
+
+/// Code as it was written, on one line.
+pub(super) fn written(tokens: &impl ToTokens) -> String {
     let mut written = Written::default();
     written.add(tokens.to_token_stream());
-    if written.text.chars().count() > LONGEST {
-        written.text = written.text.chars().take(LONGEST - 1).chain(['…']).collect();
-    }
     written.text
 }
 

@@ -136,6 +136,12 @@ impl Builder<'_> {
         let items = self.value(&looped.expr);
         let each = self.temporary(looped.expr.span());
         self.out.vars[each].mutable = true;
+        self.label(each, |label| {
+            (label.name, label.value) = (
+                Some(format!("for {}", compact(&looped.pat))),
+                Some(format!("for _ in {}", super::drawn::written(&looped.expr))),
+            )
+        });
         let how = match unwrapped(&items) {
             Expr::Range(range) => match (&range.start, &range.limits, &range.end) {
                 (Some(_), syn::RangeLimits::HalfOpen(_), _) => "each_in_range",

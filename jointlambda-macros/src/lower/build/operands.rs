@@ -128,6 +128,7 @@ impl Builder<'_> {
     pub(super) fn branching(&mut self, expr: &Expr, ty: Option<Type>) -> Expr {
         let var = self.temporary(expr.span());
         self.out.vars[var].ty = ty;
+        self.label_value(var, expr);
         self.expr(expr, Dest::Var(var));
         self.path(var)
     }

@@ -55,15 +55,19 @@ impl Builder<'_> {
                 }
                 let value = match unwrapped(lents[at].as_ref().unwrap_or(future)) {
                     Expr::Async(block) => this.body(&block.block, None, future.span()),
-                    request if received(future).is_some() => {
-                        this.wait_for(request, Wait::Message, "message", drawn_wait(future)).1
+                    request if let Some((cursor, _)) = received(future) => {
+                        let (node, message) =
+                            this.wait_for(request, Wait::Message, "message", drawn_wait(future));
+                        this.label_reader(node, cursor);
+                        message
                     }
                     other => this.awaited(other),
                 };
                 this.end_of_arm(value, &written.arms[at].pat, (at, count));
             });
-            if let (Some(place), [Outline::Wait { on, .. }]) = (lent(future), &mut body[..]) {
+            if let (Some(place), [Outline::Wait { node, on }]) = (lent(future), &mut body[..]) {
                 *on = compact(place);
+                self.out.labels.nodes.insert(*node, on.clone());
             }
             self.out.regions[region].awaits_ok = true;
             self.out.regions[region].only_sleeps = Some(slept(future).is_some());

@@ -58,6 +58,7 @@ impl Builder<'_> {
             self.lent.extend(self.names.of_expr(place).reads);
             return self.push(Op::Glue(Stmt::Expr(typed(&ty, arg), Some(Default::default()))));
         }
+        self.label_parameter(&pat, &arg);
         if ty.to_token_stream().to_string().contains('&') {
             vars.iter().for_each(|&var| self.out.vars[var].keeps_temporaries = true);
         }

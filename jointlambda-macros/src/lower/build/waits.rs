@@ -44,6 +44,7 @@ impl Builder<'_> {
             on = child.argument.into_iter().fold(Expr::Call(caught), within);
         }
         let (node, result) = self.wait_for(&on, Wait::Child, &name, drawn);
+        self.label_call(node, &name, &child.call.args.iter().cloned().collect::<Vec<_>>());
         self.out.children.push((node, child.workflow.clone()));
         result
     }
@@ -56,7 +57,8 @@ impl Builder<'_> {
             Read::Within(time) => within(request, time),
             Read::OrClose => parse_quote_spanned!(span=> #request.or_close()),
         };
-        let (_, message) = self.wait_for(&on, Wait::Message, "message", drawn_wait(written));
+        let (node, message) = self.wait_for(&on, Wait::Message, "message", drawn_wait(written));
+        self.label_reader(node, cursor);
         let has_come: Expr = if matches!(read, Read::Next) {
             parse_quote!(true)
         } else {
@@ -88,6 +90,7 @@ impl Builder<'_> {
         let on = self.value(on);
         let home = self.model.workflow.home();
         let node = self.node(name, NodeKind::Join { home, branches, first: None, wait: Some(wait) }, span);
+        self.out.labels.nodes.insert(node, drawn.clone());
         self.outline.push(Outline::Wait { node, on: drawn });
         let resume = self.suspend(node, |resume| Op::Wait { node, on, taken, resume });
         (node, self.fan_in(resume, Outcomes::Waited(node), span))

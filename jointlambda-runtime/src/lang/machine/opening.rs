@@ -5,6 +5,7 @@ use crate::{
     codec,
     definition::NodeIndex,
     error::Fault,
+    id::{Birth, Incarnation},
     lang::{
         child::LAUNCH,
         glue_context::GlueContext,
@@ -113,7 +114,17 @@ impl Machine {
                 (wait.ticket, wait.watch) = (Some(asked.id), asked.watch);
                 (Some(asked.wanted as usize), asked.of as usize)
             }
-            Some(Wanted::Child(source, launch)) => {
+            Some(Wanted::Child(mut source, launch)) => {
+                if let Source::Child { birth, .. } = &mut source {
+                    let later = GlueContext::with(|context| {
+                        context
+                            .term
+                            .origin
+                            .and(self.definition.lock)
+                            .map(|_| Incarnation::of(&context.run, context.term.started_at))
+                    });
+                    *birth = Birth::new(later.flatten(), NodeIndex(node));
+                }
                 wait.watch = Some(Watch::Source(source));
                 wait.lasts_ms = until.map_or(0, |until| until.at(0));
                 self.last_opened().vars.push((LAUNCH, Value::Inline(launch?)));

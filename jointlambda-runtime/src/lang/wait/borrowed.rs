@@ -7,7 +7,13 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::{Answer, Asked, Awaited, Begin, Wanted, plain};
-use crate::{codec::travel::Travel, error::Fault, id::TicketId, lang::mailbox, wire::envelope::Watch};
+use crate::{
+    codec::travel::Travel,
+    error::Fault,
+    id::TicketId,
+    lang::{lock::Form, mailbox},
+    wire::envelope::Watch,
+};
 
 /// The ticket of an answer, and what has happened to the answer.
 #[derive(Clone, Copy)]
@@ -133,6 +139,10 @@ pub fn read<A: Lend>(answer: &mut A) {
 
 impl<T: Travel> Awaited for Lent<T> {
     type Output = T;
+
+    fn form() -> Form {
+        Answer::<T>::form()
+    }
 
     fn begin(self) -> Begin {
         // After the answer was read, the arm waits for a ticket that nobody has.

@@ -27,6 +27,8 @@ use crate::{
 pub(crate) struct Waits {
     /// Whether anything other than a wait is open.
     pub(crate) is_busy: bool,
+    /// Whether a move has begun.
+    pub(crate) is_fenced: bool,
     /// The earliest end of the open waits.
     pub(crate) until: Option<Timestamp>,
     /// The rows of open waits that an answer may end earlier, each with the number of its filled slots.

@@ -202,7 +202,10 @@ impl Continuation {
                     around.last().map_or(is_counted || depth == 0, |fork| fork.fan_in.first().is_some());
                 if is_err && !may_err { Err("it ends in an `Err` that nobody counts") } else { Ok(()) }
             }
-            Part::Failure if depth + around.len() > 0 => Err("a branch begins with its failure"),
+            // A move keeps the failure of a branch in a race.
+            Part::Failure if depth + around.len() > 0 && definition.lock.is_none() => {
+                Err("a branch begins with its failure")
+            }
             Part::Failure => Ok(()),
             Part::Answer => {
                 let is_asked = |fork: &&&Fork| {

@@ -77,11 +77,12 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
     }
     let (subroutines, mut body) = hoisted(body);
     items += &subroutines;
-    let mut head = if is_workflow { "#[workflow] " } else { "" };
+    // One program in ten has a lock file.
+    let mut keys = Vec::from_iter(name.ends_with('3').then_some("lock = \"empty.lock\""));
     if body.contains("inbox") {
         body = body.replacen('{', "{ let mut inbox = INBOX.open();", 1);
         if is_workflow {
-            head = "#[workflow(show(inbox))] ";
+            keys.push("show(inbox)");
             items += "#[topic] ";
         }
         items += "const INBOX: Topic<u64> = Topic::named(\"inbox\");\n";
@@ -90,6 +91,7 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
         Returns::Text => "String",
         Returns::Result => "Result<String, String>",
     };
+    let head = if is_workflow { format!("#[workflow({})] ", keys.join(", ")) } else { String::new() };
     _ = writeln!(items, "{head}pub async fn program(x: u64) -> {output} {body}");
     if is_workflow {
         let clouds =

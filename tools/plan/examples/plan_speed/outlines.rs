@@ -79,6 +79,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        lock: None,
     }
 }
 

@@ -1,0 +1,17 @@
+//! The lock file of a workflow. It describes each released definition, so that a later binary can read its runs.
+//!
+//! This crate is data and rules: [`File`] is the format, [`File::record`] adds a definition, and [`Move`] says how a run
+//! gets from one definition to the current one. It does no IO, and sees no run.
+
+mod file;
+mod pair;
+mod plan;
+mod record;
+mod review;
+mod version;
+
+pub use file::{Error, File};
+pub use plan::{Function, Input, Move, Plan, Recipe, Refusal};
+pub use record::Recorded;
+pub use review::{Review, Verdict};
+pub use version::{Around, Hash, Kind, Site, Variable, Version};

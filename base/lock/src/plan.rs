@@ -1,0 +1,552 @@
+//! How a run gets from a site of one definition to the current definition, or why it cannot.
+
+use std::fmt;
+
+use crate::{Around, File, Kind, Site, Variable, Version, version::unformatted};
+
+/// In `moves`: the user has yet to say where the runs go.
+pub(crate) const UNDECIDED: &str = "?";
+
+/// In `moves`: the runs end on their own definition.
+pub(crate) const STAYS: &str = "stays";
+
+/// An `#[upgrade]` function.
+#[derive(Clone, Debug)]
+pub struct Function {
+    /// Its name.
+    pub name: &'static str,
+    /// The hash of the last definition that it is for.
+    pub from: &'static str,
+    /// What it returns, as its attribute says: `var = coupon`, `arg = charge::currency`, `branch = map` or `topic = cart`.
+    pub target: String,
+    /// The names of its parameters.
+    pub params: &'static [&'static str],
+    /// The shape of its result.
+    pub shape: u32,
+}
+
+/// A move from one definition to another.
+#[derive(Clone, Copy)]
+pub struct Move<'a> {
+    pub(crate) file: &'a File,
+    pub(crate) functions: &'a [Function],
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+}
+
+/// How to translate what a run has at one site.
+#[derive(Debug)]
+pub struct Plan {
+    /// The index of the new site.
+    pub to: usize,
+    /// For each of its [`keeps`](Site::keeps).
+    pub variables: Vec<Recipe>,
+    /// For each of its [`takes`](Site::takes).
+    pub arguments: Vec<Recipe>,
+    /// For each of its [`results`](Site::results), if it has branches.
+    pub results: Vec<Recipe>,
+}
+
+/// How to make a value of the new definition.
+#[derive(Debug)]
+pub enum Recipe {
+    /// Copy the bytes.
+    Same(Input),
+    /// Read it as the new type, and refuse if that loses anything.
+    ByValue(Input, Refusal),
+    /// Call the function with this index.
+    Call(usize, Vec<Recipe>),
+    /// Translate the elements in the list of a `for`, as one `Vec`.
+    List(Input, Box<Recipe>),
+    /// Make the cursor of a topic that the run has not read.
+    Open(String),
+}
+
+/// A value of the old run.
+#[derive(Clone, Copy, Debug)]
+pub enum Input {
+    /// The variable with this index.
+    Variable(u16),
+    /// The argument at this position.
+    Argument(usize),
+    /// The result of the branch, or the message.
+    Itself,
+}
+
+/// Why runs cannot move, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Refusal {
+    /// The reason.
+    pub why: String,
+    /// What to write.
+    pub help: String,
+}
+
+/// A value that the new definition needs, and the old one with its shape, if the run has any.
+struct Wanted {
+    target: String,
+    /// `None` for a parameter of a function, which checks the value itself.
+    shape: Option<u32>,
+    found: Option<(Input, u32)>,
+}
+
+impl<'a> Move<'a> {
+    /// The move from the definition at `from` in a file to the current one. `None` if the file is empty.
+    pub fn new(file: &'a File, functions: &'a [Function], from: usize) -> Option<Self> {
+        Some(Move { file, functions, from, to: file.position(file.current)? })
+    }
+
+    /// The definition that runs leave.
+    pub fn old(self) -> &'a Version {
+        &self.file.versions[self.from]
+    }
+
+    /// The definition that they continue on.
+    pub fn target(self) -> &'a Version {
+        &self.file.versions[self.to]
+    }
+
+    /// Checks what holds for all sites.
+    ///
+    /// # Errors
+    /// The definitions have other clouds.
+    pub fn check(self) -> Result<(), Refusal> {
+        match (&self.old().clouds, self.old().home) == (&self.target().clouds, self.target().home) {
+            true => Ok(()),
+            false => Err(Refusal {
+                why: "the workflow has other clouds, or another home".to_owned(),
+                help: format!(
+                    "let these runs end on their own binary, and run `lock --forget {}`",
+                    self.old().hash
+                ),
+            }),
+        }
+    }
+
+    /// The plan for the site with this index in the old definition.
+    ///
+    /// # Errors
+    /// No run can move from there.
+    pub fn plan(self, at: usize) -> Result<Plan, Refusal> {
+        self.check()?;
+        let old = &self.old().sites[at];
+        let to = self.successor(at).ok_or_else(|| self.without_successor(old))?;
+        let new = &self.target().sites[to];
+        if let Some(why) = self.difference(at, to) {
+            return Err(self.cannot(at, why));
+        }
+        self.check_sides(at, to)?;
+        let arguments = new.takes.iter().map(|(name, shape)| {
+            let wanted = Wanted {
+                target: format!("arg = {}::{name}", new.of),
+                shape: Some(*shape),
+                found: argument(old, name),
+            };
+            self.recipe(old, &wanted, self.to)
+        });
+        let results =
+            new.results.iter().zip(&old.results).enumerate().filter(|_| new.kind.has_branches()).map(
+                |(branch, (shape, before))| {
+                    let wanted = Wanted {
+                        target: branch_target(new, branch),
+                        shape: Some(*shape),
+                        found: Some((Input::Itself, *before)),
+                    };
+                    self.recipe(old, &wanted, self.to)
+                },
+            );
+        Ok(Plan {
+            to,
+            variables: new.keeps.iter().map(|kept| self.variable(at, new, kept)).collect::<Result<_, _>>()?,
+            arguments: arguments.collect::<Result<_, _>>()?,
+            results: results.collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// How to read a message of the old definition. `None` unless both have the topic.
+    pub fn message(self, topic: &str) -> Option<Result<Recipe, Refusal>> {
+        let (old, new) = (self.old().topic(topic)?, self.target().topic(topic)?);
+        let wanted = Wanted {
+            target: format!("topic = {topic:?}"),
+            shape: Some(new),
+            found: Some((Input::Itself, old)),
+        };
+        Some(self.recipe(&Site::default(), &wanted, self.to).and_then(|recipe| match recipe {
+            Recipe::Call(..) if old == new => Err(Refusal {
+                why: format!("old and new messages of `{topic}` have one type, so they cannot be told apart"),
+                help: "give the new type, or a field of it, another name".to_owned(),
+            }),
+            recipe => Ok(recipe),
+        }))
+    }
+
+    pub(crate) fn successor(self, at: usize) -> Option<usize> {
+        let id = &self.old().sites[at].id;
+        self.target().site(
+            self.old().moves.get(id).filter(|to| *to != UNDECIDED && self.from != self.to).unwrap_or(id),
+        )
+    }
+
+    fn without_successor(self, old: &Site) -> Refusal {
+        if self.old().moves.get(&old.id).is_some_and(|to| to == STAYS) {
+            return Refusal {
+                why: "the lock file says `stays`".to_owned(),
+                help: "keep their binary running until they have left this site".to_owned(),
+            };
+        }
+        let others = self.target().sites.iter().filter(|site| (site.kind, &site.of) == (old.kind, &old.of));
+        let choices: Vec<_> =
+            others.map(|site| &*site.id).chain([STAYS]).map(|id| format!("{id:?}")).collect();
+        Refusal {
+            why: "the site is gone".to_owned(),
+            help: format!(
+                "in the lock file, set {:?} in `moves` of {} to {}",
+                old.id,
+                self.old().hash,
+                choices.join(" or ")
+            ),
+        }
+    }
+
+    /// A refusal that no function can lift.
+    fn cannot(self, at: usize, why: impl Into<String>) -> Refusal {
+        let (id, hash) = (&self.old().sites[at].id, self.old().hash);
+        Refusal {
+            why: why.into(),
+            help: format!("undo that; or in the lock file, set {id:?} in `moves` of {hash} to {STAYS:?}"),
+        }
+    }
+
+    /// What keeps the stored state of a site from fitting another.
+    fn difference(self, at: usize, to: usize) -> Option<&'static str> {
+        let (old, new) = (&self.old().sites[at], &self.target().sites[to]);
+        let is_same = |(old, new): (&Around, &Around)| match (*old, *new) {
+            (Around::Loop(_), Around::Loop(_)) => true,
+            (Around::Branch { index, of }, Around::Branch { index: now, of: within }) => {
+                index == now && self.successor(of.into()).is_none_or(|of| of == usize::from(within))
+            }
+            _ => false,
+        };
+        let has_other_branch = |(inner, branch)| {
+            self.target().within(to).any(|(now, other)| Some(now) == self.successor(inner) && other != branch)
+        };
+        Some(if (old.kind, &old.of) != (new.kind, &new.of) {
+            "the new site is of another kind"
+        } else if old.fallible && !new.fallible {
+            "the wait has lost its `within` or `catch`"
+        } else if old.inside.len() != new.inside.len() || !old.inside.iter().zip(&new.inside).all(is_same) {
+            "the loops or branches around it have changed"
+        } else if old.results.len() != new.results.len() || self.old().within(at).any(has_other_branch) {
+            "its branches have another number or order"
+        } else if old.kind == Kind::Child && old.results != new.results {
+            "the child run returns another type"
+        } else if old.kind.is_wait() && old.results != new.results {
+            "the signal has another type, and tickets were sent for the old one"
+        } else {
+            return None;
+        })
+    }
+
+    /// Refuses a step that has moved across the site.
+    fn check_sides(self, at: usize, to: usize) -> Result<(), Refusal> {
+        // A call has the same effect at any site. A wait is known only by its id.
+        let step = |site: &'a Site| {
+            if site.of.is_empty() || site.kind == Kind::Message { &site.id } else { &site.of }
+        };
+        let (old, new) = (self.old(), self.target());
+        for (index, site) in old
+            .sites
+            .iter()
+            .enumerate()
+            .filter(|(_, site)| !site.kind.has_branches() && !old.accepts.contains(step(site)))
+        {
+            let count = |sites: &'a [Site]| {
+                sites.iter().filter(|other| !site.of.is_empty() && step(other) == step(site)).count()
+            };
+            let before = count(&new.sites[..to]).cmp(&count(&old.sites[..at]));
+            let after = count(&new.sites[to + 1..]).cmp(&count(&old.sites[at + 1..]));
+            let same = self.successor(index).filter(|&now| index != at && now != to);
+            let (name, is_later) =
+                (step(site), before.is_lt() && after.is_gt() || index < at && same > Some(to));
+            if is_later || before.is_gt() && after.is_lt() || index > at && same.is_some_and(|now| now < to) {
+                let (side, harm) = if is_later { ("after", "repeat") } else { ("before", "skip") };
+                return Err(Refusal {
+                    why: format!("`{name}` now comes {side} this site, so a moved run would {harm} it"),
+                    help: format!(
+                        "if that is harmless, add {name:?} to `accepts` of {} in the lock file; or set {:?} in its `moves` to {STAYS:?}",
+                        old.hash, old.sites[at].id
+                    ),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn variable(self, at: usize, new: &Site, (name, index): &(String, u16)) -> Result<Recipe, Refusal> {
+        let (old, variable) = (&self.old().sites[at], &self.target().variables[usize::from(*index)]);
+        let found = self
+            .counterpart(old, new, name, variable)
+            .map(|index| (index, &self.old().variables[usize::from(index)]));
+        match (found, &variable.topic) {
+            (None, Some(topic)) if self.old().topic(topic).is_none() => {
+                return Ok(Recipe::Open(topic.clone()));
+            }
+            (None, Some(topic)) => {
+                return Err(self.cannot(
+                    at,
+                    format!("these runs no longer know how far they have read the topic `{topic}`"),
+                ));
+            }
+            (None, _) if !variable.signals.is_empty() => {
+                return Err(self.cannot(at, format!("these runs have made no ticket for `{name}`")));
+            }
+            (Some((_, before)), _) if !before.signals.is_subset(&variable.signals) => {
+                return Err(self.cannot(
+                    at,
+                    format!("the signal of `{name}` has another type, and tickets were sent for the old one"),
+                ));
+            }
+            _ => {}
+        }
+        let before = found.map(|(_, before)| before.copy_of.as_ref().unwrap_or(&before.name));
+        let found = found.map(|(index, before)| (Input::Variable(index), before.shape));
+        let own = variable.copy_of.as_ref().unwrap_or(name);
+        let wanted = Wanted { target: target("var", own), shape: Some(variable.shape), found };
+        if let Some((input, shape)) = found
+            && name.starts_with("for ")
+        {
+            let elements =
+                Wanted { target: wanted.target.clone(), shape: None, found: Some((Input::Itself, shape)) };
+            if let call @ Recipe::Call(..) = self.recipe(old, &elements, self.to)? {
+                return Ok(Recipe::List(input, Box::new(call)));
+            }
+        }
+        if let Some((input, shape)) = found
+            && shape == variable.shape
+            && self.only_fills(own)
+        {
+            return Ok(Recipe::Same(input));
+        }
+        let recipe = self.recipe(old, &wanted, self.to);
+        if let Some(before) = before.filter(|before| *before != own)
+            && matches!(recipe, Ok(Recipe::Same(_) | Recipe::ByValue(..)))
+            && self.line(&target("var", before), self.to).is_some()
+        {
+            return Err(self.needs_function(
+                &wanted.target,
+                self.from,
+                format!("`{own}` was `{before}`, whose meaning an `#[upgrade]` function has changed"),
+            ));
+        }
+        recipe.map_err(|mut refusal| {
+let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && self.old().variables[usize::from(*index)].shape == variable.shape;
+            if let Some((before, _)) = old.keeps.iter().find(is_like).filter(|_| found.is_none()) {
+                refusal.help += &format!("; if it was `{before}`, add `renamed = {{ {before:?} = {name:?} }}` to that definition in the lock file");
+            }
+            refusal
+        })
+    }
+
+    /// Whether the functions for a variable only stand in for it at the sites that have not kept it.
+    fn only_fills(self, name: &str) -> bool {
+        let mut own =
+            self.functions.iter().filter(|function| function.target == target("var", name)).peekable();
+        let lacks = |(at, site): (usize, &Site)| {
+            site.kept(name).is_none()
+                && self.successor(at).is_some_and(|to| self.target().sites[to].kept(name).is_some())
+        };
+        own.peek().is_some()
+            && own.all(|function| !function.params.contains(&name))
+            && self.old().sites.iter().enumerate().any(lacks)
+    }
+
+    /// The last translation that a value crosses, on its way down or up the file.
+    fn line(self, target: &str, upto: usize) -> Option<usize> {
+        (self.from.min(upto) + 1..=self.from.max(upto))
+            .rev()
+            .find(|&at| self.file.versions[at].translated.contains(target))
+    }
+
+    fn needs_function(self, target: &str, from: usize, why: String) -> Refusal {
+        Refusal {
+            why,
+            help: format!(
+                "write a function with #[upgrade(from = \"{}\", {target})]",
+                self.file.versions[from].hash
+            ),
+        }
+    }
+
+    /// The index of the old variable that a new one continues.
+    fn counterpart(self, old: &Site, new: &Site, name: &String, variable: &Variable) -> Option<u16> {
+        let all = || {
+            old.keeps.iter().map(|(name, index)| (name, &self.old().variables[usize::from(*index)], *index))
+        };
+        if variable.topic.is_some() {
+            return all().find(|(_, before, _)| before.topic == variable.topic).map(|(.., index)| index);
+        }
+        let own = variable.copy_of.as_ref().unwrap_or(name);
+        let value = |variable: &Variable| variable.value.as_deref().map(unformatted);
+        let is_like = |other: &Variable| variable.value.is_some() && value(other) == value(variable);
+        // Two variables with one source may hold different values, such as the time.
+        let is_unique = [self.old(), self.target()]
+            .iter()
+            .all(|version| version.variables.iter().filter(|other| is_like(other)).count() == 1);
+        let found = all()
+            .find(|(before, ..)| self.from != self.to && self.old().renamed.get(*before) == Some(own))
+            .or_else(|| all().find(|(before, ..)| *before == name))
+            .or_else(|| all().find(|(before, was, _)| was.copy_of.as_ref().unwrap_or(before) == own))
+            .or_else(|| {
+                all().find(|(before, was, _)| is_unique && is_like(was) && new.kept(before).is_none())
+            });
+        found.map(|(.., index)| index)
+    }
+
+    /// How to make a value as the definition at `upto` means it.
+    fn recipe(self, site: &Site, wanted: &Wanted, upto: usize) -> Result<Recipe, Refusal> {
+        let Wanted { target, shape, found } = wanted;
+        let name = target.split_once(" = ").map_or("", |(_, name)| name.trim_matches('"'));
+        let (write, line) = (|why, from| self.needs_function(target, from, why), self.line(target, upto));
+        let own = self.functions.iter().enumerate().filter(|(_, function)| function.target == *target);
+        let own = own.filter_map(|(index, function)| Some((self.file.named(function.from)?, index)));
+        let function = match self.from <= upto {
+            true => own
+                .filter(|(from, _)| {
+                    (self.from..upto).contains(from) && line.is_none_or(|line| line <= from + 1)
+                })
+                .max(),
+            false => own.filter(|(from, _)| *from >= self.from).min(),
+        };
+        let Some((from, index)) = function else {
+            let last = line.filter(|_| self.from < upto).map_or(self.from, |line| line - 1);
+            return match (*found, line) {
+                (None, _) => {
+                    Err(write(format!("`{name}` is needed now, and these runs have not kept it"), last))
+                }
+                (_, Some(_)) => {
+                    Err(write(format!("an `#[upgrade]` function has changed the meaning of `{name}`"), last))
+                }
+                (Some((input, before)), None) if Some(before) == *shape => Ok(Recipe::Same(input)),
+                (Some((input, _)), None) => Ok(Recipe::ByValue(input, write(format!("`{name}`"), last))),
+            };
+        };
+        let (function, upto) = (&self.functions[index], if self.from <= upto { from } else { self.from });
+        if shape.is_some_and(|shape| shape != function.shape) {
+            return Err(Refusal {
+                why: format!("`{}` does not return the type of `{name}`", function.name),
+                help: "change its return type".to_owned(),
+            });
+        }
+        let params = function.params.iter().enumerate().map(|(position, param)| {
+            let wanted = match found {
+                // No parameter could have its name.
+                Some((input, _))
+                    if position == 0 && (matches!(input, Input::Itself) || target.ends_with('"')) =>
+                {
+                    Wanted { target: target.clone(), shape: None, found: *found }
+                }
+                _ => self.parameter(site, param, target.starts_with("arg ")),
+            };
+            self.recipe(site, &wanted, upto).map_err(|refusal| match wanted.found {
+                Some(_) => refusal,
+                None => Refusal {
+                    why: format!("`{}` takes `{param}`, which these runs have not kept", function.name),
+                    help: format!(
+                        "they have: {}",
+                        self.scope(site)
+                            .flat_map(|site| &site.keeps)
+                            .map(|(name, _)| &**name)
+                            .collect::<Vec<_>>()
+                            .join(", ")
+                    ),
+                },
+            })
+        });
+        Ok(Recipe::Call(index, params.collect::<Result<_, _>>()?))
+    }
+
+    /// The old argument or variable that a parameter of a function names.
+    fn parameter(self, site: &Site, name: &str, sees_arguments: bool) -> Wanted {
+        if let found @ Some(_) = argument(site, name).filter(|_| sees_arguments) {
+            return Wanted { target: format!("arg = {}::{name}", site.of), shape: None, found };
+        }
+        let mut kept = self
+            .scope(site)
+            .flat_map(|site| &site.keeps)
+            .map(|(name, index)| (name, *index, &self.old().variables[usize::from(*index)]));
+        let found = kept.find(|(own, _, variable)| variable.copy_of.as_ref().unwrap_or(own) == name);
+        Wanted {
+            target: target("var", name),
+            shape: None,
+            found: found.map(|(_, index, variable)| (Input::Variable(index), variable.shape)),
+        }
+    }
+
+    /// A site, and the fan-ins around it.
+    fn scope<'s>(self, site: &'s Site) -> impl Iterator<Item = &'s Site>
+    where
+        'a: 's,
+    {
+        let sites: &'s [Site] = &self.old().sites;
+        [site].into_iter().chain(site.branches().rev().map(move |(of, _)| &sites[of]))
+    }
+}
+
+impl Function {
+    /// The [`target`](Self::target) of an attribute with `key = name`.
+    pub fn target(key: &str, name: &str) -> String {
+        if key == "topic" { format!("topic = {name:?}") } else { target(key, name) }
+    }
+}
+
+impl Version {
+    /// The shape of a topic's messages.
+    pub fn topic(&self, name: &str) -> Option<u32> {
+        self.topics.iter().find(|(own, _)| own == name).map(|(_, shape)| *shape)
+    }
+
+    /// Whether a function with this target has anything to translate.
+    pub(crate) fn has_target(&self, wanted: &str) -> bool {
+        let mut all: Vec<_> = self.topics.iter().map(|(name, _)| Function::target("topic", name)).collect();
+        for site in &self.sites {
+            all.extend(site.keeps.iter().map(|(name, index)| {
+                target("var", self.variables[usize::from(*index)].copy_of.as_ref().unwrap_or(name))
+            }));
+            all.extend(site.takes.iter().map(|(name, _)| format!("arg = {}::{name}", site.of)));
+            all.extend(
+                (0..site.results.len())
+                    .filter(|_| site.kind.has_branches())
+                    .map(|branch| branch_target(site, branch)),
+            );
+        }
+        all.iter().any(|target| target == wanted)
+    }
+}
+
+impl Site {
+    fn kept(&self, name: &str) -> Option<u16> {
+        self.keeps.iter().find(|(own, _)| own == name).map(|(_, index)| *index)
+    }
+}
+
+fn argument(site: &Site, name: &str) -> Option<(Input, u32)> {
+    site.takes.iter().position(|(own, _)| own == name).map(|at| (Input::Argument(at), site.takes[at].1))
+}
+
+/// A name that is no Rust path needs quotes in an attribute.
+fn target(key: &str, name: &str) -> String {
+    match name.chars().all(|letter| letter.is_alphanumeric() || matches!(letter, '_' | ':')) {
+        true => format!("{key} = {name}"),
+        false => format!("{key} = {name:?}"),
+    }
+}
+
+fn branch_target(site: &Site, branch: usize) -> String {
+    target("branch", &if site.kind == Kind::Join { format!("{}.{branch}", site.id) } else { site.id.clone() })
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; {}", self.why, self.help)
+    }
+}

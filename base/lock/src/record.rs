@@ -1,0 +1,176 @@
+//! Adds a definition to a lock file, and removes one.
+
+use crate::{Error, File, Function, Version, pair::pair, plan::UNDECIDED, version::unformatted};
+
+/// What a source is to its lock file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Recorded {
+    /// The first definition.
+    First,
+    /// A source of the current definition that was recorded before.
+    Known,
+    /// An edit of the current definition that keeps its hash, with the stored variables that are now computed otherwise.
+    InPlace(Vec<String>),
+    /// A new definition, with the variables that runs store only now.
+    New(Vec<String>),
+    /// A source of an earlier definition.
+    Rollback,
+}
+
+impl File {
+    /// Makes `own` the current definition. `is_new` rules out an edit in place.
+    ///
+    /// # Errors
+    /// The file is that of another workflow, or a function does not fit it.
+    pub fn record(
+        &mut self,
+        workflow: &str,
+        own: &Version,
+        functions: &[Function],
+        is_new: bool,
+    ) -> Result<Recorded, Error> {
+        if !self.versions.is_empty() && self.workflow != workflow {
+            return Err(Error::OtherWorkflow(self.workflow.clone()));
+        }
+        workflow.clone_into(&mut self.workflow);
+        let before = self.position(self.current);
+        let is_new = is_new || functions.iter().any(|function| self.named(function.from) == before);
+        if let Some(before) = before.filter(|_| is_new) {
+            if self.current == own.hash {
+                return Err(Error::SameSource);
+            }
+            self.versions[before].edits.remove(&own.hash);
+        }
+        let (current, recorded) = match (before, self.position(own.hash)) {
+            (_, Some(known)) => {
+                (known, if before == Some(known) { Recorded::Known } else { Recorded::Rollback })
+            }
+            (Some(before), None)
+                if !is_new && let Some(changed) = edit_in_place(&mut self.versions[before], own) =>
+            {
+                (before, Recorded::InPlace(changed))
+            }
+            (Some(before), None) => {
+                self.versions.insert(before + 1, self.with_ids(own.clone(), before));
+                (before + 1, Recorded::New(newly_kept(&self.versions[before], &self.versions[before + 1])))
+            }
+            (None, None) => {
+                self.versions.push(own.clone());
+                (0, Recorded::First)
+            }
+        };
+        self.current = self.versions[current].hash;
+        self.note_translations(functions, current)?;
+        let new = self.versions[current].clone();
+        for old in &mut self.versions {
+            ask_for_moves(old, &new);
+            old.checksum = old.sum();
+        }
+        Ok(recorded)
+    }
+
+    /// Removes a definition. Its runs can no longer move.
+    ///
+    /// # Errors
+    /// No definition but the current one has this hash.
+    pub fn forget(&mut self, hash: &str) -> Result<(), Error> {
+        let at = self
+            .named(hash)
+            .filter(|&at| self.versions[at].hash != self.current)
+            .ok_or_else(|| Error::Unknown(hash.to_owned()))?;
+        let forgotten = self.versions.remove(at);
+        if let Some(next) = self.versions.get_mut(at) {
+            next.translated.extend(forgotten.translated);
+        }
+        Ok(())
+    }
+
+    /// Gives each site the id that it has in the nearest definition, or a new one.
+    fn with_ids(&self, mut new: Version, before: usize) -> Version {
+        let mut ids: Vec<Option<String>> = vec![None; new.sites.len()];
+        for old in self.versions[..=before].iter().rev().chain(&self.versions[before + 1..]) {
+            for (at, paired) in pair(old, &new).into_iter().enumerate() {
+                let id = paired.map(|paired| old.sites[paired].id.clone());
+                if ids[at].is_none() && !ids.contains(&id) {
+                    ids[at] = id;
+                }
+            }
+        }
+        for (site, id) in new.sites.iter_mut().zip(ids) {
+            let mut names =
+                [site.id.clone()].into_iter().chain((2..).map(|number| format!("{}-{number}", site.id)));
+            let id =
+                id.or_else(|| names.find(|name| self.versions.iter().all(|old| old.site(name).is_none())));
+            site.id = id.expect("some number is free");
+        }
+        new
+    }
+
+    /// Records where functions change the meaning of a value. No run crosses that line without a function, in either
+    /// direction: dollars have the shape of cents.
+    fn note_translations(&mut self, functions: &[Function], current: usize) -> Result<(), Error> {
+        for function in functions {
+            let from = self
+                .named(function.from)
+                .filter(|from| *from != current)
+                .ok_or_else(|| Error::Unknown(function.from.to_owned()))?;
+            if !self.versions[current.min(from + 1)..=current]
+                .iter()
+                .any(|later| later.has_target(&function.target))
+            {
+                return Err(Error::Unused {
+                    function: function.name.to_owned(),
+                    target: function.target.clone(),
+                });
+            }
+            // Definitions that were rolled back still have the old meaning.
+            if from < current
+                && self.versions[from + 1].translated.insert(function.target.clone())
+                && let Some(abandoned) = self.versions.get_mut(current + 1)
+            {
+                abandoned.translated.insert(function.target.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Records `new` under the hash of `old`, if both can serve the same runs.
+fn edit_in_place(old: &mut Version, new: &Version) -> Option<Vec<String>> {
+    if old.layout != new.layout || !pair(old, new).into_iter().eq((0..new.sites.len()).map(Some)) {
+        return None;
+    }
+    old.edits.insert(new.hash);
+    let changed =
+        old.variables.iter().zip(&new.variables).filter(|(old, new)| {
+            old.value.as_deref().map(unformatted) != new.value.as_deref().map(unformatted)
+        });
+    let changed = changed.map(|(old, _)| old.name.clone()).collect();
+    old.variables.clone_from(&new.variables);
+    old.sites
+        .iter_mut()
+        .zip(&new.sites)
+        .for_each(|(old, new)| (old.text, old.when) = (new.text.clone(), new.when.clone()));
+    Some(changed)
+}
+
+/// Marks the sites that are gone, for the user to decide.
+fn ask_for_moves(old: &mut Version, new: &Version) {
+    old.moves.retain(|_, to| to != UNDECIDED);
+    for site in old.sites.iter().filter(|site| site.kind.is_wait() && new.site(&site.id).is_none()) {
+        old.moves.entry(site.id.clone()).or_insert_with(|| UNDECIDED.to_owned());
+    }
+}
+
+fn newly_kept(old: &Version, new: &Version) -> Vec<String> {
+    let mut names = Vec::new();
+    for site in &new.sites {
+        let Some(before) = old.site(&site.id).map(|at| &old.sites[at].keeps) else { continue };
+        for (name, _) in &site.keeps {
+            if before.iter().all(|(kept, _)| kept != name) && !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+    }
+    names
+}

@@ -1,0 +1,137 @@
+//! Says for each wait of the other definitions whether its runs can move. This needs no run.
+
+use crate::{
+    Error, File, Function, Hash, Kind, Move, Recipe, Refusal, Site, Version, plan::STAYS,
+    version::unformatted,
+};
+
+/// What becomes of the runs at one wait.
+#[derive(Debug)]
+pub struct Review {
+    /// Their definition.
+    pub from: Hash,
+    /// The id of the wait.
+    pub site: String,
+    /// Its source.
+    pub text: String,
+    /// The least safe verdict of the wait, of the fan-ins around it, and of the topics.
+    pub verdict: Verdict,
+    /// What the user should confirm.
+    pub notes: Vec<String>,
+}
+
+/// How the values of a run get to another definition.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    /// They are copied.
+    Same,
+    /// A type has changed, so each run's values decide.
+    ByValue,
+    /// An `#[upgrade]` function makes one.
+    ByFunction,
+    /// They do not.
+    Refused(Refusal),
+    /// They do not, and the user has accepted that.
+    Stays,
+}
+
+impl File {
+    /// Checks that `lock` would change nothing.
+    ///
+    /// # Errors
+    /// The file is stale, or does not fit the source.
+    pub fn check_fresh(&self, workflow: &str, own: &Version, functions: &[Function]) -> Result<(), Error> {
+        let mut recorded = self.clone();
+        recorded.record(workflow, own, functions, false)?;
+        if recorded == *self { Ok(()) } else { Err(Error::Stale) }
+    }
+
+    /// Reviews the moves from all other definitions to the current one.
+    pub fn review(&self, functions: &[Function]) -> Vec<Review> {
+        let all = (0..self.versions.len()).filter_map(|from| Move::new(self, functions, from));
+        all.filter(|one| one.from != one.to).flat_map(Move::review).collect()
+    }
+
+    /// Reviews the way back to the definition above the current one.
+    pub fn review_rollback(&self) -> Vec<Review> {
+        let from = self.position(self.current).unwrap_or(0);
+        from.checked_sub(1)
+            .map(|to| Move { file: self, functions: &[], from, to }.review())
+            .unwrap_or_default()
+    }
+}
+
+impl Review {
+    /// The error of `lock --check`, if these runs cannot move.
+    pub fn error(&self) -> Option<Error> {
+        let Verdict::Refused(refusal) = &self.verdict else { return None };
+        Some(Error::Refused { from: self.from, site: self.site.clone(), refusal: refusal.clone() })
+    }
+}
+
+impl Move<'_> {
+    fn review(self) -> Vec<Review> {
+        let waits = self.old().sites.iter().enumerate().filter(|(_, site)| site.kind.is_wait());
+        let reviews = waits.map(|(at, site)| {
+            let sites = site.branches().map(|(of, _)| of).chain([at]).map(|at| self.verdict(at));
+            let topics = self
+                .old()
+                .topics
+                .iter()
+                .filter_map(|(name, _)| self.message(name))
+                .map(|recipe| recipe.map_or_else(Verdict::Refused, |recipe| verdict(&recipe)));
+            let verdict = sites.chain(topics).max().unwrap_or(Verdict::Same);
+            Review {
+                from: self.old().hash,
+                site: site.id.clone(),
+                text: site.text.clone(),
+                verdict,
+                notes: self.notes(at),
+            }
+        });
+        reviews.collect()
+    }
+
+    fn verdict(self, at: usize) -> Verdict {
+        if self.old().moves.get(&self.old().sites[at].id).is_some_and(|to| to == STAYS) {
+            return Verdict::Stays;
+        }
+        self.plan(at).map_or_else(Verdict::Refused, |plan| {
+            plan.variables
+                .iter()
+                .chain(&plan.arguments)
+                .chain(&plan.results)
+                .map(verdict)
+                .max()
+                .unwrap_or(Verdict::Same)
+        })
+    }
+
+    fn notes(self, at: usize) -> Vec<String> {
+        let Some(to) = self.successor(at) else { return Vec::new() };
+        let (old, new) = (&self.old().sites[at], &self.target().sites[to]);
+        let changed = (unformatted(&old.text) != unformatted(&new.text))
+            .then(|| format!("continues at `{}`, with its old end time", new.text));
+        let only_in = |sites: &[Site], other: &Version| {
+            let calls = sites.iter().filter(|site| {
+                matches!(site.kind, Kind::Call | Kind::Child | Kind::Detach) && other.site(&site.id).is_none()
+            });
+            Some(calls.map(|site| &*site.text).collect::<Vec<_>>().join("`, `")).filter(|all| !all.is_empty())
+        };
+        let (before, after) = self.target().sites.split_at(to);
+        let skipped = only_in(before, self.old()).map(|calls| format!("skips the new `{calls}`"));
+        let repeated = only_in(&self.old().sites[..at], self.target()).zip(only_in(after, self.old()));
+        let repeated = repeated.map(|(gone, new)| {
+            format!("is past `{gone}`, and will also call `{new}`: check that they do not do the same")
+        });
+        changed.into_iter().chain(skipped).chain(repeated).collect()
+    }
+}
+
+fn verdict(recipe: &Recipe) -> Verdict {
+    match recipe {
+        Recipe::Same(_) | Recipe::Open(_) => Verdict::Same,
+        Recipe::ByValue(..) => Verdict::ByValue,
+        Recipe::Call(..) | Recipe::List(..) => Verdict::ByFunction,
+    }
+}

@@ -1,0 +1,140 @@
+//! What a lock file says about sites and variables, so that a later definition can recognise them.
+
+use std::collections::BTreeMap;
+
+use proc_macro2::Ident;
+use syn::{
+    Expr, Local, Pat,
+    visit_mut::{self, VisitMut},
+};
+
+use super::{
+    Builder,
+    drawn::{compact, written},
+};
+use crate::lower::{NodeId, VarId, path_ident, unwrapped};
+
+/// The labels of one workflow.
+#[derive(Debug, Default)]
+pub(crate) struct Labels {
+    /// The source of each call and wait.
+    pub(crate) nodes: BTreeMap<NodeId, String>,
+    /// The topic of each wait for a message.
+    pub(crate) topics: BTreeMap<NodeId, Ident>,
+    pub(crate) vars: BTreeMap<VarId, Label>,
+}
+
+/// See `Variable` in the crate `jointlambda-lock`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Label {
+    /// Set if it is not the user's name.
+    pub(crate) name: Option<String>,
+    pub(crate) value: Option<String>,
+    pub(crate) copy_of: Option<String>,
+    pub(crate) topic: Option<Ident>,
+}
+
+impl Builder<'_> {
+    /// Changes the label of a variable.
+    pub(super) fn label(&mut self, var: VarId, change: impl FnOnce(&mut Label)) {
+        if self.model.workflow.lock.is_some() {
+            change(self.out.labels.vars.entry(var).or_default());
+        }
+    }
+
+    /// Names a temporary after the first value that it gets.
+    pub(super) fn label_value(&mut self, var: VarId, value: &Expr) {
+        if self.model.workflow.lock.is_some() && self.out.vars[var].user.is_none() {
+            let text = self.text(value);
+            self.label(var, |label| _ = label.name.get_or_insert(text));
+        }
+    }
+
+    /// Labels a call, or the start of a child.
+    pub(super) fn label_call(&mut self, node: NodeId, name: &str, args: &[Expr]) {
+        if self.model.workflow.lock.is_some() {
+            let args: Vec<_> = args.iter().map(|arg| self.text(arg)).collect();
+            self.out.labels.nodes.insert(node, format!("{name}({})", args.join(", ")));
+        }
+    }
+
+    /// Names a temporary after the node whose result it is.
+    pub(super) fn label_result(&mut self, var: VarId, node: NodeId) {
+        let text = self.out.labels.nodes.get(&node).cloned();
+        self.label(var, |label| label.name = text);
+    }
+
+    /// Notes which topic a wait reads.
+    pub(super) fn label_reader(&mut self, node: NodeId, cursor: &Expr) {
+        let topic = self
+            .names
+            .of_expr(cursor)
+            .reads
+            .iter()
+            .find_map(|var| self.out.labels.vars.get(var)?.topic.clone());
+        self.out.labels.topics.extend(topic.map(|topic| (node, topic)));
+    }
+
+    /// Labels the variables of a `let`.
+    pub(super) fn label_let(&mut self, local: &Local) {
+        let Some(init) = local.init.as_ref().filter(|_| self.model.workflow.lock.is_some()) else { return };
+        let topic = match unwrapped(&init.expr) {
+            Expr::MethodCall(call) if call.method == "open" => {
+                path_ident(&call.receiver).filter(|name| self.model.topics.contains(name))
+            }
+            _ => None,
+        };
+        // The variables of a pattern may change places.
+        let Pat::Ident(name) = (if let Pat::Type(typed) = &local.pat { &*typed.pat } else { &local.pat })
+        else {
+            return;
+        };
+        for var in self.names.of_pat(&local.pat).binds {
+            self.label(var, |label| {
+                (label.value, label.topic) =
+                    (name.mutability.is_none().then(|| written(&init.expr)), topic.cloned())
+            });
+        }
+    }
+
+    /// Labels a parameter of a subroutine that only stands for a variable of its caller.
+    pub(super) fn label_parameter(&mut self, pat: &Pat, arg: &Expr) {
+        let passed = match unwrapped(arg) {
+            Expr::Reference(borrow) => &borrow.expr,
+            Expr::MethodCall(call) if call.method == "clone" => &call.receiver,
+            other => other,
+        };
+        if let Pat::Ident(name) = pat
+            && name.mutability.is_none()
+            && let Some(var) = self.names.find(&name.ident.to_string())
+            && let Some(passed) =
+                self.names.of_path(passed).filter(|&passed| self.out.vars[passed].region == self.region)
+            && let Some(original) = self
+                .out
+                .labels
+                .vars
+                .get(&passed)
+                .and_then(|label| label.copy_of.clone())
+                .or(self.out.vars[passed].user.clone())
+        {
+            let name = format!("{original} as {}", self.out.vars[var].user.clone().unwrap_or_default());
+            self.label(var, |label| (label.name, label.copy_of) = (Some(name), Some(original)));
+        }
+    }
+
+    /// The source of an expression, without the numbers of temporaries: any edit may change those.
+    fn text(&self, expr: &Expr) -> String {
+        struct Anonymous;
+        impl VisitMut for Anonymous {
+            fn visit_expr_path_mut(&mut self, path: &mut syn::ExprPath) {
+                if let Some(name) = path.path.get_ident().filter(|name| name.to_string().starts_with("__t")) {
+                    path.path = Ident::new("_", name.span()).into();
+                }
+                visit_mut::visit_expr_path_mut(self, path);
+            }
+        }
+        let mut expr = expr.clone();
+        Anonymous.visit_expr_mut(&mut expr);
+        compact(&expr)
+    }
+}

@@ -1,0 +1,278 @@
+//! Moves the open runs of other definitions to this one.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
+use jointlambda_lock::{Hash, Refusal};
+use serde::Serialize;
+use thiserror::Error;
+
+use super::{Client, Core, RedriveError};
+use crate::{
+    backoff,
+    commit::finish::Cleaner,
+    error::Fault,
+    id::RunId,
+    store::runs::{MAX_REDRIVES, Run},
+    upgrade::{Mover, Obstacle},
+    wire::record::END,
+};
+
+/// How many runs one call of [`Client::upgrade_all`] covers.
+pub const MAX_UPGRADED: usize = 100_000;
+
+/// How many runs move concurrently.
+const AT_ONCE: usize = 128;
+
+/// How often a sender tries to move a run that is in a call, and the pause between tries.
+const TRIES: u32 = 20;
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Whether an upgrade changes anything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpgradeMode {
+    /// Runs move.
+    Move,
+    /// Runs are translated in memory, and nothing is written.
+    DryRun,
+}
+
+/// What an upgrade has done with one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RunUpgrade {
+    /// Its key.
+    pub key: String,
+    /// The hash of the definition that it had, as `#[upgrade(from = …)]` takes it. `None` if that had no `lock`.
+    pub from: Option<String>,
+    /// The sites where it waited, as the lock file names them.
+    pub sites: Vec<String>,
+    /// What has become of it.
+    #[serde(flatten)]
+    pub outcome: Upgraded,
+}
+
+/// What has become of a run in an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(tag = "outcome", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Upgraded {
+    /// It continues on this definition. After a dry run: it could.
+    Moved,
+    /// It has ended, or is on this definition already.
+    Needless,
+    /// It is in a call. It can move when it only waits.
+    Busy,
+    /// It cannot be translated, and was not changed.
+    Refused {
+        /// The reason.
+        why: String,
+        /// What to write.
+        help: String,
+    },
+}
+
+/// The reason why an upgrade has stopped.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum UpgradeError {
+    /// The workflow has no lock file.
+    #[error(
+        "the workflow has no lock file, so its runs cannot move: write `#[workflow(lock = \"NAME.lock\")]`"
+    )]
+    NoLock,
+    /// The lock file is damaged or stale.
+    #[error("{0}")]
+    Lock(String),
+    /// Nothing would continue the runs. AWS and Alibaba Cloud cannot tell.
+    #[error("no worker runs this version: start one, and then move runs to it")]
+    NoWorker,
+    /// There is no such run.
+    #[error("there is no run {0}")]
+    NoSuchRun(RunId),
+    /// The stores failed. It is safe to upgrade again.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
+impl<W> Client<W> {
+    /// Moves a run of another definition in the lock file to this one, if it only waits. Its key, tickets, messages and
+    /// children stay valid, and its waits keep their times. Idempotent.
+    ///
+    /// # Errors
+    /// The lock file cannot be used, the run does not exist, or the stores fail.
+    pub async fn upgrade(&self, run: &RunId, mode: UpgradeMode) -> Result<RunUpgrade, UpgradeError> {
+        self.core.located().await?.upgrade(run, mode).await
+    }
+
+    /// Like [`upgrade`](Self::upgrade), for up to [`MAX_UPGRADED`] open runs of other definitions. `progress` gets how many are
+    /// done, and how many there are.
+    ///
+    /// # Errors
+    /// The lock file cannot be used, or the stores fail.
+    pub async fn upgrade_all(
+        &self,
+        mode: UpgradeMode,
+        progress: impl Fn(usize, usize) + Send + Sync,
+    ) -> Result<Vec<RunUpgrade>, UpgradeError> {
+        self.core.located().await?.upgrade_all(mode, &progress).await
+    }
+
+    /// Like [`redrive`](Self::redrive), and also continues a run of another definition in the lock file on this one. A call that
+    /// is made again keeps its id.
+    ///
+    /// # Errors
+    /// Also [`RedriveError::Refused`], if the run cannot be translated.
+    pub async fn redrive_upgraded(&self, run: &RunId) -> Result<RunId, RedriveError> {
+        Core { upgrades: true, ..self.core.located().await?.into_owned() }.redrive(run).await
+    }
+
+    /// Encodes a waiting run of another definition, for `testing::upgrade`. `None` if it is no such run.
+    #[doc(hidden)]
+    pub async fn save(&self, run: &RunId) -> Result<Option<Bytes>, Fault> {
+        self.core.located().await?.save(run).await
+    }
+}
+
+impl Core {
+    fn upgrade<'a>(
+        &'a self,
+        run: &'a RunId,
+        mode: UpgradeMode,
+    ) -> BoxFuture<'a, Result<RunUpgrade, UpgradeError>> {
+        Box::pin(async move {
+            self.check_ready(mode).await?;
+            let latest = self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .ok_or_else(|| UpgradeError::NoSuchRun(run.clone()))?;
+            self.upgrade_one(latest, mode).await
+        })
+    }
+
+    fn upgrade_all<'a>(
+        &'a self,
+        mode: UpgradeMode,
+        progress: &'a (dyn Fn(usize, usize) + Send + Sync),
+    ) -> BoxFuture<'a, Result<Vec<RunUpgrade>, UpgradeError>> {
+        Box::pin(async move {
+            self.check_ready(mode).await?;
+            let keys = self.open_of_other_versions(MAX_UPGRADED).await?;
+            let (count, mut all) = (keys.len(), Vec::new());
+            let each = stream::iter(keys).map(|key| async move {
+                let Some(run) = key.as_run() else { return Ok(None) };
+                let Some(row) = self.rows().run(&run).await?.filter(|row| !row.slots.contains_key(&END))
+                else {
+                    return Ok(None);
+                };
+                self.upgrade_one(Run::of(run, row)?, mode).await.map(Some)
+            });
+            let mut each = each.buffer_unordered(AT_ONCE);
+            for done in 1..=count {
+                all.extend(each.try_next().await?.flatten());
+                progress(done, count);
+            }
+            Ok(all)
+        })
+    }
+
+    fn upgrade_one(&self, run: Run, mode: UpgradeMode) -> BoxFuture<'_, Result<RunUpgrade, UpgradeError>> {
+        Box::pin(async move {
+            let from = run.record.links.lock.as_ref().map(|locked| Hash(locked.definition).to_string());
+            let mut told = RunUpgrade {
+                key: run.record.key.clone(),
+                from,
+                sites: Vec::new(),
+                outcome: Upgraded::Needless,
+            };
+            if run.record.deployment == self.runtime.deployment || run.row.slots.contains_key(&END) {
+                return Ok(told);
+            }
+            let moved = async {
+                let mover = Mover::of(&self.runtime, &run).await?;
+                told.sites = mover.sites();
+                if mode == UpgradeMode::Move {
+                    mover.finish().await
+                } else {
+                    mover.translate().await.map(drop)
+                }
+            };
+            told.outcome = match moved.await {
+                Ok(()) => Upgraded::Moved,
+                Err(Obstacle::Busy) => Upgraded::Busy,
+                Err(Obstacle::Refused(Refusal { why, help })) => Upgraded::Refused { why, help },
+                Err(Obstacle::Lock(error)) => return Err(UpgradeError::Lock(error.to_string())),
+                // Its end has deleted its values. Another process may have moved it, to any definition.
+                Err(Obstacle::Fault(_)) if Cleaner::of(&self.runtime).has_ended(&run.actor).await? => {
+                    Upgraded::Busy
+                }
+                Err(Obstacle::Fault(fault)) if fault.is_of_the_code() => {
+                    Upgraded::Refused { why: fault.to_string(), help: "cancel the run".to_owned() }
+                }
+                Err(Obstacle::Fault(fault)) => return Err(fault.into()),
+            };
+            Ok(told)
+        })
+    }
+
+    fn save<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Option<Bytes>, Fault>> {
+        Box::pin(async move {
+            let Some(run) = self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .filter(|run| run.record.deployment != self.runtime.deployment)
+            else {
+                return Ok(None);
+            };
+            match Mover::of(&self.runtime, &run).await {
+                Ok(mover) => mover.save().await.map(Some),
+                Err(Obstacle::Fault(fault)) => Err(fault),
+                Err(_) => Ok(None),
+            }
+        })
+    }
+
+    /// Moves a run that cannot read a message of this definition. Returns whether it has moved.
+    pub(super) async fn moves_for_message(&self, run: &RunId) -> Result<bool, Fault> {
+        for _ in 0..if self.runtime.options.upgrades_manually { 0 } else { TRIES } {
+            match self.upgrade(run, UpgradeMode::Move).await.map(|upgrade| upgrade.outcome) {
+                Ok(Upgraded::Busy) => backoff::pause(PAUSE).await,
+                Err(UpgradeError::Fault(fault)) => return Err(fault),
+                // Another process may have been faster.
+                _ => break,
+            }
+        }
+        Ok(self
+            .rows()
+            .follow(run, MAX_REDRIVES)
+            .await?
+            .is_some_and(|run| run.record.deployment == self.runtime.deployment))
+    }
+
+    async fn check_ready(&self, mode: UpgradeMode) -> Result<(), UpgradeError> {
+        self.runtime
+            .described()
+            .ok_or(UpgradeError::NoLock)?
+            .file()
+            .map_err(|error| UpgradeError::Lock(error.to_string()))?;
+        if mode == UpgradeMode::Move && self.rows().has_workers(self.runtime.deployment).await? == Some(false)
+        {
+            return Err(UpgradeError::NoWorker);
+        }
+        Ok(())
+    }
+}
+
+impl From<Obstacle> for RedriveError {
+    fn from(obstacle: Obstacle) -> Self {
+        match obstacle {
+            Obstacle::Busy => RedriveError::NotFailed(super::Status::Running),
+            Obstacle::Refused(refusal) => RedriveError::Refused(refusal.to_string()),
+            Obstacle::Lock(error) => RedriveError::Refused(error.to_string()),
+            Obstacle::Fault(fault) => fault.into(),
+        }
+    }
+}

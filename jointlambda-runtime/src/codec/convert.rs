@@ -1,0 +1,96 @@
+//! Reads a value as a later version of its type.
+//!
+//! Decoding alone is not enough: serde reads a renamed `Option` field as `None`, without an error. So the value is
+//! encoded again, and must still have all that it had.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use rmp::{Marker, decode, encode};
+
+use super::{Dialect, SOME, are_alike, canonical::length_of, read::read, travel::Travel, write::write};
+
+/// Decodes a value without loss. An error continues a sentence about the value, and has none of its content.
+pub(crate) fn read_whole<T: Travel>(old: &[u8]) -> Result<(T, Bytes), String> {
+    let value: T = read(old, Dialect::Current).map_err(|error| misfit(&error.0))?;
+    let new = write(&value).map_err(|error| misfit(&error.0))?;
+    keeps(old, &new).map(|()| (value, new.into()))
+}
+
+fn misfit(error: &str) -> String {
+    match error
+        .split(',')
+        .next()
+        .filter(|first| first.starts_with("missing field") || first.starts_with("unknown variant"))
+    {
+        Some(cause) => format!("does not fit its new type: {cause}"),
+        None => "does not fit its new type".to_owned(),
+    }
+}
+
+fn keeps(old: &[u8], new: &[u8]) -> Result<(), String> {
+    let changed = || "would get another value".to_owned();
+    if are_alike(old, new) {
+        return Ok(());
+    }
+    if let (Some(old), Some(new)) = (entries(old), entries(new)) {
+        let (old, new): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            (old.into_iter().collect(), new.into_iter().collect());
+        return old.iter().try_for_each(|(key, value)| match new.get(key) {
+            Some(now) => keeps(value, now),
+            None if **value == [Marker::Null.to_u8()] => Ok(()),
+            // `#[serde(alias)]` has given it a new name.
+            None if new.iter().any(|(key, now)| !old.contains_key(key) && keeps(value, now).is_ok()) => {
+                Ok(())
+            }
+            None => Err(read::<String>(key, Dialect::Current).map_or_else(
+                |_| changed(),
+                |name| format!("would lose the field `{}`", name.escape_debug()),
+            )),
+        });
+    }
+    match (items(old), items(new), old, new) {
+        (Some(old), Some(new), ..) if old.len() == new.len() => {
+            old.iter().zip(&new).try_for_each(|(old, new)| keeps(old, new))
+        }
+        (.., [SOME, old @ ..], [SOME, new @ ..]) => keeps(old, new),
+        _ => Err(changed()),
+    }
+}
+
+/// The encoded items of a list or tuple. `None` for any other value.
+pub(crate) fn items(bytes: &[u8]) -> Option<Vec<Bytes>> {
+    let mut rest = bytes;
+    let Ok(count) = decode::read_array_len(&mut rest) else {
+        decode::read_ext_meta(&mut &*bytes).ok()?;
+        return read::<Vec<u8>>(bytes, Dialect::Current)
+            .ok()?
+            .iter()
+            .map(|number| write(number).ok().map(Bytes::from))
+            .collect();
+    };
+    (0..count).map(|_| next(&mut rest).map(Bytes::copy_from_slice)).collect()
+}
+
+/// The tuple of encoded items.
+pub(crate) fn tuple(items: &[Bytes]) -> Bytes {
+    let mut bytes = Vec::new();
+    match items.len() {
+        0 => bytes.push(Marker::Null.to_u8()),
+        count => _ = encode::write_array_len(&mut bytes, count as u32),
+    }
+    bytes.extend(items.concat());
+    bytes.into()
+}
+
+/// The encoded keys and values of a map, a struct or a variant.
+pub(crate) fn entries(mut bytes: &[u8]) -> Option<Vec<(&[u8], &[u8])>> {
+    (0..decode::read_map_len(&mut bytes).ok()?)
+        .map(|_| Some((next(&mut bytes)?, next(&mut bytes)?)))
+        .collect()
+}
+
+fn next<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = length_of(rest)?;
+    rest.split_off(..length)
+}

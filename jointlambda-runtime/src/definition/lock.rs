@@ -1,0 +1,32 @@
+//! The lock file of a definition, which gives a source that was edited in place its earlier hash.
+
+use jointlambda_lock::{Error, File, Hash};
+
+use super::Definition;
+
+/// What `#[workflow(lock = …)]` adds to a definition.
+#[derive(Debug)]
+pub struct Lock {
+    /// Where the file was when the workflow was compiled.
+    pub path: &'static str,
+    /// Its content.
+    pub file: Result<File, Error>,
+    /// The tables without a placement, and with the hash of their own source.
+    pub(crate) source: &'static Definition,
+    /// The digest of all types that are stored.
+    pub(crate) shapes: [u8; 32],
+}
+
+impl Lock {
+    /// The hash of the definition, without a placement. A source that the file does not have keeps its own.
+    pub fn hash(&self) -> Hash {
+        let own = Hash(self.source.hash);
+        self.file.as_ref().ok().and_then(|file| Some(file.versions[file.position(own)?].hash)).unwrap_or(own)
+    }
+
+    /// The definition as it would be with another text in the file. It stays in memory until the process ends.
+    pub fn with_text(&self, text: &str) -> Definition {
+        let lock = Box::leak(Box::new(Lock { file: text.parse(), ..*self }));
+        Definition { hash: lock.hash().0, lock: Some(lock), ..*self.source }
+    }
+}

@@ -1,0 +1,152 @@
+//! What the macros emit for a workflow with a lock file. Other workflows compile none of it.
+
+mod describe;
+pub(crate) mod translate;
+
+use bytes::Bytes;
+use jointlambda_lock::{File, Kind};
+
+pub use self::describe::Described;
+use crate::{
+    codec::{self, convert::read_whole, shape::Shapes, travel::Travel},
+    definition::{Definition, lock::Lock},
+    error::Fault,
+    lang::{
+        machine::var::{Carried, Witness},
+        private::each::Each,
+        topic::Topic,
+    },
+};
+
+/// The state of the glue that returns its [`StoredTypes`].
+pub const STORED: u16 = u16::MAX - 2;
+
+/// The lock file of a workflow, and what describes its definition besides the tables.
+pub struct Locked {
+    /// The path of the file.
+    pub path: &'static str,
+    /// Its content.
+    pub text: &'static str,
+    /// The hash of the source without the bodies of the workflow function and its subroutines.
+    pub layout: u64,
+    /// For each node: its source, its topic, the variables that it stores, and the indexes of its branches' types.
+    pub nodes: &'static [LockedNode],
+    /// For each variable: see [`jointlambda_lock::Variable`].
+    pub vars: &'static [LockedVar],
+    /// For each function: its parameters.
+    pub params: &'static [&'static [(&'static str, Type)]],
+    /// For each place where a child starts: its input.
+    pub inputs: &'static [Type],
+    /// For each topic: its messages.
+    pub topics: &'static [Type],
+    /// The result of a run.
+    pub output: fn(&mut Shapes),
+    /// The `#[upgrade]` functions.
+    pub upgrades: &'static [Upgrade],
+    /// [`Locked::apply`]. Through this pointer, only a binary with a lock file contains its parser.
+    pub apply: fn(&Locked, Definition, [u8; 32]) -> Definition,
+}
+
+/// See [`Locked::nodes`].
+pub type LockedNode = (&'static str, Option<&'static str>, &'static [u16], &'static [u16]);
+
+/// The name, the value, the original and the topic of a variable.
+pub type LockedVar = (&'static str, Option<&'static str>, Option<&'static str>, Option<&'static str>);
+
+/// The types that only the glue knows.
+pub struct StoredTypes {
+    /// Those of the variables.
+    pub vars: Vec<Type>,
+    /// Those of what branches return.
+    pub branches: Vec<Type>,
+    /// The waits, each with its node.
+    pub waits: Vec<(u16, Form)>,
+}
+
+/// What a wait gets.
+#[derive(Clone, Copy)]
+pub struct Form {
+    pub(crate) kind: Kind,
+    /// Whether a timeout or a failure is a value.
+    pub(crate) is_fallible: bool,
+    /// The shape of the signal, or of the child's result.
+    pub(crate) shape: Option<u32>,
+}
+
+/// A type that is stored.
+#[derive(Clone, Copy)]
+pub struct Type {
+    shape: fn(&mut Shapes),
+    /// Encodes a value of an earlier version of the type again.
+    convert: fn(&[u8]) -> Result<Bytes, String>,
+}
+
+/// An `#[upgrade]` function.
+pub struct Upgrade {
+    /// Its name.
+    pub name: &'static str,
+    /// The value of `from`.
+    pub from: &'static str,
+    /// The other key of its attribute, and the value.
+    pub target: (&'static str, &'static str),
+    /// The names of its parameters.
+    pub params: &'static [&'static str],
+    /// Their types.
+    pub types: &'static [Type],
+    /// The type of its result.
+    pub output: Type,
+    /// Calls it with encoded arguments.
+    pub call: fn(&[Bytes]) -> Result<Bytes, Fault>,
+}
+
+impl Locked {
+    /// Gives a definition its lock file, and the hash that this has for it.
+    pub fn apply(&self, own: Definition, shapes: [u8; 32]) -> Definition {
+        Lock { path: self.path, file: Ok(File::default()), source: Box::leak(Box::new(own)), shapes }
+            .with_text(self.text)
+    }
+}
+
+impl Form {
+    pub(crate) fn of(kind: Kind, shape: Option<u32>) -> Self {
+        Form { kind, is_fallible: false, shape }
+    }
+
+    pub(crate) fn fallible(self) -> Self {
+        Form { is_fallible: true, ..self }
+    }
+}
+
+impl Type {
+    /// The type `T`.
+    pub const fn of<T: Travel>() -> Self {
+        Type { shape: Shapes::of::<T>, convert: |old| Ok(read_whole::<T>(old)?.1) }
+    }
+
+    /// The type of a topic's messages.
+    pub const fn of_topic<T: Travel>(_: &Topic<T>) -> Self {
+        Type::of::<T>()
+    }
+
+    /// The type of a variable, or of what a branch returns.
+    pub fn of_var<'a, T: Carried<'a, M>, M>(_: &Witness<'a, T, M>) -> Self {
+        Type::of::<T::Wire>()
+    }
+
+    /// The type of the list of a `for`.
+    pub fn of_list<'a, T: Carried<'a, M>, M>(_: &Witness<'a, Each<T>, M>) -> Self {
+        Type::of::<Each<T::Wire>>()
+    }
+}
+
+impl Upgrade {
+    /// Decodes an argument.
+    pub fn argument<T: Travel>(bytes: &Bytes) -> Result<T, Fault> {
+        codec::decode(bytes, "an argument")
+    }
+
+    /// Encodes the result.
+    pub fn result<T: Travel>(value: &T) -> Result<Bytes, Fault> {
+        codec::encode(value, "the result")
+    }
+}

@@ -1,0 +1,190 @@
+//! Another definition of the workflow, made of its entry in the lock file. It can read and stop its runs, and has no code.
+
+use jointlambda_lock::{Around, Hash, Kind, Move, Refusal, Site, Version};
+
+use super::Obstacle;
+use crate::{
+    definition::{CloudIndex, Definition, FunctionDef, NodeDef, NodeKind, Outline, StateIndex, WaitKind},
+    lang::{
+        answers::AnswerType,
+        child::ChildSite,
+        lock::{Described, translate::Translator},
+        machine::{Code, Links},
+        topic::AnyTopic,
+    },
+    runtime::Runtime,
+    send::sweepers,
+    store::{
+        runs::Run,
+        topics::{Entry, TopicRows},
+    },
+    wire::{
+        envelope::Continuation,
+        record::{Locked, RunRecord},
+    },
+};
+
+/// The definition of a run, and the way from there to the current one.
+pub(crate) struct Earlier<'r> {
+    pub(crate) runtime: Runtime,
+    current: &'r Runtime,
+    described: &'r Described,
+    route: Move<'r>,
+}
+
+impl<'r> Earlier<'r> {
+    pub(crate) fn of(current: &'r Runtime, record: &RunRecord) -> Result<Self, Obstacle> {
+        let stays =
+            |why: &str| Refusal { why: why.to_owned(), help: "let the run end on its own binary".to_owned() };
+        let described = current.described().ok_or_else(|| stays("the workflow has no `lock`"))?;
+        let file = described.file()?;
+        let locked = record
+            .links
+            .lock
+            .as_ref()
+            .ok_or_else(|| stays("the run began before the workflow had a `lock`"))?;
+        let route = file
+            .position(Hash(locked.definition))
+            .and_then(|from| Move::new(file, &described.functions, from));
+        let route = route.ok_or_else(|| stays("the lock file does not have the run's definition"))?;
+        route.check()?;
+        if locked.tables != current.other_tables() {
+            return Err(stays("the run has rows in other tables").into());
+        }
+        if record.links.parent.is_some() && route.old().output != route.target().output {
+            return Err(stays("the run is a child, and its parent waits for the old type of result").into());
+        }
+        let runtime = current.earlier(record.deployment, || {
+            (definition(current.definition, route.old(), locked), code(current.code, route.old()))
+        });
+        Ok(Earlier { runtime, current, described, route })
+    }
+
+    /// Translates what is left of a run, and checks that its unread messages can be read.
+    pub(crate) async fn translate(&self, run: &Run, left: &Continuation) -> Result<Continuation, Obstacle> {
+        let (left, opened) = {
+            let mut translator = Translator::new(self.described, self.route);
+            (translator.continuation(left, &[])?, translator.opened)
+        };
+        for (index, (name, shape)) in self.route.target().topics.iter().enumerate() {
+            self.route.message(name).transpose()?;
+            let before = self.route.old().topic(name);
+            if before == Some(*shape) {
+                continue;
+            }
+            let topic = TopicRows { runtime: self.current, actor: &run.actor, name };
+            let reader = topic.readers().end().await?.1;
+            if reader.is_some() && opened.contains(name) {
+                let why = format!(
+                    "the run has read the topic `{name}` before a rollback, and would read its messages again"
+                );
+                return Err(Refusal { why, help: "give the topic another name".to_owned() }.into());
+            }
+            for position in reader.map_or(0, |reader| reader.position).. {
+                let Some(Entry::Message { shape: sent, value, .. }) =
+                    topic.get(&topic.messages().at(position)).await?
+                else {
+                    break;
+                };
+                if sent != *shape {
+                    self.described.message(index, sent, &value)?;
+                }
+            }
+        }
+        Ok(left)
+    }
+}
+
+fn definition(current: &Definition, version: &Version, locked: &Locked) -> Definition {
+    let (mut functions, mut nodes) = (Vec::new(), Vec::new());
+    for (at, site) in version.sites.iter().enumerate() {
+        let placed = locked.placed.get(at).filter(|(cloud, _)| usize::from(*cloud) < current.clouds.len());
+        let (home, tail) = placed.copied().unwrap_or((CloudIndex(site.cloud), site.tail));
+        let join = |first, wait| NodeKind::Join { home, branches: None, first, wait };
+        let kind = match site.kind {
+            Kind::Call => {
+                functions.push(FunctionDef { name: site.of.clone().leak(), ..*sweepers::as_function(home) });
+                NodeKind::Call { function: (functions.len() - 1).into(), caught: false }
+            }
+            Kind::Sleep => join(None, Some(WaitKind::Time)),
+            Kind::Signal | Kind::Signals => join(None, Some(WaitKind::Answers)),
+            Kind::Message => join(None, Some(WaitKind::Message)),
+            Kind::Child | Kind::Detach => join(None, Some(WaitKind::Child)),
+            Kind::Within => join(None, Some(WaitKind::Call)),
+            Kind::Map | Kind::Join => join(None, None),
+            Kind::First | Kind::Race | Kind::Select => join(Some(""), None),
+        };
+        nodes.push(NodeDef {
+            name: site.id.clone().leak(),
+            kind,
+            resume: StateIndex(0),
+            tail,
+            pure: false,
+            next: &[],
+            line: &[],
+            source_line: 0,
+        });
+    }
+    let outline = outline(&version.sites, &[]);
+    Definition {
+        hash: locked.definition,
+        functions: functions.leak(),
+        nodes: nodes.leak(),
+        first: &[],
+        outline,
+        max_turns: u32::MAX,
+        ..*current
+    }
+}
+
+/// The loops and branches directly inside `around`. A walk needs no choices.
+fn outline(sites: &[Site], around: &[Around]) -> &'static [Outline] {
+    let (mut parts, mut loops) = (Vec::new(), Vec::new());
+    let inside = |next| outline(sites, &[around, &[next]].concat());
+    for (at, site) in sites.iter().enumerate() {
+        match site.inside.strip_prefix(around) {
+            Some([]) if site.kind.has_branches() => {
+                let branches = (0..site.results.len() as u16)
+                    .map(|index| inside(Around::Branch { index, of: at as u16 }));
+                parts.push(Outline::Join { node: at.into(), branches: branches.collect::<Vec<_>>().leak() });
+            }
+            Some([]) if site.kind == Kind::Call => parts.push(Outline::Call { node: at.into() }),
+            Some([]) => parts.push(Outline::Wait { node: at.into(), on: "" }),
+            Some(&[next @ Around::Loop(_), ..]) if !loops.contains(&next) => {
+                loops.push(next);
+                parts.push(Outline::Loop { head: "", body: inside(next) });
+            }
+            _ => {}
+        }
+    }
+    parts.leak()
+}
+
+fn code(current: &Code, version: &Version) -> Code {
+    let starts =
+        version.sites.iter().enumerate().filter(|(_, site)| matches!(site.kind, Kind::Child | Kind::Detach));
+    let children = starts.filter_map(|(at, site)| {
+        Some(ChildSite {
+            node: at.into(),
+            ..*current.links.children.iter().find(|child| child.name == site.of)?
+        })
+    });
+    let topics = version
+        .topics
+        .iter()
+        .map(|(name, _)| AnyTopic { name: name.clone().leak(), message: AnswerType::of::<()> });
+    let links = Links {
+        is_child: current.links.is_child,
+        children: children.collect::<Vec<_>>().leak(),
+        topics: topics.collect::<Vec<_>>().leak(),
+    };
+    Code {
+        glue: |machine| machine.unknown_state(),
+        functions: &[],
+        reads: &[],
+        vars: &[],
+        retried: &[],
+        links,
+        locked: None,
+    }
+}

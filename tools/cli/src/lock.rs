@@ -1,0 +1,135 @@
+//! `lock`: records the definition in the lock file, and says what becomes of open runs.
+
+use std::{env, fmt::Write as _, fs, path::Path, process::ExitCode};
+
+use clap::{Args, Command};
+use jointlambda_lock::{File, Recorded, Review, Verdict};
+use jointlambda_runtime::private::Described;
+
+use crate::{
+    Cli,
+    exit::{Trouble, say},
+    print,
+};
+
+/// `lock`.
+#[derive(Debug, Args)]
+pub(super) struct LockArgs {
+    /// Write nothing, and fail if the file is stale, or if open runs could not move
+    #[arg(long, conflicts_with_all = ["new", "forget"])]
+    check: bool,
+    /// Record a new definition, also if the edit could go in place
+    #[arg(long)]
+    new: bool,
+    /// Remove a definition that has no open runs any more
+    #[arg(long, value_name = "HASH")]
+    forget: Vec<String>,
+}
+
+pub(super) fn command(name: &str) -> Command {
+    LockArgs::augment_args(Command::new("lock"))
+        .about("Record this source in the lock file, and check that open runs can follow")
+        .after_help(format!("Examples:\n  {name} lock\n  {name} lock --check"))
+}
+
+/// Handles each workflow that has a lock file.
+pub(super) fn lock(args: &LockArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
+    let locked: Vec<_> = all.iter().filter_map(|cli| cli.workflow.described()).collect();
+    match locked.len() {
+        0 => {
+            return Err(Trouble::new("no workflow has a lock file").hint(
+                "write `#[workflow(lock = \"NAME.lock\")]`, and create that file, empty, beside Cargo.toml",
+            ));
+        }
+        2.. if !args.forget.is_empty() => {
+            return Err(
+                Trouble::new("several workflows have a lock file").hint("name the one for `--forget`")
+            );
+        }
+        _ => {}
+    }
+    // One workflow's error does not keep the others from being recorded.
+    let each: Vec<_> = locked.iter().map(|described| lock_one(args, described)).collect();
+    each.into_iter().collect::<Result<(), _>>().map(|()| ExitCode::SUCCESS)
+}
+
+fn lock_one(args: &LockArgs, described: &Described) -> Result<(), Trouble> {
+    let path = Path::new(described.lock.path);
+    let name = path.strip_prefix(env::current_dir().unwrap_or_default()).unwrap_or(path).display();
+    let trouble = |error: &dyn std::fmt::Display| Trouble::new(format!("{name}: {error}"));
+    let (file, recorded) = if args.check {
+        (described.file().map_err(|error| trouble(&error))?.clone(), Recorded::Known)
+    } else {
+        let before = fs::read_to_string(path)
+            .map_err(|error| trouble(&error).hint("run `lock` where the workflow was compiled"))?;
+        let before: File = before.parse().map_err(|error| trouble(&error))?;
+        let mut file = before.clone();
+        let recorded = described.record(&mut file, args.new).map_err(|error| trouble(&error))?;
+        // A function may name a definition that is forgotten.
+        args.forget
+            .iter()
+            .try_for_each(|hash| file.forget(hash))
+            .and_then(|()| described.record(&mut file, false))
+            .map_err(|error| trouble(&error))?;
+        if file != before {
+            let draft = path.with_added_extension("new");
+            fs::write(&draft, file.to_string())
+                .and_then(|()| fs::rename(&draft, path))
+                .map_err(|error| trouble(&error))?;
+            say(format!("wrote {name}: commit it"));
+        }
+        (file, recorded)
+    };
+    let reviews = file.review(&described.functions);
+    let mut text = format!("{name}: {}\n", headline(&file, &recorded));
+    for version in file.versions.iter().filter(|version| version.hash != file.current) {
+        _ = writeln!(text, "\n{} → {}", version.hash, file.current);
+        reviews
+            .iter()
+            .filter(|review| review.from == version.hash)
+            .for_each(|review| describe(&mut text, review));
+    }
+    for review in file.review_rollback().iter().filter(|_| matches!(recorded, Recorded::New(_))) {
+        if let Verdict::Refused(refusal) = &review.verdict {
+            _ = writeln!(
+                text,
+                "note: runs at `{}` could not follow a rollback: {}",
+                review.site, refusal.why
+            );
+        }
+    }
+    print(&text)?;
+    reviews.iter().find_map(Review::error).map_or(Ok(()), |error| Err(trouble(&error)))
+}
+
+fn headline(file: &File, recorded: &Recorded) -> String {
+    let hash = file.current;
+    match recorded {
+        Recorded::First => format!("recorded the first definition, {hash}"),
+        Recorded::Known => format!("the definition {hash} is up to date"),
+        Recorded::InPlace(changed) if !changed.is_empty() => format!(
+            "recorded an edit in place: the definition stays {hash}\nnote: open runs keep `{}` as the old code has computed it; if the new code must not use that, write an `#[upgrade]` function",
+            changed.join("`, `")
+        ),
+        Recorded::InPlace(_) => {
+            format!("recorded an edit in place: the definition stays {hash}, and no run has to move")
+        }
+        Recorded::New(kept) if kept.is_empty() => format!("recorded the new definition {hash}"),
+        Recorded::New(kept) => {
+            format!("recorded the new definition {hash}, whose runs also keep `{}`", kept.join("`, `"))
+        }
+        Recorded::Rollback => format!("went back to the definition {hash}"),
+    }
+}
+
+fn describe(text: &mut String, Review { site, text: source, verdict, notes, .. }: &Review) {
+    let verdict = match verdict {
+        Verdict::Same => "same".to_owned(),
+        Verdict::ByValue => "by value: a type has changed, and `upgrade --dry-run` tries each run".to_owned(),
+        Verdict::ByFunction => "by function".to_owned(),
+        Verdict::Stays => "stays".to_owned(),
+        Verdict::Refused(refusal) => format!("refused: {}\n      help: {}", refusal.why, refusal.help),
+    };
+    _ = writeln!(text, "  {site} ({source})  {verdict}");
+    notes.iter().for_each(|note| _ = writeln!(text, "      {note}"));
+}
