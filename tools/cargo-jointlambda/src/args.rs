@@ -231,13 +231,16 @@ pub(crate) struct BuildArgs {
     /// output directory of its own
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub(crate) stage: Option<String>,
-    /// Remove the functions of earlier deployments: runs that began on them do not end
+    /// Remove the functions of earlier deployments, unless the stores show open runs of them
     #[arg(long)]
     pub(crate) prune: bool,
     /// The same, and remove tables and buckets that no deployment uses: with all that is in them. Apply with
     /// `-var keep_data=false` before this build: afterwards the variable no longer reaches them
     #[arg(long)]
     pub(crate) prune_stores: bool,
+    /// Prune without asking the stores: open runs of earlier deployments do not end
+    #[arg(long)]
+    pub(crate) force: bool,
     /// Overwrite generated files that were changed by hand
     #[arg(long)]
     pub(crate) overwrite: bool,

@@ -2,6 +2,7 @@
 
 mod modules;
 mod quorum;
+mod release;
 
 use std::{
     env, fs,
@@ -16,7 +17,7 @@ use crate::{
     compile::State,
     described::{Described, with_hyphens},
     notes,
-    output::{Change, Files},
+    output::{Action, Change, Files},
     program::{Program, Programs},
     project::Project,
     report, server,
@@ -53,7 +54,8 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     if programs.workflows.is_empty() {
         return say(args, &programs, &out, &[]);
     }
-    let mut notes = add_moved(&mut programs, &out)?;
+    let mut notes = release::locks(&programs, args.dry_run)?;
+    notes.extend(add_moved(&mut programs, &out)?);
     let all: Vec<_> = programs.workflows.iter().map(|workflow| &workflow.settings).collect();
     notes.extend(notes::left(&all).filter(|_| args.prunes()));
     notes.extend(notes::unused_roots(&all, &out, modules::MODULE_FILE));
@@ -71,8 +73,11 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
             _ => modules::add(&mut files, &out, program, &parts, args)?,
         });
     }
-    programs.note(notes);
     let changes = files.changes(&out, args.overwrite)?;
+    if args.prunes() && !args.force && changes.iter().any(|change| change.action == Action::Remove) {
+        notes.extend(release::may_prune(&programs)?);
+    }
+    programs.note(notes);
     if !args.dry_run {
         files.write(&out, &changes)?;
     }

@@ -131,6 +131,7 @@ fn files(name: &str, providers: &[Provider], source: &str) -> Vec<(String, Strin
     let mut files = vec![
         ("Cargo.toml".to_owned(), manifest),
         (".gitignore".to_owned(), "/target\n".to_owned()),
+        ("orders.lock".to_owned(), String::new()),
         ("src/lib.rs".to_owned(), library),
         ("src/main.rs".to_owned(), format!("jointlambda::main!({workflow});\n")),
     ];

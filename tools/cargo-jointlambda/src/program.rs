@@ -29,6 +29,9 @@ pub(crate) struct Program {
     /// The command that compiles it.
     pub(crate) command: String,
     pub(crate) path: PathBuf,
+    /// A build of it that runs on this machine.
+    #[serde(skip)]
+    pub(crate) native: Option<PathBuf>,
     /// Whether the program is up to date with its sources.
     pub(crate) state: State,
     #[serde(flatten)]
@@ -223,8 +226,17 @@ fn load(
     let state = if compile { State::Current } else { compilation.state() };
     if state == State::Absent {
         notes.push(format!("`{bin}` is not compiled yet: what it has to deploy is known after `{command}`"));
-        let program =
-            Program { bin, provider, command, path, state, facts: None, content: Vec::new(), schema: None };
+        let program = Program {
+            bin,
+            provider,
+            command,
+            path,
+            native: None,
+            state,
+            facts: None,
+            content: Vec::new(),
+            schema: None,
+        };
         return Ok(Loaded { program: Some(program), described: None });
     }
     let content = fs::read(&path).map_err(|error| Trouble::of(format!("read {}", path.display()), &error))?;
@@ -286,7 +298,17 @@ fn load(
     };
     let has_database = provider.row().storage == Storage::Database;
     let schema = has_database.then(|| described::schema(&asked_path, &bin)).transpose()?;
-    let program = Program { bin, provider, command, path, state, facts: Some(facts), content, schema };
+    let program = Program {
+        bin,
+        provider,
+        command,
+        path,
+        native: Some(asked_path),
+        state,
+        facts: Some(facts),
+        content,
+        schema,
+    };
     Ok(Loaded { program: Some(program), described: Some(described) })
 }
 

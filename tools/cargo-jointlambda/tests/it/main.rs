@@ -9,6 +9,7 @@ mod harness;
 mod mistakes;
 mod new;
 mod quorum;
+mod release;
 mod schema;
 mod server;
 mod terraform;
