@@ -5,6 +5,7 @@ mod command;
 mod examples;
 mod family;
 mod faults;
+mod moves;
 mod quorum;
 #[path = "../../../trace/received.rs"]
 mod received;

@@ -1,5 +1,7 @@
 //! The example `shop` through a crash, a release and a restore.
 
+mod releases;
+
 use std::{fs, net::SocketAddr, ops::Range, path::Path, process::Command};
 
 use jointlambda_server_tests::{
@@ -24,9 +26,18 @@ struct Service {
 
 impl Service {
     async fn start(program: &str, database: &str, outbox: &Path) -> Self {
+        Service::of(program, "", database, outbox).await
+    }
+
+    async fn of(program: &str, release: &str, database: &str, outbox: &Path) -> Self {
         let (address, database) = (free_address(), format!("{database}?durable_storage=true"));
         let (listen, outbox) = (address.to_string(), outbox.display().to_string());
-        let variables = [("DATABASE_URL", &*database), ("SHOP_LISTEN", &listen), ("SHOP_OUTBOX", &outbox)];
+        let variables = [
+            ("DATABASE_URL", &*database),
+            ("SHOP_LISTEN", &listen),
+            ("SHOP_OUTBOX", &outbox),
+            ("SHOP_RELEASE", release),
+        ];
         let program = Program::with(program, &[], &variables);
         eventually("it listens", || std::net::TcpStream::connect(address).is_ok()).await;
         Service { program, address }
