@@ -91,6 +91,10 @@ impl backend::Functions for Functions {
     }
 
     async fn invoke_behind(&self, function: &str, envelope: Bytes, rank: u64) -> Invoked {
+        // A sweeper relays fan-outs of children, and takes no event before its time (`queue.rs`).
+        if function == SWEEPER {
+            return self.invoke(function, envelope).await;
+        }
         let deferral = LEAST_DEFERRAL + DEFERRAL_PER_BRANCH * u32::try_from(rank).unwrap_or(u32::MAX);
         self.send(function, envelope, Duration::ZERO, deferral.min(LONGEST_DEFERRAL)).await
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jointlambda::{Client, Status, Workflow, runs::RunReport};
 use jointlambda_server::{Settings, Workers};
 use jointlambda_server_tests::{
-    deployment::{of_tests, settings},
+    deployment::{of_tests, run, settings},
     postgres::{Disk, Postgres},
 };
 
@@ -49,6 +49,18 @@ macro_rules! version {
 version!(first, 1, 0);
 version!(new_child, 2, 0);
 version!(new_parent, 1, 1_000);
+
+#[jointlambda::workflow_mod]
+mod wide {
+    use jointlambda::{child, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    pub(crate) async fn bills(count: u64) -> u64 {
+        fan_out(0..count, async |_| child::<super::first::Bill>(1).await).await.iter().sum()
+    }
+}
 
 fn client<W: Workflow>(address: &str) -> Client<W> {
     jointlambda::client(&format!("clouds.HOME.database = {address:?}")).expect("they are settings")
@@ -126,5 +138,15 @@ async fn a_new_child_joins_a_parent_whose_stage_has_no_prefix() {
         send(&tabs, "k", price).await;
     }
     assert_eq!(tabs.result(&run).await.expect("it returns"), 11);
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_parent_without_functions_starts_many_children_without_a_sweep() {
+    let (server, never) = (Postgres::start(Disk::IsQuick), Duration::from_secs(24 * 3600));
+    let workers = Workers::start::<wide::Bills>(settings(&server.address()).sweeps(never, never))
+        .await
+        .expect("they start");
+    assert_eq!(run(&client::<wide::Bills>(&server.address()), "k", 300).await, 600);
     workers.stop().await;
 }
