@@ -11,6 +11,7 @@ fn prune_refuses_while_runs_need_an_earlier_deployment() {
     let project = Project::new();
     project.build(&[]);
     project.redefine();
+    project.build(&[]);
     let notes = project.build(&["--prune", "--dry-run"])["notes"].to_string();
     assert!(notes.contains("without a check for open runs") && notes.contains("no credentials"), "{notes}");
     let is_there = || project.path("target/jointlambda/two-seas/aws/01234567").exists();
