@@ -7,8 +7,11 @@ import socketserver
 import time
 import types
 
+import h11
 import ministack.core.lambda_runtime as runtimes
 import ministack.services.stepfunctions as machines
+from hypercorn.asyncio.tcp_server import TCPServer
+from hypercorn.events import RawData
 
 PAUSE_BEFORE_A_MACHINE = 0.15
 
@@ -46,6 +49,20 @@ def invoke(worker, *args, original=runtimes.ProvidedWorker.invoke, **kwargs):
 
 runtimes.ProvidedWorker._teardown = teardown
 runtimes.ProvidedWorker.invoke = invoke
+
+
+async def send_whole(server, event, original=TCPServer.protocol_send):
+    """Sends a response in one write. If its head arrives very early, the SDK in Terraform's provider may close the
+    connection before the body, and repeat a request that has taken effect."""
+    if isinstance(event, RawData):
+        event = RawData(vars(server).pop("held", b"") + event.data)
+        if getattr(server.protocol.protocol.connection, "our_state", None) is h11.SEND_BODY:
+            server.held = event.data
+            return
+    await original(server, event)
+
+
+TCPServer.protocol_send = send_whole
 
 if __name__ == "__main__":
     from ministack.app import main
