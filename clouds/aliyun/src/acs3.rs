@@ -1,6 +1,9 @@
 //! Requests to services with the signature `ACS3-HMAC-SHA256`: Function Compute, KMS, and the questions about an account.
 
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    time::Duration,
+};
 
 use aliyun_wire::{AccessKey, acs3, digest, time};
 use reqwest::Method;
@@ -38,7 +41,7 @@ impl Call<'_> {
             ("x-acs-action", self.action.to_owned()),
             ("x-acs-content-sha256", sha256.clone()),
             ("x-acs-date", time::seconds(local_ms())),
-            ("x-acs-signature-nonce", format!("{:032x}", fastrand::u128(..))),
+            ("x-acs-signature-nonce", nonce()),
             ("x-acs-version", self.version.to_owned()),
         ];
         headers.extend(self.headers);
@@ -53,5 +56,23 @@ impl Call<'_> {
         headers.push(("authorization", authorization));
         let url = url(endpoint, path, query);
         Request { method, url, headers, body, timeout, longest }
+    }
+}
+
+/// `RandomState` has its keys from the OS. `fastrand` seeds from the clock, which processes that start together share.
+fn nonce() -> String {
+    let random = RandomState::new();
+    format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn nonces_differ_where_seeds_are_equal() {
+        let seeded = || {
+            fastrand::seed(7);
+            super::nonce()
+        };
+        assert_ne!(seeded(), seeded());
     }
 }
