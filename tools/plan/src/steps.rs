@@ -207,7 +207,21 @@ impl Caller<'_> {
             + write_units(cloud, 1.0)
             + reads(cloud, row + result)
             + self.request(home, stores_ms + table_ms, KEY_BYTES + SLOT_BYTES + bytes);
-        (stores_ms, usd)
+        (stores_ms, usd + self.deletes_objects(home))
+    }
+
+    /// The cost of waiting while the objects of a run are deleted, on one cloud after another. Those of its calls are
+    /// taken to be on the caller's cloud, because this step would otherwise depend on all places.
+    fn deletes_objects(&self, home: usize) -> f64 {
+        let has_objects = |at: &usize| {
+            let is_object = |bytes| is_large(self.cloud(*at), bytes);
+            *at == home && is_object(self.inputs.bytes.usable())
+                || self.on == Some(*at) && self.inputs.nodes.iter().any(|node| is_object(node.bytes.usable()))
+        };
+        (0..self.inputs.clouds.len())
+            .filter(has_objects)
+            .map(|at| self.request(at, self.latency(at).object_ms, 0.0))
+            .sum()
     }
 
     /// Starting the run, until its row exists.
@@ -271,7 +285,7 @@ fn held_with(memory_mb: u32, cloud: &CloudInput, function: &FunctionDef, ms: f64
     let cpu = cloud.provider.limits().cpu_milli(memory_mb, function.cpu_milli);
     let second = gb_second * f64::from(memory_mb) / 1024.0
         + vcpu_second * f64::from(cpu) / 1000.0
-        + gpu_gb_second * f64::from(function.gpu_gb);
+        + gpu_gb_second * f64::from(cloud.provider.row().billed_gpu_gb(function.gpu_gb));
     second * ms / 1000.0
 }
 
