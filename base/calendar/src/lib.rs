@@ -1,0 +1,91 @@
+//! Cron expressions in time zones. The macros check a schedule with the code that later computes its ticks.
+
+use croner::{
+    Cron,
+    parser::{CronParser, FixedTimeRule, Seconds, Year},
+};
+use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
+
+/// The times of a cron expression in a zone.
+#[derive(Clone, Debug)]
+pub struct Calendar {
+    cron: Cron,
+    zone: TimeZone,
+}
+
+/// Why there is no such calendar.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The expression cannot be read.
+    Expression(String),
+    /// No day matches it.
+    NeverFires,
+    /// The zone is not in the IANA database.
+    Zone,
+}
+
+impl Calendar {
+    /// Reads an expression of five fields.
+    ///
+    /// # Errors
+    /// The expression or the zone is wrong.
+    pub fn new(expression: &str, zone: &str) -> Result<Self, Refusal> {
+        let parser = CronParser::builder()
+            .seconds(Seconds::Disallowed)
+            .year(Year::Disallowed)
+            .fixed_time_rule(FixedTimeRule::NoWildcard);
+        let cron =
+            parser.build().parse(expression).map_err(|error| Refusal::Expression(error.to_string()))?;
+        let calendar = Calendar { cron, zone: TimeZone::get(zone).map_err(|_| Refusal::Zone)? };
+        calendar.after(0).and(Some(calendar)).ok_or(Refusal::NeverFires)
+    }
+
+    /// The first time after another one. Both are in milliseconds since the epoch.
+    pub fn after(&self, time_ms: u64) -> Option<u64> {
+        let time = ZonedDateTime::new(
+            Timestamp::from_second((time_ms / 1000).try_into().ok()?).ok()?,
+            self.zone.clone(),
+        );
+        self.cron.find_next_occurrence(&time, false).ok()?.timestamp().as_millisecond().try_into().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The next three times in Berlin, as days and times of UTC.
+    fn times(expression: &str, after: &str) -> [String; 3] {
+        let calendar = Calendar::new(expression, "Europe/Berlin").unwrap();
+        let mut at = after.parse::<Timestamp>().unwrap().as_millisecond() as u64;
+        [(); 3].map(|()| {
+            at = calendar.after(at).unwrap();
+            Timestamp::from_millisecond(at as i64).unwrap().to_string()[8..16].to_owned()
+        })
+    }
+
+    #[test]
+    fn a_fixed_time_fires_once_when_the_clock_changes() {
+        assert_eq!(times("30 2 * * *", "2027-03-27T00:00Z"), ["27T01:30", "28T01:00", "29T00:30"]);
+        assert_eq!(times("30 2 * * *", "2027-03-28T00:59:59.999Z")[0], "28T01:00");
+        assert_eq!(times("30 2,14 * * *", "2027-10-31T00:00Z"), ["31T00:30", "31T13:30", "01T01:30"]);
+        assert_eq!(times("30 2 * * *", "2027-10-31T01:10Z")[0], "01T01:30");
+    }
+
+    #[test]
+    fn an_hourly_time_fires_in_each_real_hour() {
+        assert_eq!(times("30 * * * *", "2027-10-31T00:00Z"), ["31T00:30", "31T01:30", "31T02:30"]);
+        assert_eq!(times("30 * * * *", "2027-03-28T00:00Z"), ["28T00:30", "28T01:30", "28T02:30"]);
+    }
+
+    #[test]
+    fn refuses_seconds_impossible_days_and_unknown_zones() {
+        let refusal = |expression, zone| Calendar::new(expression, zone).err();
+        for expression in ["", "* * * * * *", "60 * * * *", "*/0 * * * *", "täglich"] {
+            assert!(matches!(refusal(expression, "UTC"), Some(Refusal::Expression(_))), "{expression}");
+        }
+        assert_eq!(refusal("0 0 30 2 *", "UTC"), Some(Refusal::NeverFires));
+        assert_eq!(refusal("0 0 29 2 *", "Asia/Tokio"), Some(Refusal::Zone));
+        assert_eq!((refusal("0 0 29 2 *", "Asia/Tokyo"), refusal("@daily", "UTC")), (None, None));
+    }
+}
