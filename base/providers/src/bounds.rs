@@ -5,3 +5,6 @@ pub const SLOTS: u32 = 128;
 
 /// How long a function runs before the read beside it begins. A shorter call needs no read: its commit decides.
 pub const READ_AFTER_MS: u64 = 20;
+
+/// How many days a table must keep the rows with the state of a schedule.
+pub const CELL_DAYS: u32 = 9;

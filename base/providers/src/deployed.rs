@@ -108,3 +108,8 @@ pub const ALLOW_HTTP: &str = "JOINTLAMBDA_ALLOW_HTTP";
 /// The variable that tells a sweeper how many events one process handles at once. Set it if you raised that
 /// number above one (on Function Compute, `instance_concurrency`).
 pub const EVENTS_AT_ONCE: &str = "JOINTLAMBDA_INSTANCE_CONCURRENCY";
+
+/// The function that serves the HTTP API. It has the memory and the timeout of [`CALLBACKS`].
+pub const HTTP: &str = "public-http";
+/// The variable with the `deadline` of the settings, for functions that start runs.
+pub const DEADLINE: &str = "JOINTLAMBDA_DEADLINE";

@@ -25,6 +25,12 @@ pub struct Description {
     /// if the workflow has no public address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub callbacks: Option<OwnFunction>,
+    /// The function that serves the HTTP API, on the home cloud. All deployments give it the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<OwnFunction>,
+    /// Whether the workflow has a schedule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_schedule: bool,
     /// Whether the workflow has precise waits. They need delayed events on the home cloud.
     #[serde(default)]
     pub has_precise_waits: bool,

@@ -58,6 +58,11 @@ pub fn usd(amount: f64) -> String {
     format!("{amount:.digits$}")
 }
 
+/// A number of runs, in words.
+pub fn runs(runs: usize) -> String {
+    format!("{} {}", count(runs as u64), if runs == 1 { "run" } else { "runs" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

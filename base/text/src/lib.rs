@@ -85,6 +85,12 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown.collect())
 }
 
+/// A key as people can type it again: quoted for a shell if it has characters that they would not see.
+pub fn typable(key: &str) -> String {
+    let is_plain = key.trim() == key && !key.chars().any(|c| c.is_control() || is_unseen(c));
+    if is_plain { key.to_owned() } else { shell_word(key) }
+}
+
 /// Quotes a text as one word of a command line, if a shell needs that. Removes NUL characters, which no
 /// command line can contain.
 pub fn shell_word(text: &str) -> String {
