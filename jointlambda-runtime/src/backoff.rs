@@ -16,7 +16,7 @@ const STORE_ATTEMPTS: u32 = 5;
 /// a few seconds.
 const THROTTLED_ATTEMPTS: u32 = 10;
 /// The pauses between attempts of a store request.
-const STORE: Backoff =
+pub(crate) const STORE: Backoff =
     Backoff { first: Duration::from_millis(20), longest: Duration::from_secs(1), jitter_percent: 50 };
 
 /// Exponential backoff: pauses that double.

@@ -235,6 +235,16 @@ impl RowKey {
         RowKey(format!("{self}/a"))
     }
 
+    /// The row with the faults of a call's deliveries.
+    pub(crate) fn faults(&self) -> Self {
+        RowKey(format!("{self}/f"))
+    }
+
+    /// The row with the tags of a run, by its first incarnation.
+    pub(crate) fn tags(origin: &Incarnation) -> Self {
+        RowKey(format!("{origin}/g"))
+    }
+
     /// The row that keeps the `Err` of an attempt of this row's call.
     pub(crate) fn err_of(&self, attempt: u32) -> Self {
         RowKey(format!("{self}/e{attempt}"))
@@ -270,6 +280,11 @@ impl RowKey {
     /// to no run.
     pub(crate) fn batch(deployment: DeploymentId, function: FunctionIndex, epoch: u64, index: u32) -> Self {
         RowKey(format!("b/{deployment}/{function}/{epoch}.{index}"))
+    }
+
+    /// A version of a cell. The row belongs to no run.
+    pub(crate) fn cell(name: &Digest, day: u32, version: u32) -> Self {
+        RowKey(format!("{name}/s/{day}.{version}"))
     }
 
     /// A key read back from a store.

@@ -41,6 +41,7 @@ mod recovery;
 mod upgrade;
 
 mod handler;
+mod schedule;
 
 pub mod client;
 mod sweep;
@@ -49,9 +50,11 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    ChildReport, Client, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment,
-    ParentRun, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, RunUpgrade, SendError,
-    Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, Which,
+    Activity, ChildReport, Client, Condition, ErrorGroup, Filter, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED,
+    MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun, Period, PurgeError, RedriveError,
+    RunError, RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport,
+    SendError, Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, VersionLoad,
+    Which,
 };
 pub use definition::{fusion_plan::Fusion, placement};
 pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
@@ -61,13 +64,17 @@ pub use lang::private;
 pub use lang::{
     app,
     app::App,
-    child, current, machine,
+    child, current, http, machine,
     machine::{Travel, Workflow},
-    plain, state, topic, untyped, wait,
+    plain,
+    schedule::{Overlap, Tick},
+    state, tags, topic, transaction, untyped, wait,
     wait::{Answer, Answers, TimedOut},
 };
 pub use recovery::{
-    report::{InstanceReport, InstanceState, UnseenCloud},
+    report::{
+        FailedAttempt, InstanceReport, InstanceState, Kept, OpenSignals, StepValues, UnseenCloud, ValuesOf,
+    },
     traced::{End, Exporter, Traced, TracedParent},
 };
 pub use runtime::{Options, Runtime, clocks::ClocksApart, pace};
@@ -79,5 +86,5 @@ pub use upgrade::saved::Saved;
 pub use wire::{
     envelope, keys,
     ticket::{NoTicket, Ticket},
-    trace_id, unnumbered,
+    token, trace_id, unnumbered,
 };

@@ -226,7 +226,7 @@ pub(crate) fn attempt_runs(
         if parts.counts() {
             count_schedule(faults);
         }
-        let rows = rows - faults.rows_of_sleeps();
+        let rows = (rows - faults.rows_of_sleeps()).saturating_sub(faults.rows_of_faults());
         let (operations, happened, fused) = (faults.log(), faults.happened(), faults.fused());
         Ok(Trial { operations, happened, rows, fused, failures })
     })

@@ -139,6 +139,12 @@ impl<W> Embedded<W> {
         self.deployed.sweep_every(pause).await
     }
 
+    /// Starts the runs of the workflow's schedule, and sweeps, for ever.
+    pub async fn run_schedule(&self) -> Infallible {
+        let Deployed { sweepers, sweep_every, .. } = &self.deployed;
+        tokio::join!(self.sweep_every(*sweep_every), sweepers[0].run_schedule(*sweep_every)).0
+    }
+
     /// The client. It does not sweep the runs that it starts. [`follow`](Self::follow) sweeps while it waits,
     /// and [`sweep_every`](Self::sweep_every) does so in a task of its own. Without either, a run stays open
     /// if its last event is lost.

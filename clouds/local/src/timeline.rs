@@ -55,7 +55,7 @@ pub trait Observer: Send + Sync {
         let _ = (cloud, function, attempt);
     }
 
-    /// An execution has failed, for this reason. `ended` follows.
+    /// An execution has failed, for this reason. This follows `ended`.
     fn failed(&self, function: &Arc<str>, fault: &Fault) {
         let _ = (function, fault);
     }

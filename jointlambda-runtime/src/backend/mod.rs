@@ -5,9 +5,11 @@
 //! Backends are released together with this crate, and depend on exactly its version. So their structs can be
 //! written out in full: a new field is a compile error in each backend until that backend handles it.
 
+mod catalog;
 mod functions;
 mod objects;
 pub mod rule;
+mod sql;
 mod table;
 
 use std::{fmt, sync::Arc};
@@ -16,8 +18,10 @@ use jointlambda_providers::Provider;
 pub use jointlambda_providers::deployed::SWEEPER;
 
 pub use self::{
+    catalog::{Catalog, Queue, Search},
     functions::{Delivery, Functions, Handler, Invoked, Measured},
     objects::Objects,
+    sql::{Param, Queried, Sql, Transaction, TransactionError},
     table::{
         Arrival, ArrivalMode, Arrived, Band, Check, Created, IndexPart, Invocation, Look, NewRow, NewRun,
         Page, RUN_SLOTS, Row, Sent, Subscription, Table,

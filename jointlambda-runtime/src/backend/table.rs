@@ -58,6 +58,20 @@ pub trait Table: Send + Sync {
         Ok((self.create(key, row).await?, Sent::No))
     }
 
+    /// Creates a row and its events in a transaction of the user, unless the row exists. Returns the body of the
+    /// existing row, and does not lock it. This is never repeated.
+    async fn create_in(
+        &self,
+        _transaction: &dyn super::Sql,
+        _key: &RowKey,
+        _row: NewRow,
+        _invocations: &[Invocation],
+    ) -> Result<Option<Bytes>, StoreError> {
+        Err(StoreError::Denied(
+            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum".to_owned(),
+        ))
+    }
+
     /// Whether rows and events are in one store, so that a row can be created with its events.
     fn invokes(&self) -> bool {
         false
@@ -98,6 +112,11 @@ pub trait Table: Send + Sync {
     /// Whether workers of a deployment have reported lately. `None` if the store keeps no such reports.
     async fn has_workers(&self, _deployment: DeploymentId) -> Result<Option<bool>, StoreError> {
         Ok(None)
+    }
+
+    /// Its indexes over all runs, if it has any.
+    fn catalog(&self) -> Option<&dyn super::Catalog> {
+        None
     }
 
     /// Returns conditions of the store that slow workflows down, for `doctor`: each as a fact and a remedy.

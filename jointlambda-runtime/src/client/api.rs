@@ -86,6 +86,7 @@ impl Client {
             sent_again: Arc::default(),
             goes_on: true,
             upgrades: false,
+            tags: Vec::new(),
             locator: None,
         };
         Client { core, workflow: PhantomData }
@@ -391,6 +392,23 @@ impl<W> Client<W> {
     pub fn leaves_runs_to_sweeps(mut self) -> Self {
         self.core.goes_on = false;
         self
+    }
+
+    /// The same, also for the runs that it starts or redrives.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn passive(mut self) -> Self {
+        self.core.runtime = self.core.runtime.passive();
+        self.leaves_runs_to_sweeps()
+    }
+
+    /// A client that gives the runs that it starts one more [tag](crate::tags::tag), such as
+    /// `client.tagged("customer", 42).start(key, order)`. A run that exists keeps its own tags.
+    #[must_use]
+    pub fn tagged(&self, name: &str, value: impl fmt::Display) -> Self {
+        let mut client = self.clone();
+        client.core.tags.push(format!("{name}={value}"));
+        client
     }
 
     /// Makes the client ask `locate` for its clouds before its first request.

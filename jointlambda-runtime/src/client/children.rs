@@ -206,7 +206,7 @@ impl Core {
                     continue;
                 }
                 *room -= 1;
-                let mut run = match guest.report_alone(&run, Versions::All, MAX_REPORTED / 10).await {
+                let mut run = match guest.report_alone(&run, Versions::All, MAX_REPORTED / 10, None).await {
                     Err(RunError::NoSuchRun(_)) => continue,
                     run => run?,
                 };

@@ -1,17 +1,23 @@
 //! Lists runs.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::Core;
 use crate::{
     backend::{Band, Page, Row},
-    client::{RunError, Status, ended, record_of, status_of},
+    client::{Activity, RunError, Status, ended, record_of, status_of},
+    codec::json::to_json,
     error::Fault,
-    id::{DeploymentId, RowKey, RunId},
-    store::timers::Timers,
+    id::{DeploymentId, Incarnation, RowKey, RunId},
+    store::{runs::Run, timers::Timers},
     time::Timestamp,
-    wire::record::{END, REDRIVEN, RunRecord},
+    wire::{
+        envelope::Ended,
+        record::{END, REDRIVEN, RunRecord},
+    },
 };
 
 /// The maximum number of runs in a list.
@@ -27,8 +33,8 @@ type Matches<'a> = &'a (dyn Fn(&RunSummary) -> bool + Send + Sync);
 
 /// A deployment of the workflow.
 #[derive(Clone, Copy)]
-struct Version {
-    id: DeploymentId,
+pub(super) struct Version {
+    pub(super) id: DeploymentId,
     has_no_worker: bool,
 }
 
@@ -66,6 +72,17 @@ pub struct RunSummary {
     /// Whether the run was redriven, or has moved to another definition.
     #[serde(default)]
     pub is_redriven: bool,
+    /// Why it failed, or the message of its `Err`. An error type without `Display` is given as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// What it is doing, if it is open. Only [`find`](super::Client::find) sets this and the tags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activity: Option<Activity>,
+    /// Its tags, each as `name=value`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub tags: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) origin: Option<Incarnation>,
 }
 
 impl RunSummary {
@@ -73,6 +90,11 @@ impl RunSummary {
     /// newest runs first.
     pub fn is_before(&self, started_at: Timestamp, key: &str) -> bool {
         (started_at, &*self.key) > (self.started_at, key)
+    }
+
+    /// Its place in a list, for [`Filter::after`](super::Filter::after).
+    pub fn position(&self) -> (Timestamp, String) {
+        (self.started_at, self.key.clone())
     }
 }
 
@@ -82,10 +104,13 @@ impl RunSummary {
 pub struct RunList {
     /// The runs.
     pub runs: Vec<RunSummary>,
-    /// How many run rows this version cannot read.
+    /// How many runs this version cannot read, or not far enough to apply the filter.
     pub unreadable: usize,
     /// Whether there may be more runs.
     pub truncated: bool,
+    /// Where [`find`](super::Client::find) continues.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<(Timestamp, String)>,
 }
 
 impl Core {
@@ -142,36 +167,46 @@ impl Core {
     }
 
     /// This deployment, and the others of the same workflow that the table knows of.
-    async fn versions(&self) -> Result<Vec<Version>, Fault> {
+    pub(super) async fn versions(&self) -> Result<Vec<Version>, Fault> {
         let mut versions = vec![self.version(self.runtime.deployment).await?];
         for id in self.rows().deployments().await? {
-            if id != self.runtime.deployment && self.is_of_this_workflow(id).await? {
+            if id != self.runtime.deployment && self.has_own(&self.open(&[id], SAMPLES).await?).await? {
                 versions.push(self.version(id).await?);
             }
         }
         Ok(versions)
     }
 
-    async fn version(&self, id: DeploymentId) -> Result<Version, Fault> {
+    pub(super) async fn version(&self, id: DeploymentId) -> Result<Version, Fault> {
         Ok(Version { id, has_no_worker: self.rows().has_workers(id).await? == Some(false) })
     }
 
-    /// Rows do not name their workflow. But only in its own does the key of a run lead to the run's row.
-    async fn is_of_this_workflow(&self, deployment: DeploymentId) -> Result<bool, Fault> {
-        let keys = self.open(&[deployment], SAMPLES).await?;
-        for (key, row) in keys.iter().zip(self.rows().get_many(&keys).await?) {
-            let Some(record) = row.and_then(|row| record_of(&row).ok()) else { continue };
-            let run = self.run_id(&record.key);
-            let latest = if record.term.origin.is_some() { self.latest(&run).await? } else { None };
-            if RowKey::run(&latest.map_or(run, |(latest, ..)| latest)) == *key {
+    /// Whether one of these run rows is of this workflow.
+    pub(super) async fn has_own(&self, keys: &[RowKey]) -> Result<bool, Fault> {
+        for (key, row) in keys.iter().zip(self.rows().get_many(keys).await?) {
+            if let Some(Ok(run)) = key.as_run().zip(row).map(|(id, row)| Run::of(id, row))
+                && self.is_own(&run).await?
+            {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
+    /// Rows do not name their workflow. But only in its own does the key of a run lead to the run's first row.
+    pub(super) async fn is_own(&self, run: &Run) -> Result<bool, Fault> {
+        let first = self.run_id(&run.record.key);
+        let Some(origin) = run.record.term.origin else { return Ok(first == run.actor.run) };
+        Ok(self
+            .rows()
+            .run(&first)
+            .await?
+            .and_then(|row| row.inc)
+            .is_some_and(|at| Incarnation::of(&first, at) == origin))
+    }
+
     /// The keys of the runs of these deployments that are in the run index.
-    async fn open(&self, deployments: &[DeploymentId], most: usize) -> Result<Vec<RowKey>, Fault> {
+    pub(super) async fn open(&self, deployments: &[DeploymentId], most: usize) -> Result<Vec<RowKey>, Fault> {
         let mut keys = Vec::new();
         for deployment in deployments {
             for band in [Band::Young, Band::Old] {
@@ -238,10 +273,20 @@ impl Core {
         })
     }
 
-    fn summary_of(&self, record: RunRecord, row: &Row, versions: &[Version]) -> Result<RunSummary, Fault> {
+    pub(super) fn summary_of(
+        &self,
+        record: RunRecord,
+        row: &Row,
+        versions: &[Version],
+    ) -> Result<RunSummary, Fault> {
         let is_unserved = |version: &Version| version.id == record.deployment && version.has_no_worker;
+        let run = self.run_id(&record.key);
         Ok(RunSummary {
-            run: self.run_id(&record.key),
+            origin: Some(record.term.origin.unwrap_or_else(|| Incarnation::of(&run, record.term.started_at))),
+            run,
+            error: ended(row)?.and_then(|end| error_of(&end.ended, self.runtime.code.error_text)),
+            activity: None,
+            tags: BTreeSet::new(),
             status: status_of(row)?,
             started_at: record.term.started_at,
             ended_at: ended(row)?.map(|end| record.term.started_at.saturating_add(end.stamp.at_ms)),
@@ -251,4 +296,29 @@ impl Core {
             key: record.key,
         })
     }
+}
+
+/// The text of an error. One that the type of this version cannot read, or cannot print, is given as JSON.
+fn error_of(end: &Ended, typed: fn(&[u8]) -> Option<String>) -> Option<String> {
+    const MAX_BYTES: usize = 4096;
+    let encoded = match end {
+        Ended::Failed(failure) => return Some(failure.to_string()),
+        Ended::Err(value) => value.bytes(),
+        Ended::Returned(_) | Ended::Cancelled => return None,
+    };
+    let text = encoded
+        .map_or(Err("a large `Err`".to_owned()), |encoded| to_json(encoded, MAX_BYTES))
+        .unwrap_or_else(|start| start);
+    let Ok(json) = serde_json::from_str::<serde_json::Value>(&text) else { return Some(text) };
+    let error = &json["Err"];
+    // `Display` of our own errors leaves their causes out.
+    if !error["causes"].is_array()
+        && let Some(text) = encoded.and_then(|encoded| typed(encoded))
+    {
+        return Some(text);
+    }
+    let messages =
+        [error, &error["message"]].into_iter().chain(error["causes"].as_array().into_iter().flatten());
+    let messages: Vec<_> = messages.filter_map(serde_json::Value::as_str).collect();
+    Some(if messages.is_empty() { error.to_string() } else { messages.join(": ") })
 }

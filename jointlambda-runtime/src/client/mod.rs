@@ -1,20 +1,27 @@
 //! The client: starts a run, reads its result, signals it, reports on it, cancels it and redrives it.
 
 mod api;
+mod bulk;
 mod cancel;
 mod children;
 mod errors;
 mod examine;
+mod filter;
+mod find;
+mod inspect;
 mod list;
 mod locate;
+mod overview;
 mod purge;
 mod redrive;
 mod report;
 mod result;
 mod resume;
+mod schedule;
 mod send;
 mod show;
 mod signal;
+mod start_in;
 mod traced;
 mod upgrade;
 
@@ -29,18 +36,23 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     api::Client,
+    bulk::Bulk,
     children::{ChildReport, ParentRun},
     errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError},
     examine::Answers,
+    filter::{Condition, Filter},
+    inspect::Activity,
     list::{MAX_LISTED, RunList, RunSummary, Which},
     locate::Locate,
+    overview::{ErrorGroup, Overview, Period, VersionLoad},
     report::{MAX_REPORTED, RunReport},
+    schedule::{ScheduleChange, ScheduleError, ScheduleReport},
     send::SendError,
     show::{OpenFanOut, Shown},
     upgrade::{MAX_UPGRADED, RunUpgrade, UpgradeError, UpgradeMode, Upgraded},
 };
 use crate::{
-    backend::{Row, Table},
+    backend::{Row, Sql, Table},
     codec,
     dispatch::start,
     error::Fault,
@@ -71,6 +83,8 @@ struct Core {
     goes_on: bool,
     /// Whether a redrive takes runs of other definitions.
     upgrades: bool,
+    /// The tags of the runs that it starts.
+    tags: Vec<String>,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<locate::Locator>>,
 }
@@ -101,6 +115,20 @@ pub enum Status {
     Cancelled,
 }
 
+impl Status {
+    /// Its name in JSON, such as `running`.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Status::Running => "running",
+            Status::Cancelling => "cancelling",
+            Status::Returned => "returned",
+            Status::Err => "err",
+            Status::Failed(_) => "failed",
+            Status::Cancelled => "cancelled",
+        }
+    }
+}
+
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -124,16 +152,30 @@ impl Core {
         key: &'a str,
         input: AnyInput,
     ) -> BoxFuture<'a, Result<(RunId, Started), StartError>> {
+        self.start_within(None, key, input)
+    }
+
+    fn start_within<'a>(
+        &'a self,
+        transaction: Option<&'a dyn Sql>,
+        key: &'a str,
+        input: AnyInput,
+    ) -> BoxFuture<'a, Result<(RunId, Started), StartError>> {
         Box::pin(async move {
             let (run, runtime) = (self.run_id(key), &self.runtime);
             start::check_key(key)?;
+            start::check_tags(&self.tags)?;
             if let Some(OtherDeployment { theirs, ours }) = self.find_in_old_tables(&run).await? {
                 return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
             }
             let (encoded, input) = input.into_parts()?;
             let digest = Digest::of(&codec::canonical(&encoded));
-            Ok(match start::start(runtime, key, input, digest).await? {
+            Ok(match start::start(runtime, key, input, (digest, &encoded), &self.tags, transaction).await? {
                 None => (run, Started::Now),
+                // Nobody else may see that run yet, so nothing is sent again.
+                Some(row) if transaction.is_some() && record_of(&row)?.input == digest => {
+                    (run, Started::Before)
+                }
                 Some(row) => {
                     (Box::pin(self.start_again(key, run, (digest, &encoded), row)).await?, Started::Before)
                 }

@@ -1,17 +1,17 @@
 //! The report of a run and every instance of it, read from its rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ChildReport, Core, MAX_REDRIVES, ParentRun, RunError, Status, children::MOST_REPORTED, ended, record_of,
-    redrive::redriven_as, status_of,
+    Activity, ChildReport, Core, MAX_REDRIVES, ParentRun, RunError, Status, children::MOST_REPORTED, ended,
+    record_of, redrive::redriven_as, status_of,
 };
 use crate::{
     id::RunId,
-    recovery::report::{self, FoundInstances, InstanceReport, InstanceState, UnseenCloud},
+    recovery::report::{self, FoundInstances, InstanceReport, InstanceState, Kept, UnseenCloud, ValuesOf},
     runtime::actor::Actor,
     store::runs::Run,
     time::Timestamp,
@@ -70,6 +70,21 @@ pub struct RunReport {
     /// How many messages the run has not read, for each topic that has some.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unread: BTreeMap<String, u32>,
+    /// What it is doing, if it is open. Only [`inspect`](super::Client::inspect) sets this and the fields below.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activity: Option<Activity>,
+    /// Its tags, each as `name=value`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub tags: BTreeSet<String>,
+    /// Whether it is open, and no worker of its version runs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_worker: bool,
+    /// Its input, if values were asked for.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub input: Option<Kept>,
+    /// What it returned, in the same case.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub result: Option<Kept>,
 }
 
 /// Whose runs a client reports on.
@@ -88,7 +103,7 @@ impl Core {
         Box::pin(async move {
             self.check_moved::<RunError>(run).await?;
             let (mut report, mut room) =
-                (self.report_alone(run, versions, MAX_REPORTED).await?, MOST_REPORTED);
+                (self.report_alone(run, versions, MAX_REPORTED, None).await?, MOST_REPORTED);
             self.report_children(&mut report, &mut room).await?;
             Ok(report)
         })
@@ -100,6 +115,7 @@ impl Core {
         run: &'a RunId,
         versions: Versions,
         most: usize,
+        details: Option<&'a ValuesOf>,
     ) -> BoxFuture<'a, Result<RunReport, RunError>> {
         Box::pin(async move {
             let mut instances = Vec::new();
@@ -120,7 +136,9 @@ impl Core {
                 let returned = matches!(status_of(&row)?, Status::Returned | Status::Err);
                 let told = match is_of_another_version {
                     true => FoundInstances { instances: Vec::new(), is_cut: false, unseen: Vec::new() },
-                    false => report::instances(&self.runtime, &actor, &record, returned, room).await?,
+                    false => {
+                        report::instances(&self.runtime, &actor, &record, returned, room, details).await?
+                    }
                 };
                 let FoundInstances { instances: found, is_cut, unseen: of_run } = told;
                 truncated |= is_cut;
@@ -157,6 +175,11 @@ impl Core {
                             key: record.key,
                             parent: parent.map(ParentRun::of),
                             children: Vec::new(),
+                            activity: None,
+                            tags: BTreeSet::new(),
+                            has_no_worker: false,
+                            input: None,
+                            result: None,
                             shown,
                             unread,
                             status: status_of(&row)?,

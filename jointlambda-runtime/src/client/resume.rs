@@ -81,7 +81,7 @@ impl Core {
             let is_of_before = actor.term.started_at <= self.runtime.ended_before;
             let lost_events = is_of_before
                 && self.sent_again.lock().unwrap_or_else(PoisonError::into_inner).insert(actor.run.clone());
-            if row.slots.contains_key(&SENT_AGAIN) && !lost_events {
+            if row.slots.contains_key(&SENT_AGAIN) && !lost_events || self.runtime.is_passive {
                 return Ok(());
             }
             Repair::of(&self.runtime).resume(actor, record, None, None).await?.done?;

@@ -61,7 +61,8 @@ impl Core {
         let mut machine =
             Machine::new(runtime.definition, runtime.code, StateIndex(SHOWN), Input::Branches(Vec::new()));
         let Ok(Step::Shown(published)) = (runtime.code.glue)(&mut machine) else { return Ok(shown) };
-        let vars = match unless_deleted(RepairVisitor::newest(runtime, run).await)? {
+        let vars = match unless_deleted(RepairVisitor::newest(runtime, run).await)?.map(|(newest, _)| newest)
+        {
             Some(Continuation::Call(call)) => call.vars,
             Some(Continuation::Fork(fork)) => {
                 if run.is_open() && fork.fan_in.wait().is_none() {

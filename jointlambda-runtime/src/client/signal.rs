@@ -17,10 +17,8 @@ use crate::{
         Decider,
         wait::{WATCHED, Waiting},
     },
-    definition::StateIndex,
     error::{Fault, StoreError, chain},
     id::{Incarnation, RowKey, RunId},
-    lang::machine::{Input, Machine, SHAPES, Step, Types},
     recovery::repair::Repair,
     runtime::{Runtime, actor::Actor},
     store::{
@@ -329,11 +327,7 @@ fn waiting_in(gate: &Row) -> Option<Waiting> {
 
 /// Reads an answer from JSON, as the type that belongs to the `shape` of its ticket.
 fn read(runtime: &Runtime, shape: u32, json: &str) -> Result<Bytes, SignalError> {
-    let code = runtime.code;
-    let mut machine = Machine::new(runtime.definition, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
-    let Ok(Step::Types(Types { answers, .. })) = (code.glue)(&mut machine) else {
-        return Err(SignalError::OtherType);
-    };
+    let answers = runtime.types().ok_or(SignalError::OtherType)?.answers;
     let answer = answers.iter().find(|answer| answer.id() == shape).ok_or(SignalError::OtherType)?;
     answer.read(json).map_err(|why| SignalError::NotOfItsType { why })
 }

@@ -8,6 +8,7 @@
 
 mod canonical;
 pub(crate) mod convert;
+pub(crate) mod json;
 mod read;
 pub(crate) mod shape;
 #[cfg(test)]
@@ -16,6 +17,7 @@ pub(crate) mod travel;
 mod write;
 
 pub(crate) use canonical::{are_alike, canonical};
+pub(crate) use write::encode_start;
 
 use std::fmt;
 

@@ -19,12 +19,20 @@ const LONG_MAP: u8 = 0xdf;
 
 /// Encodes a value.
 pub(super) fn write<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Malformed> {
-    let mut writer = Writer { bytes: Vec::new(), depth: 0 };
+    let mut writer = Writer { bytes: Vec::new(), depth: 0, limit: usize::MAX };
     value.serialize(&mut writer)?;
     Ok(writer.bytes)
 }
 
+/// Encodes a value until it has about `limit` bytes, or its `Serialize` fails.
+pub(crate) fn encode_start<T: Serialize + ?Sized>(value: &T, limit: usize) -> bytes::Bytes {
+    let mut writer = Writer { bytes: Vec::new(), depth: 0, limit };
+    _ = value.serialize(&mut writer);
+    writer.bytes.into()
+}
+
 struct Writer {
+    limit: usize,
     bytes: Vec<u8>,
     /// How many lists, maps and options enclose the next value.
     depth: usize,
@@ -40,6 +48,15 @@ fn length(len: usize) -> Result<u32, Malformed> {
 }
 
 impl Writer {
+    fn check_limit(&self) -> Result<(), Malformed> {
+        if self.bytes.len() > self.limit { Err(Malformed(String::new())) } else { Ok(()) }
+    }
+
+    fn content(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.bytes.extend(&bytes[..bytes.len().min(self.limit)]);
+        self.check_limit()
+    }
+
     fn deeper(&mut self) -> Result<(), Malformed> {
         self.depth += 1;
         if self.depth > MAX_NESTING { Err(too_deep()) } else { Ok(()) }
@@ -56,7 +73,7 @@ impl Writer {
             Some(len) => written(encode::write_array_len(&mut self.bytes, len))?,
             None => {
                 self.bytes.push(if is_map { LONG_MAP } else { LONG_LIST });
-                self.bytes.extend([0; 4]);
+                self.bytes.extend([u8::MAX; 4]);
             }
         }
         Ok(Items { writer: self, header, promised, count: 0, outside })
@@ -102,6 +119,7 @@ struct Items<'w> {
 
 impl Items<'_> {
     fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Malformed> {
+        self.writer.check_limit()?;
         self.count += 1;
         value.serialize(&mut *self.writer)
     }
@@ -209,13 +227,13 @@ impl<'w> ser::Serializer for &'w mut Writer {
     }
 
     fn serialize_str(self, value: &str) -> Result<(), Malformed> {
-        length(value.len())?;
-        written(encode::write_str(&mut self.bytes, value))
+        written(encode::write_str_len(&mut self.bytes, length(value.len())?))?;
+        self.content(value.as_bytes())
     }
 
     fn serialize_bytes(self, value: &[u8]) -> Result<(), Malformed> {
-        length(value.len())?;
-        written(encode::write_bin(&mut self.bytes, value))
+        written(encode::write_bin_len(&mut self.bytes, length(value.len())?))?;
+        self.content(value)
     }
 
     fn serialize_none(self) -> Result<(), Malformed> {

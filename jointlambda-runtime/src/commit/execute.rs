@@ -30,7 +30,7 @@ use crate::{
         private::wrong_count,
     },
     runtime::{Runtime, actor::Actor},
-    store::payload::Values,
+    store::{attempts::Why, payload::Values},
     wire::envelope::{Continuation, Frame, Value, Vars},
 };
 
@@ -106,7 +106,7 @@ impl<'r> Executor<'r> {
         delivery: Delivery,
         (about, earlier): (&About, Attempts),
         decided: impl Fn() -> F,
-        failed: impl Fn() -> G,
+        failed: impl Fn(u32, Why) -> G,
     ) -> Result<Answer<D>, Fault>
     where
         F: Future<Output = Result<Option<D>, Fault>>,
@@ -145,6 +145,7 @@ impl<'r> Executor<'r> {
             let left = end.saturating_duration_since(began);
             let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
             let attempted = attempt(function, limit, (about, made), streak, || start(args)).await;
+            let attempted = attempted.and_then(Outcome::unless_faulty);
             self.record(function, began, attempted.as_ref().map(|outcome| outcome.is_err));
             let fault = match attempted {
                 Ok(outcome) if !outcome.is_err || outcome.is_final => {
@@ -160,8 +161,16 @@ impl<'r> Executor<'r> {
             let failed_at = Instant::now();
             if made < retry.attempts {
                 // Without an answer, only the attempts of this delivery count.
-                let until = (failed_at + NOTED_WITHIN).min(end + NOTED_AFTER_END);
-                let in_all = tokio::time::timeout_at(until, Box::pin(failed())).await;
+                let why = match &fault {
+                    Some(fault) => Why::fault(fault),
+                    None => Why::err(
+                        last_err
+                            .as_ref()
+                            .map(|err| self.runtime.excerpt(node, &*err.value))
+                            .unwrap_or_default(),
+                    ),
+                };
+                let in_all = tokio::time::timeout_at(noted_by(end), Box::pin(failed(made, why))).await;
                 made = made.max(in_all.map_or(0, |in_all| in_all.unwrap_or(0)));
             }
             let is_last = made >= retry.attempts;
@@ -246,6 +255,11 @@ impl<'r> Executor<'r> {
     }
 }
 
+/// Until when an attempt that has just failed may be recorded, if its function had time until `end`.
+pub(crate) fn noted_by(end: Instant) -> Instant {
+    (Instant::now() + NOTED_WITHIN).min(end + NOTED_AFTER_END)
+}
+
 /// Runs the glue that follows `at`. A panic in it is a fault of the call, and does not end the process.
 pub(crate) fn glue(
     runtime: &Runtime,
@@ -257,6 +271,7 @@ pub(crate) fn glue(
     let context = GlueContext {
         deployment: runtime.deployment,
         run: actor.run.clone(),
+        tags: actor.tags.clone(),
         term: actor.term,
         keys: runtime.options.keys.clone(),
         now,

@@ -23,10 +23,14 @@ use crate::{
         execute::{Executor, Loaded, glue},
         finish::Cleaner,
     },
+    definition::NodeDef,
     error::Fault,
     flow::{batch_rows::place_in_batches, bounds::check_calls},
     id::Incarnation,
-    lang::machine::{Input, Machine},
+    lang::{
+        machine::{Input, Machine},
+        transaction::Open,
+    },
     runtime::{Runtime, process::Process},
     send::outbox,
     store::{
@@ -109,13 +113,15 @@ pub(crate) struct Decider<'r> {
     pub(crate) executor: Executor<'r>,
     /// Set if the copy may continue with the next call in the same process.
     pub(crate) process: Option<Process>,
+    /// Set if the outcome is committed with the SQL of its function.
+    pub(crate) transaction: Option<&'r dyn Open>,
 }
 
 impl<'r> Decider<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
         let values = Values::of(runtime);
         let (cleaner, executor) = (Cleaner::of(runtime), Executor::of(runtime));
-        Decider { runtime, values, cleaner, executor, process: None }
+        Decider { runtime, values, cleaner, executor, process: None, transaction: None }
     }
 
     /// Reads the outcome of an instance, if it is decided. Strongly consistent.
@@ -188,6 +194,7 @@ impl<'r> Decider<'r> {
     pub(crate) fn summarised(
         self,
         instance: &'r Instance,
+        tries_values: bool,
     ) -> BoxFuture<'r, Result<Option<Summarised>, Fault>> {
         Box::pin(async move {
             Ok(match self.decided(instance).await? {
@@ -205,7 +212,13 @@ impl<'r> Decider<'r> {
                 }
                 Some(Decided::Committed(Committed::Stored { value, summary, objects, stamp, line })) => {
                     let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
-                    let settled = Settled::Next(Next { continuation, objects, stamp });
+                    let mut settled = Settled::Next(Next { continuation, objects, stamp });
+                    if tries_values {
+                        settled = self
+                            .settled_as_stored(&instance.actor.of, value.clone(), objects, stamp)
+                            .await
+                            .unwrap_or(settled);
+                    }
                     Some(Summarised { settled, is_whole, line, bytes: value.len() })
                 }
             })
@@ -232,6 +245,11 @@ impl<'r> Decider<'r> {
             return Ok(None);
         }
         instance.ran = ran;
+        if let (Input::One(outcome), node @ NodeDef { tail: false, .. }) =
+            (&input, self.runtime.node(instance.node)?)
+        {
+            instance.excerpt = self.runtime.excerpt(node, &**outcome);
+        }
         let continuation = self.compute_continuation(instance, input, loaded)?;
         self.settle(instance, continuation).await
     }
@@ -294,6 +312,7 @@ impl<'r> Decider<'r> {
         continuation: Continuation,
     ) -> BoxFuture<'r, Result<Option<(Settled, CreatedBy)>, Fault>> {
         Box::pin(async move {
+            self.runtime.home_rows().store_tags(&instance.actor).await?;
             let mut objects = instance.objects;
             let home = instance.home(self.runtime.definition)?;
             let (stamp, line) = (self.stamp_of(instance), instance.line.clone());
@@ -325,6 +344,7 @@ impl<'r> Decider<'r> {
                 let summary = Summary::of(&continuation);
                 body = codec::pack_row(&Committed::Stored { value, summary, objects, stamp, line });
             }
+            let body = self.runtime.with_excerpt(home.cloud, body, &instance.excerpt, 0);
             let around = (&instance.actor, &*instance.frames, objects);
             let with = outbox::events_with_row(self.runtime, home.cloud, self.process, around, &continuation);
             match self.create_with(instance, &home, body, &with).await? {
@@ -368,7 +388,11 @@ impl<'r> Decider<'r> {
     ) -> Result<(Option<Row>, Sent), Fault> {
         let actor = &instance.actor;
         timing::point!("committing", event = actor.event.0);
-        let created = self.runtime.rows(home.cloud)?.commit(&home.key, &actor.term, body, with).await;
+        let rows = self.runtime.rows(home.cloud)?;
+        let created = match self.transaction {
+            Some(open) => rows.commit_in(open, &home.key, &actor.term, body).await.map(|row| (row, Sent::No)),
+            None => rows.commit(&home.key, &actor.term, body, with).await,
+        };
         timing::point!("committed", event = actor.event.0);
         created
     }

@@ -292,9 +292,11 @@ impl<'r> ChildWait<'r> {
         let new = NewRun {
             key,
             input: Digest::of(&codec::canonical(input)),
+            encoded: Some(input),
             kept_until: rows.expires_at(&term),
             parent,
             links: 0,
+            transaction: None,
         };
         Ok(match start::create_or_fail(&guest, &actor, new, first).await? {
             Some(row) => (Run::of(actor.run, row.clone())?.actor, Some(row)),

@@ -6,19 +6,23 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use super::{FaultAt, fail_around, go_on};
 use crate::{
-    backend::{Measured, Row, Sent},
+    backend::{Measured, Row, Sent, Sql, TransactionError},
     codec,
     commit::{Next, Settled, execute::glue, finish::Cleaner},
     definition::{NodeIndex, StateIndex},
     error::Fault,
     flow::{batch_rows::place_in_batches, bounds::check_calls},
     id::{DeploymentId, Digest, ObjectsOf, RunId},
-    lang::machine::{Input, Machine},
+    lang::{
+        machine::{Input, Machine},
+        tags::{MAX_TAG_BYTES, MAX_TAGS},
+    },
     runtime::{Runtime, actor::Actor},
     send::outbox,
     store::{
@@ -70,6 +74,9 @@ pub enum StartError {
         /// The length of the key.
         bytes: usize,
     },
+    /// There are too many tags, or one is too long or has no name.
+    #[error("a run has up to {MAX_TAGS} tags, each a `name=value` of up to {MAX_TAG_BYTES} bytes")]
+    BadTags,
     /// The clock of this machine is wrong by more than 5 minutes. Sooner or later services refuse its
     /// signatures, and the times that it prints would mislead.
     #[error(
@@ -83,6 +90,9 @@ pub enum StartError {
         /// The table's time.
         theirs: String,
     },
+    /// PostgreSQL has refused a statement of [`start_in`](crate::Client::start_in).
+    #[error(transparent)]
+    Transaction(TransactionError),
     /// The stores or functions failed. It is safe to start again with the same key and input.
     #[error(transparent)]
     Fault(#[from] Fault),
@@ -94,13 +104,20 @@ pub(crate) fn check_key(key: &str) -> Result<(), StartError> {
     if (1..=MAX_KEY_BYTES).contains(&bytes) { Ok(()) } else { Err(StartError::BadKey { bytes }) }
 }
 
+pub(crate) fn check_tags(tags: &[String]) -> Result<(), StartError> {
+    let is_valid = |tag: &String| tag.len() <= MAX_TAG_BYTES && !tag.starts_with('=');
+    if tags.len() <= MAX_TAGS && tags.iter().all(is_valid) { Ok(()) } else { Err(StartError::BadTags) }
+}
+
 /// Starts the run that `key` names, unless it exists. Returns the row of the existing run. `digest` is that of
 /// the input.
 pub(crate) fn start<'a>(
     runtime: &'a Runtime,
     key: &'a str,
     input: Box<dyn Any + Send>,
-    digest: Digest,
+    (digest, encoded): (Digest, &'a Bytes),
+    tags: &'a [String],
+    transaction: Option<&'a dyn Sql>,
 ) -> BoxFuture<'a, Result<Option<Row>, StartError>> {
     Box::pin(async move {
         let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
@@ -111,6 +128,7 @@ pub(crate) fn start<'a>(
         }
         let term = runtime.term_from(rows.start_time(&run));
         let actor = Actor::client_or_sweep(run, term);
+        actor.tags.add(tags.iter().cloned());
         let first = first_continuation(runtime, &actor, input)?;
         // Large values are stored before the row is created. So first check whether the row exists.
         if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
@@ -124,7 +142,15 @@ pub(crate) fn start<'a>(
         Ok(create_or_fail(
             runtime,
             &actor,
-            NewRun { key, input: digest, kept_until, parent: None, links: 0 },
+            NewRun {
+                key,
+                input: digest,
+                encoded: Some(encoded),
+                kept_until,
+                parent: None,
+                links: 0,
+                transaction,
+            },
             first,
         )
         .await?)
@@ -136,10 +162,14 @@ pub(crate) fn start<'a>(
 pub(crate) struct NewRun<'a> {
     pub(crate) key: &'a str,
     pub(crate) input: Digest,
+    /// The input itself, for its excerpt.
+    pub(crate) encoded: Option<&'a Bytes>,
     pub(crate) kept_until: Timestamp,
     pub(crate) parent: Option<&'a Parent>,
     /// How many moves and redrives lead to it. Only a workflow with a lock file records that.
     pub(crate) links: u8,
+    /// The caller's transaction, if the row is created in one.
+    pub(crate) transaction: Option<&'a dyn Sql>,
 }
 
 impl<'a> NewRun<'a> {
@@ -149,6 +179,8 @@ impl<'a> NewRun<'a> {
         NewRun {
             key: &old.key,
             input: old.input,
+            encoded: None,
+            transaction: None,
             kept_until: old.kept_until,
             parent: old.links.parent.as_deref(),
             links,
@@ -190,7 +222,7 @@ pub(super) async fn create_or_fail(
 pub(crate) fn create<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
-    NewRun { key, input, kept_until, parent, links }: NewRun<'a>,
+    NewRun { key, input, encoded, kept_until, parent, links, transaction }: NewRun<'a>,
     mut first: Continuation,
 ) -> BoxFuture<'a, Result<Option<Row>, Fault>> {
     Box::pin(async move {
@@ -227,8 +259,16 @@ pub(crate) fn create<'a>(
                 lock: runtime.locked(links),
             },
         };
-        let events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
-        let created = runtime.home_rows().create_run(&actor.run, &record, &events).await?;
+        let mut events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
+        if events.is_empty() && transaction.is_some() {
+            events.push(outbox::beginning(runtime, actor));
+        }
+        let rows = runtime.home_rows();
+        rows.pass_on_tags(actor).await?;
+        rows.store_tags(actor).await?;
+        let created = rows
+            .create_run(&actor.run, (&record, &encoded.cloned().unwrap_or_default()), &events, transaction)
+            .await?;
         if created.0.is_none() {
             runtime.record(Measured::RunStarted);
         }
@@ -243,7 +283,7 @@ pub(crate) fn create<'a>(
                 }
                 Ok(Some(row))
             }
-            (None, Sent::No) if !runtime.is_guest => {
+            (None, Sent::No) if !runtime.is_guest && !runtime.is_passive => {
                 dispatch_first(runtime, actor, first, objects).await.map(|()| None)
             }
             (None, _) => Ok(None),

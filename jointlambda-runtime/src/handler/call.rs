@@ -17,14 +17,14 @@ use crate::{
     backoff,
     commit::{
         CreatedBy, Decider, Settled,
-        execute::{Answer, Attempts, Loaded},
+        execute::{Answer, Attempts, Loaded, noted_by},
         losers::Guard,
     },
     dispatch::{
         self,
         fused::{FusedCalls, NextStep, may_be_decided},
     },
-    error::{Cause, Fault, GivenUp, chain},
+    error::{Cause, Fault, GivenUp, StoreError, chain},
     lang::machine::{Input, Outcome},
     runtime::Runtime,
     send::sender::Sender,
@@ -147,14 +147,28 @@ impl<'r> Receiver<'r> {
         delivery: Delivery,
         retry_until: Option<Instant>,
     ) -> Result<Option<(Settled, CreatedBy)>, Fault> {
-        let found =
-            self.run_unless_settled(instance, call, order, delivery, self.decider.settled(instance)).await?;
-        if retry_until.is_some() && matches!(found, Found::Fresh(..)) {
-            return backoff::retry_until(retry_until, self.decide(instance, found))
-                .await
-                .map_err(Fault::for_good);
+        let (began, mut left, mut conflicts) = (Instant::now(), delivery, 0);
+        loop {
+            let found =
+                self.run_unless_settled(instance, call, order, left, self.decider.settled(instance)).await?;
+            if retry_until.is_some() && matches!(found, Found::Fresh(..)) {
+                return backoff::retry_until(retry_until, self.decide(instance, found))
+                    .await
+                    .map_err(Fault::for_good);
+            }
+            let has_transaction = matches!(found, Found::Fresh(Outcome { transaction: Some(_), .. }, _));
+            match self.decide(instance, found).await {
+                // Conflicts of transactions are routine. They would use up the deliveries, and leave the call to a sweep.
+                Err(Fault::Store(StoreError::Throttled))
+                    if has_transaction && began.elapsed() < delivery.remaining / 2 =>
+                {
+                    conflicts += 1
+                }
+                decided => return decided,
+            }
+            backoff::STORE.pause(conflicts).await;
+            left.remaining = delivery.remaining.saturating_sub(began.elapsed());
         }
-        self.decide(instance, found).await
     }
 
     /// Decides the outcome of a call, unless it is decided.
@@ -172,10 +186,12 @@ impl<'r> Receiver<'r> {
             }
             Found::Fresh(outcome, loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
-                self.decider.decide(instance, Input::One(outcome.value), ran, loaded).await
+                let transaction = outcome.transaction.and_then(|left| left.ok());
+                let decider = Decider { transaction: transaction.as_deref(), ..self.decider };
+                decider.decide(instance, Input::One(outcome.value), ran, loaded).await
             }
-            Found::CompletedLine(CompletedLine { continuation, ran, line }) => {
-                (instance.ran, instance.line) = (ran, line);
+            Found::CompletedLine(CompletedLine { continuation, ran, line, excerpt }) => {
+                (instance.ran, instance.line, instance.excerpt) = (ran, line, excerpt);
                 self.decider.decide_on(instance, continuation).await
             }
         }
@@ -316,12 +332,16 @@ impl<'r> Receiver<'r> {
             timing::point!("begun", event = actor.event.0);
             let about = call_info::about(runtime, instance, line.inner_call(), call.carried_id());
             let decided = || decider.settled_or_lost(instance);
-            let failed =
-                || async { runtime.rows(function.on)?.increment(&at.row().attempts(), &actor.term).await };
+            let rows = runtime.rows(function.on)?;
+            let failed = |number, why| rows.count_attempt(at, number, why);
             let delivery = Delivery { remaining: remaining(), ..delivery };
             let answer =
                 decider.executor.call(node, &args, delivery, (&about, earlier), decided, failed).await;
             timing::point!("returned", event = actor.event.0);
+            if let Err(fault) = &answer {
+                // Only people read this, so it must not delay the response.
+                _ = tokio::time::timeout_at(noted_by(end), Box::pin(rows.record_fault(at, fault))).await;
+            }
             answer
         };
         if function.at_most_once {

@@ -9,7 +9,10 @@ use crate::{
     commit::{Decider, finish::Cleaner},
     error::Fault,
     id::Digest,
-    lang::current::{About, Home, Place},
+    lang::{
+        current::{About, Home, Place},
+        tags::NewTags,
+    },
     runtime::Runtime,
     store::instance::{Instance, call_id},
     wire::{
@@ -74,6 +77,10 @@ impl Home for Rows {
             span: SpanId::of(of, Part::Call, call.node, &path),
             path,
         }
+    }
+
+    fn tags(&self) -> NewTags {
+        self.instance.actor.tags.clone()
     }
 
     fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>> {

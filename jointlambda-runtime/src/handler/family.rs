@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// Begins a run that a parent has created, or stops it if it is cancelled.
+/// Begins a run that a parent or a transaction has created, or stops it if it is cancelled.
 pub(super) fn attend<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a, Result<(), Fault>> {
     Box::pin(async move {
         let row = runtime.home_rows().run_of(actor).await?;

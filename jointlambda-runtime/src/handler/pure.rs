@@ -27,6 +27,7 @@ pub(crate) struct CompletedLine {
     pub(crate) continuation: Continuation,
     /// What the last user function did.
     pub(crate) ran: Ran,
+    pub(crate) excerpt: bytes::Bytes,
     /// The calls of the line, if there were several.
     pub(crate) line: Vec<Inside>,
 }
@@ -68,6 +69,7 @@ impl<'a> Line<'a> {
             self.returned.push(recorded(at));
         }
         self.frames = Cow::Owned(loaded.0.clone());
+        let excerpt = decider.runtime.excerpt(decider.runtime.node(at.node)?, &*outcome.value);
         match decider.compute_continuation(at, Input::One(outcome.value), loaded)? {
             Continuation::Call(next) if decider.runtime.node(at.node)?.line.contains(&next.node) => {
                 (at.node, at.turns) = (next.node, next.turns.clone());
@@ -78,7 +80,7 @@ impl<'a> Line<'a> {
                 // The stamp describes a single call.
                 let line =
                     if self.returned.len() > 1 { std::mem::take(&mut self.returned) } else { Vec::new() };
-                Ok(Some(CompletedLine { continuation, ran: at.ran, line }))
+                Ok(Some(CompletedLine { continuation, ran: at.ran, line, excerpt }))
             }
         }
     }

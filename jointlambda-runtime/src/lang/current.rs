@@ -14,6 +14,7 @@ use crate::{
     backoff::Backoff,
     error::{Error, Fault, Result, chain},
     id::RunId,
+    lang::tags::NewTags,
     wire::trace_id::{SpanId, TraceId},
 };
 
@@ -115,6 +116,8 @@ pub(crate) trait Home: Send + Sync {
     fn id(&self) -> String;
     /// The place of the call in its run, for the first attempt.
     fn place(&self) -> Place;
+    /// Where its function puts tags.
+    fn tags(&self) -> NewTags;
     /// The key that the run was started with.
     fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>>;
     /// Whether the outcome of the call is decided, or the run is over.
@@ -156,6 +159,10 @@ impl CurrentCall {
     /// The call that the current task runs for, if there is one.
     pub(crate) fn of_this_task() -> Option<Self> {
         CURRENT.try_with(Clone::clone).ok()
+    }
+
+    pub(crate) fn tags(&self) -> Option<NewTags> {
+        Some(self.about.home.as_ref()?.tags())
     }
 
     /// The id of the call: 32 hexadecimal digits. It is the same for all copies, deliveries, attempts and

@@ -46,4 +46,17 @@ pub struct Outcome {
     pub is_final: bool,
     /// How often the function ran before it returned this.
     pub times: u32,
+    /// Set by a `#[function(transaction)]`.
+    pub transaction: Option<Box<super::transaction::Left>>,
+}
+
+impl Outcome {
+    /// An `Err` from a lost connection says nothing about the call.
+    pub(crate) fn unless_faulty(mut self) -> Result<Self, Fault> {
+        match self.transaction.take_if(|left| left.is_err()).and_then(|left| left.err()) {
+            None => Ok(self),
+            Some(fault) if fault.is_transient() => Err(fault),
+            Some(fault) => Err(fault.after(1)),
+        }
+    }
 }

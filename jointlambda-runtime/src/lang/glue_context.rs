@@ -24,6 +24,7 @@ pub(crate) struct GlueContext {
     pub(crate) now: Timestamp,
     /// The time of the table whose clock is furthest behind. With it, one clock that is ahead fails no run.
     pub(crate) earliest: Timestamp,
+    pub(crate) tags: super::tags::NewTags,
 }
 
 impl GlueContext {

@@ -71,7 +71,7 @@ fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     code.links.children.iter().flat_map(|site| site.shapes).for_each(|add| add(&mut shapes));
     code.links.topics.iter().for_each(|topic| (topic.message)().add_shape(&mut shapes));
     let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
-    if let Ok(Step::Types(Types { shapes: all, answers, advanced })) = (code.glue)(&mut machine) {
+    if let Ok(Step::Types(Types { shapes: all, answers, advanced, .. })) = (code.glue)(&mut machine) {
         answers.iter().for_each(|answer| answer.add_shape(&mut shapes));
         for (index, add) in all.into_iter().enumerate() {
             add(&mut shapes);

@@ -33,7 +33,7 @@ use crate::{
     lang::{
         answers::AnswerType,
         child::ChildSite,
-        lock::{Locked, StoredTypes},
+        lock::{Form, Locked, StoredTypes},
         topic::AnyTopic,
     },
     wire::envelope::{Call, Continuation, Frame, Value, Vars},
@@ -68,6 +68,10 @@ pub struct Code {
     pub vars: &'static [&'static str],
     /// For each function with `retry(…)`, by its index: how its `Err`s are stored between attempts.
     pub retried: &'static [(u16, Codec)],
+    /// For each function: how to encode the beginning of its outcome.
+    pub excerpts: &'static [fn(&(dyn Any + Send)) -> Bytes],
+    /// Prints an encoded `Err` of the workflow function.
+    pub error_text: fn(&[u8]) -> Option<String>,
     /// How its runs are connected to other runs and to clients.
     pub links: Links,
     /// Set if it has a lock file.
@@ -82,11 +86,15 @@ pub struct Links {
     pub children: &'static [ChildSite],
     /// The topics that it opens.
     pub topics: &'static [AnyTopic],
+    /// Set if the clock starts it.
+    pub schedule: Option<super::schedule::Schedule>,
+    /// Set if it is served over HTTP.
+    pub http: Option<super::http::Http>,
 }
 
 impl Links {
     /// In no way.
-    pub const NONE: Links = Links { is_child: false, children: &[], topics: &[] };
+    pub const NONE: Links = Links { is_child: false, children: &[], topics: &[], schedule: None, http: None };
 
     /// The child that is started at a node.
     pub(crate) fn child_at(&self, node: NodeIndex) -> Result<&'static ChildSite, Fault> {
@@ -115,6 +123,8 @@ pub struct Types {
     pub shapes: Vec<fn(&mut Shapes)>,
     /// The types of the answers that the workflow waits for.
     pub answers: Vec<AnswerType>,
+    /// What each wait is for, by its node.
+    pub waits: Vec<(u16, Form)>,
     /// The variables with a part that is advanced as an iterator.
     pub advanced: &'static [u16],
 }

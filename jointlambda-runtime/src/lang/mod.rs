@@ -10,6 +10,7 @@ pub(crate) mod glue_context;
 pub(crate) mod hash;
 #[cfg(feature = "testing")]
 pub(crate) mod hooks;
+pub mod http;
 pub(crate) mod in_place;
 pub(crate) mod lock;
 pub mod machine;
@@ -19,7 +20,10 @@ pub mod plain;
 pub mod private;
 #[cfg(feature = "testing")]
 pub(crate) mod rig;
+pub(crate) mod schedule;
 pub mod state;
+pub mod tags;
 pub mod topic;
+pub mod transaction;
 pub mod untyped;
 pub mod wait;

@@ -3,6 +3,7 @@
 mod batch;
 pub(crate) mod each;
 mod entered;
+mod excerpt;
 mod given;
 mod kind;
 mod place;
@@ -38,6 +39,7 @@ pub use crate::{
         answers::AnswerType,
         child::{Child, caught, child_site},
         hash::Hashed,
+        http::{Http, IsResult, Json, Schema, Schemas},
         lock::{Described, Locked, LockedNode, LockedVar, STORED, StoredTypes, Type, Upgrade},
         machine::{
             Code, Codec, Links, Machine, Outcome, SHAPES, SHOWN, Start, Step, Travel, Types, Var, Workflow,
@@ -46,8 +48,11 @@ pub use crate::{
             var::{Carried, Witness, shown},
         },
         plain::AllOk,
+        schedule::{Overlap, Schedule, Tick},
         state::{Init, InitError, make, type_made},
         topic::{advance, any_topic, distinct, request},
+        transaction::with_transaction,
+        untyped::AnyInput,
         wait::{Lend, lend, read, waited},
     },
 };
@@ -57,6 +62,7 @@ pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_rang
 #[cfg(feature = "testing")]
 pub use entered::enter;
 pub use entered::in_tests;
+pub use excerpt::{AnyExcerpt, Excerpt};
 pub use given::{AnyArgs, AnyBoth, AnyFuture, AnyGiven, Args, Both, Encoded, Given, NoFuture, Nothing};
 pub use kind::{
     AnyKind, ErrorsKeepTheirTypes, Fine, Kind, NotShared, Number, Ordered, Owned, Whole, Wrong,
@@ -177,7 +183,13 @@ where
     let future = function(args);
     Ok(Box::pin(async move {
         let value = future.await;
-        Outcome { is_err: is_err(&value), is_final: false, times: 1, value: Box::new(value) }
+        Outcome {
+            is_err: is_err(&value),
+            is_final: false,
+            times: 1,
+            transaction: None,
+            value: Box::new(value),
+        }
     }))
 }
 
@@ -196,7 +208,7 @@ where
     Ok(Box::pin(async move {
         let value = future.await;
         let is_final = value.as_ref().is_err_and(unless);
-        Outcome { is_err: value.is_err(), is_final, times: 1, value: Box::new(value) }
+        Outcome { is_err: value.is_err(), is_final, times: 1, transaction: None, value: Box::new(value) }
     }))
 }
 

@@ -69,6 +69,16 @@ impl AnyWorkflow {
         with_descendants(vec![self])
     }
 
+    /// Whether it has `schedule(…)`.
+    pub fn has_schedule(&self) -> bool {
+        self.code.links.schedule.is_some()
+    }
+
+    /// Set if it has `http`.
+    pub fn http(&self) -> Option<&'static super::http::Http> {
+        self.code.links.http.as_ref()
+    }
+
     /// The names of the topics that it opens.
     pub fn topics(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.code.links.topics.iter().map(|topic| topic.name)

@@ -1,5 +1,7 @@
 //! The visitor that reports on a run: it reads every instance from the rows alone.
 
+mod details;
+
 use std::sync::{
     Mutex, PoisonError,
     atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
@@ -8,6 +10,7 @@ use std::sync::{
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+pub use self::details::{FailedAttempt, Kept, OpenSignals, StepValues, ValuesOf};
 use crate::{
     codec,
     commit::{
@@ -19,12 +22,18 @@ use crate::{
     dispatch::children,
     error::{Fault, StoreError},
     flow::at_most::{self, Started},
-    recovery::traversal::{Limits, Traversal},
+    recovery::{
+        traversal::{Limits, Traversal},
+        walk::RepairVisitor,
+    },
     runtime::{Runtime, actor::Actor},
-    store::instance::{Full, Instance},
+    store::{
+        instance::{Full, Instance},
+        runs::Run,
+    },
     time::Timestamp,
     wire::{
-        envelope::{Arrived, Call, CloudSet, Ended, EventId, Failure, Stamp, path},
+        envelope::{Arrived, Call, CloudSet, Continuation, Ended, EventId, Failure, Stamp, path},
         record::RunRecord,
         stamp::Inside,
     },
@@ -61,6 +70,33 @@ pub struct InstanceReport {
     /// The key of the run that it starts, if it is `child::<W>(…)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub child: Option<String>,
+    /// The variable that the workflow awaits here, for a signal or a message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    /// Where it ran, if the settings have put its cloud elsewhere: `PostgreSQL`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
+    /// When its attempt after a long pause is due. Only [`inspect`](crate::Client::inspect) sets this and the fields below.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Timestamp>,
+    /// The signals that it waits for.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub signals: Option<OpenSignals>,
+    /// Its values, if they were asked for.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub values: Option<Box<StepValues>>,
+}
+
+impl InstanceReport {
+    /// Its name for people.
+    pub fn name(&self) -> &str {
+        self.label.as_ref().unwrap_or(&self.node)
+    }
+
+    /// Its name with its path, such as `charge[3]`.
+    pub fn title(&self) -> String {
+        if self.path.is_empty() { self.name().to_owned() } else { format!("{}{:?}", self.name(), self.path) }
+    }
 }
 
 /// The state of an instance.
@@ -136,7 +172,7 @@ pub(crate) struct FoundInstances {
     pub(crate) unseen: Vec<UnseenCloud>,
 }
 
-/// Reports up to `most` instances of a run, in the order of the workflow. This reads no stored values.
+/// Reports up to `most` instances of a run, in the order of the workflow. Only `details` reads stored values.
 /// `returned` says whether the run has returned.
 pub(crate) fn instances<'a>(
     runtime: &'a Runtime,
@@ -144,12 +180,38 @@ pub(crate) fn instances<'a>(
     record: &'a RunRecord,
     returned: bool,
     most: usize,
+    details: Option<&'a ValuesOf>,
 ) -> BoxFuture<'a, Result<FoundInstances, Fault>> {
     Box::pin(async move {
-        let (decider, is_cut, done) = (Decider::of(runtime), AtomicBool::new(false), AtomicUsize::new(0));
-        let report = Report { runtime, decider, actor, is_cut, done, most, unseen: Mutex::default() };
+        let report = Report::new(runtime, actor, most, details);
+        let root = report.root(record).await?;
+        from(report, root, 0, returned).await
+    })
+}
+
+/// Reports the instances of an open run from its newest commit outside of branches.
+pub(crate) async fn newest_instances(runtime: &Runtime, run: &Run) -> Result<Vec<InstanceReport>, Fault> {
+    let (newest, at_ms) = RepairVisitor::newest(runtime, run).await?;
+    Ok(from(Report::new(runtime, &run.actor, MOST_READ, Some(&ValuesOf::Nothing)), newest, at_ms, false)
+        .await?
+        .instances)
+}
+
+fn from(
+    report: Report<'_>,
+    continuation: Continuation,
+    at_ms: u64,
+    returned: bool,
+) -> BoxFuture<'_, Result<FoundInstances, Fault>> {
+    Box::pin(async move {
+        let Report { runtime, actor, most, .. } = report;
+        let at = At {
+            frames: Vec::new(),
+            objects: CloudSet::NONE,
+            since: actor.term.started_at.saturating_add(at_ms),
+        };
         let mark = Mark { order: vec![0], arrived: None, returned, is_late: false, led: None };
-        let mut traversal = Traversal::from(report.root(record, mark).await);
+        let mut traversal = Traversal::from(Ok(Position { at, continuation, mark }));
         let limits = Limits { found: 2 * most, looked_at: MOST_READ, until: None, wide: &runtime.wide };
         let mut found = traversal.go_on(&report, &limits).await;
         let is_cut = !traversal.is_whole() || found.len() > most || report.is_cut.into_inner();
@@ -191,6 +253,9 @@ struct Report<'a> {
     most: usize,
     /// The clouds whose tables did not answer.
     unseen: Mutex<Vec<UnseenCloud>>,
+    details: Option<&'a ValuesOf>,
+    /// How many steps have got details: those that are not done, and those that are.
+    detailed: [AtomicUsize; 2],
 }
 
 /// What the visitor knows about a position.
@@ -219,7 +284,7 @@ impl Visitor for Report<'_> {
 
     async fn call(&self, at: At, call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
         let node = self.runtime.node(call.node)?;
-        let instance = Instance::new(self.actor, at.frames, call.node, call.turns, at.objects);
+        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         let Some(found) = self.settled(&instance, node, &visit.mark).await? else {
             let reported = self.instance_report(node, &instance, at.since, InstanceState::Unseen);
             self.found(visit, visit.mark.order.clone(), reported);
@@ -255,6 +320,7 @@ impl Visitor for Report<'_> {
             if let Some(last) = reported.last_mut() {
                 last.bytes = bytes;
             }
+            self.detail_call(&mut reported, &instance, &call, settled.as_ref()).await?;
             for (at, one) in (0..).zip(reported) {
                 let with = with.clone().filter(|_| at == 0);
                 self.found(visit, [&visit.mark.order[..], &[at]].concat(), InstanceReport { with, ..one });
@@ -265,7 +331,8 @@ impl Visitor for Report<'_> {
                 None if visit.mark.is_late => InstanceState::Late,
                 settled => self.state(node, settled.as_ref()),
             };
-            let reported = self.instance_report(node, &instance, at.since, state);
+            let mut reported = self.instance_report(node, &instance, at.since, state);
+            self.detail_call(std::slice::from_mut(&mut reported), &instance, &call, settled.as_ref()).await?;
             self.found(visit, visit.mark.order.clone(), InstanceReport { with, bytes, ..reported });
         }
         self.go_on(instance, settled, visit);
@@ -302,13 +369,10 @@ impl Visitor for Report<'_> {
         };
         let after_branches = [&visit.mark.order[..], &[u32::MAX]].concat();
         let bytes = arrived.iter().flatten().map(Arrived::bytes).sum();
-        let reported = self.instance_report(node, &instance, at.since, state);
-        let child = children::key_in_report(self.actor, &frame, &reported.path, &arrived);
-        self.found(
-            visit,
-            after_branches,
-            InstanceReport { bytes, child, chunk: frame.fan_in.chunk(), ..reported },
-        );
+        let mut reported = self.instance_report(node, &instance, at.since, state);
+        reported.child = children::key_in_report(self.actor, &frame, &reported.path, &arrived);
+        self.detail_wait(&mut reported, &frame, &arrived).await?;
+        self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.fan_in.chunk(), ..reported });
         visit.mark.led = None;
         // The position that was added last is visited next: the branches come first, in their order.
         self.go_on(instance, settled, visit);
@@ -343,21 +407,35 @@ impl Visitor for Report<'_> {
     }
 }
 
-impl Report<'_> {
-    async fn root(&self, record: &RunRecord, mark: Mark) -> Result<Position<Mark>, Fault> {
-        let continuation = match &record.summary {
-            Some(summary) => {
-                let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
-                self.is_cut.fetch_or(!is_whole, Relaxed);
-                continuation
-            }
-            None => {
-                let first = self.decider.values.fetch(&self.actor.of, &record.first).await?;
-                codec::unpack_row(&first, "a run row")?
-            }
+impl<'a> Report<'a> {
+    fn new(runtime: &'a Runtime, actor: &'a Actor, most: usize, details: Option<&'a ValuesOf>) -> Self {
+        let (is_cut, done, unseen, detailed) = Default::default();
+        Report {
+            runtime,
+            decider: Decider::of(runtime),
+            actor,
+            is_cut,
+            done,
+            most,
+            unseen,
+            details,
+            detailed,
+        }
+    }
+
+    async fn root(&self, record: &RunRecord) -> Result<Continuation, Fault> {
+        let whole = async {
+            codec::unpack_row(&self.decider.values.fetch(&self.actor.of, &record.first).await?, "a run row")
         };
-        let at = At { frames: Vec::new(), objects: CloudSet::NONE, since: self.actor.term.started_at };
-        Ok(Position { at, continuation, mark })
+        let Some(summary) = &record.summary else { return whole.await };
+        if self.reads_values()
+            && let Ok(whole) = whole.await
+        {
+            return Ok(whole);
+        }
+        let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
+        self.is_cut.fetch_or(!is_whole, Relaxed);
+        Ok(continuation)
     }
 
     /// Reads from the table of a cloud. `None` if the table does not answer. Then it is not asked again,
@@ -399,7 +477,7 @@ impl Report<'_> {
             Some(arrived) => Some(Summarised::of(arrived.clone())),
             None => {
                 let cloud = instance.home(self.runtime.definition)?.cloud;
-                match self.seen(cloud, self.decider.summarised(instance)).await? {
+                match self.seen(cloud, self.decider.summarised(instance, self.reads_values())).await? {
                     Some(summarised) => summarised,
                     None => return Ok(None),
                 }
@@ -439,6 +517,12 @@ impl Report<'_> {
         state: InstanceState,
     ) -> InstanceReport {
         let path = path(&instance.frames, &instance.turns);
+        let place = match &state {
+            InstanceState::Committed { on, .. } | InstanceState::Failed { on, .. } => {
+                self.runtime.place_of(on)
+            }
+            _ => None,
+        };
         let node = node.name.to_owned();
         InstanceReport {
             node,
@@ -450,6 +534,11 @@ impl Report<'_> {
             bytes: 0,
             chunk: None,
             child: None,
+            label: self.runtime.label_of(instance.node).map(str::to_owned),
+            place: place.map(str::to_owned),
+            retry_at: None,
+            signals: None,
+            values: None,
         }
     }
 
@@ -474,18 +563,7 @@ impl Report<'_> {
             let path = path(&instance.frames, &inside.turns);
             let part_of = (position > 0).then(|| first.name.to_owned());
             let since = std::mem::replace(&mut since, at);
-            let node = node.name.to_owned();
-            Some(InstanceReport {
-                node,
-                path,
-                since,
-                state,
-                part_of,
-                with: None,
-                bytes: 0,
-                chunk: None,
-                child: None,
-            })
+            Some(InstanceReport { path, part_of, ..self.instance_report(node, instance, since, state) })
         };
         line.iter().enumerate().filter_map(tell).collect()
     }

@@ -144,7 +144,7 @@ pub(crate) fn traced<'a>(
         let actor = Actor::client_or_sweep(run.clone(), record.term);
         let returned = matches!(ended, Some((_, End::Returned | End::Err)));
         let FoundInstances { instances, is_cut, unseen } =
-            report::instances(runtime, &actor, &record, returned, most).await?;
+            report::instances(runtime, &actor, &record, returned, most, None).await?;
         Ok(Traced {
             run: run.clone(),
             of: actor.of,

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use crate::{
     definition::CloudIndex,
     id::{Incarnation, RunId},
+    lang::tags::NewTags,
     wire::envelope::{CloudSet, Envelope, EventId, Term},
 };
 
@@ -38,6 +39,7 @@ pub(crate) struct Actor {
     pub(crate) ends: Option<Instant>,
     /// The clouds where the actor has stored objects.
     stored: Arc<AtomicU64>,
+    pub(crate) tags: NewTags,
 }
 
 impl Actor {
@@ -94,6 +96,7 @@ impl Actor {
             began: Instant::now(),
             ends: None,
             stored: Arc::default(),
+            tags: NewTags::default(),
         }
     }
 

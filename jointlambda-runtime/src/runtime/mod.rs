@@ -4,6 +4,7 @@ pub(crate) mod actor;
 pub(crate) mod batch_loads;
 pub(crate) mod circuit_breaker;
 pub(crate) mod clocks;
+mod details;
 mod family;
 mod options;
 pub mod pace;
@@ -86,6 +87,8 @@ pub struct Parts {
     pub(crate) streaks: Arc<[Arc<Streak>]>,
     /// Whether this is the runtime of a child, on the backends of its parent. Those cannot invoke its functions.
     pub(crate) is_guest: bool,
+    /// Whether it only creates runs, and leaves their first calls to a sweep.
+    pub(crate) is_passive: bool,
     guests: Arc<family::Guests>,
     versions: Arc<versions::Versions>,
     /// How many entries some logs had when this process last read them.
@@ -139,6 +142,7 @@ impl Runtime {
             streaks: definition.functions.iter().map(|_| Arc::default()).collect(),
             races: Arc::new(Races::of(definition)),
             is_guest: false,
+            is_passive: false,
             guests: Arc::default(),
             log_lengths: Arc::default(),
             versions: Arc::default(),
@@ -150,6 +154,10 @@ impl Runtime {
     #[must_use]
     pub fn ended_before(self, time: Timestamp) -> Self {
         Runtime(Arc::new(Parts { ended_before: time, guests: Arc::default(), ..Parts::clone(&self) }))
+    }
+
+    pub(crate) fn passive(&self) -> Self {
+        Runtime(Arc::new(Parts { is_passive: true, ..Parts::clone(self) }))
     }
 
     /// The same runtime on the same clouds under other names, and so of another deployment.

@@ -2,7 +2,7 @@
 //! for the disk. Stores that cannot do this have the events sent after the commit instead.
 
 use crate::{
-    backend::Invocation,
+    backend::{Invocation, SWEEPER},
     definition::CloudIndex,
     runtime::{Runtime, actor::Actor, process::Process},
     send::sender::Sender,
@@ -24,6 +24,12 @@ pub(crate) fn events_with_row(
     continuation: &Continuation,
 ) -> Vec<Invocation> {
     events(runtime, home, process, around, continuation).unwrap_or_default()
+}
+
+/// The event that makes a sweeper dispatch the first continuation of a run.
+pub(crate) fn beginning(runtime: &Runtime, actor: &Actor) -> Invocation {
+    let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
+    Invocation { function: SWEEPER, envelope: runtime.options.keys.seal(SWEEPER, envelope.encode()) }
 }
 
 fn events(

@@ -1,6 +1,7 @@
 //! The place of an instance in a run, and the one row that holds its outcome. Both are derived from the
 //! instance's name alone.
 
+use bytes::Bytes;
 use jointlambda_providers::bounds::SLOTS;
 
 use crate::{
@@ -28,6 +29,8 @@ pub(crate) struct Instance {
     pub(crate) ran: Ran,
     /// The calls that this copy has run for the instance, if there were several: see `handler/pure.rs`.
     pub(crate) line: Vec<Inside>,
+    /// The beginning of what the last of them returned.
+    pub(crate) excerpt: Bytes,
 }
 
 /// What a user function did before its outcome.
@@ -61,7 +64,7 @@ impl Instance {
         objects: CloudSet,
     ) -> Self {
         let (actor, ran, line) = (actor.clone(), Ran::default(), Vec::new());
-        Instance { actor, frames, node, turns, objects, ran, line }
+        Instance { actor, frames, node, turns, objects, ran, line, excerpt: Bytes::new() }
     }
 
     /// The instance that an envelope asks for.

@@ -2,11 +2,15 @@
 
 #![expect(clippy::disallowed_methods, reason = "this is the one place for requests to stores")]
 
+pub(crate) mod attempts;
+pub(crate) mod cell;
 pub(crate) mod instance;
 #[doc(hidden)]
 pub mod layout;
+mod log;
 pub(crate) mod payload;
 pub(crate) mod rows;
 pub(crate) mod runs;
+pub(crate) mod tags;
 pub(crate) mod timers;
 pub(crate) mod topics;

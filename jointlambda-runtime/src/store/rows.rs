@@ -3,14 +3,14 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use jointlambda_providers::bounds::SLOTS;
 
 use crate::{
-    backend::{Arrival, Arrived, Created, Invocation, NewRow, Page, Row, Sent, StoreError, Table},
+    backend::{Arrival, Arrived, Catalog, Created, Invocation, NewRow, Page, Row, Sent, StoreError, Table},
     backoff,
     definition::CloudIndex,
     error::Fault,
     id::{DeploymentId, RowKey, RunId},
+    lang::transaction::Open,
     runtime::{Runtime, clocks::replaced_before},
     time::Timestamp,
     wire::envelope::Term,
@@ -80,6 +80,25 @@ impl<'r> Rows<'r> {
         self.insert(key, NewRow { body, expires_at: self.expires_at(term), ..NewRow::default() }, events)
     }
 
+    /// Like [`create`](Self::create), in the transaction of a function, which is committed only if the row is new.
+    pub(crate) fn commit_in(
+        self,
+        open: &'r dyn Open,
+        key: &'r RowKey,
+        term: &Term,
+        body: Bytes,
+    ) -> BoxFuture<'r, Result<Option<Row>, Fault>> {
+        let row = NewRow { body, expires_at: self.expires_at(term), ..NewRow::default() };
+        Box::pin(async move {
+            match self.table.create_in(open, key, row, &[]).await {
+                Ok(None) => Ok(open.commit().await.map(|()| None).map_err(StoreError::from)?),
+                Ok(body) => Ok(Some(Row { body, ..Row::default() })),
+                Err(StoreError::Denied(why)) => Err(Fault::Bound(why)),
+                Err(error) => Err(error.into()),
+            }
+        })
+    }
+
     pub(super) fn insert(
         self,
         key: &'r RowKey,
@@ -130,11 +149,9 @@ impl<'r> Rows<'r> {
         Ok(self.get(key).await?.unwrap_or_default().slots.get(&slot) == Some(&ours))
     }
 
-    /// Adds one to the counter that a row is. Returns the new count.
-    pub(crate) async fn increment(self, key: &RowKey, term: &Term) -> Result<u32, Fault> {
-        // A random slot: no other caller takes it, and a repeated request fills it only once.
-        let arrival = self.arrival(term, fastrand::u32(SLOTS..), Arrival::NEVER_FULL);
-        Ok(self.arrive(key, &arrival).await?.filled)
+    /// The table's indexes over all runs, if it has any.
+    pub(crate) fn catalog(self) -> Option<&'r dyn Catalog> {
+        self.table.catalog()
     }
 
     /// Reads a page of the keys of all run rows.

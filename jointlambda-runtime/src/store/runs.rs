@@ -8,7 +8,7 @@ use super::{
     timers::{Timer, Timers},
 };
 use crate::{
-    backend::{Arrival, ArrivalMode, Arrived, Invocation, NewRow, NewRun, Row, Sent, Subscription},
+    backend::{Arrival, ArrivalMode, Arrived, Invocation, NewRow, NewRun, Row, Sent, Sql, Subscription},
     codec,
     error::Fault,
     id::{RowKey, RunId},
@@ -25,6 +25,9 @@ pub(crate) enum OnEnd {
     /// A sweep still has to export the run, or to delete its objects.
     KeepTimer,
 }
+
+/// The room that the excerpt of an input leaves for a short result.
+const END_BYTES: usize = 128;
 
 /// How often a run can be redriven.
 pub const MAX_REDRIVES: usize = 100;
@@ -137,20 +140,32 @@ impl Rows<'_> {
     pub(crate) async fn create_run(
         self,
         run: &RunId,
-        record: &RunRecord,
+        (record, input): (&RunRecord, &Bytes),
         events: &[Invocation],
+        transaction: Option<&dyn Sql>,
     ) -> Result<(Option<Row>, Sent), Fault> {
         let (term, started_at) = (&record.term, record.term.started_at);
         // A redriven child is parked until its parent waits for it, which `at_most` may delay.
         let is_parked = self.runtime.is_guest && term.origin.is_some();
         let first_check = if is_parked { term.deadline } else { self.runtime.next_check(term, started_at) };
         let row = NewRow {
-            body: codec::pack_row(record),
+            body: self.runtime.with_excerpt(
+                self.runtime.definition.home,
+                codec::pack_row(record),
+                input,
+                END_BYTES,
+            ),
             check: Some(Timers::of(self.runtime).entry(Timer::RunCheck { started_at }, first_check)),
             expires_at: self.expires_at(term),
             run: Some(NewRun { inc: started_at, expired_before: self.replaced_before() }),
         };
-        self.insert(&RowKey::run(run), row, events).await
+        let key = RowKey::run(run);
+        let Some(transaction) = transaction else { return self.insert(&key, row, events).await };
+        let Some(body) = self.table.create_in(transaction, &key, row, events).await? else {
+            return Ok((None, Sent::Yes));
+        };
+        let inc = Some(codec::unpack_row::<RunRecord>(&body, "a run row")?.term.started_at);
+        Ok((Some(Row { body: Some(body), inc, ..Row::default() }), Sent::No))
     }
 
     /// Fills a slot of the actor's run row that does not end the run. Returns whether the run exists.

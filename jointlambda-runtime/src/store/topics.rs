@@ -2,7 +2,7 @@
 //!
 //! They are named after the run's first incarnation, so a redrive changes nothing here.
 
-use std::{marker::PhantomData, sync::PoisonError};
+use std::marker::PhantomData;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -14,11 +14,6 @@ use crate::{
     id::{Digest, RowKey},
     runtime::{Runtime, actor::Actor},
 };
-
-/// How many rows one request reads in the search for the end of a log.
-const PROBES: u32 = 8;
-/// How many lengths of logs a process remembers.
-const MOST_REMEMBERED: usize = 4_096;
 
 /// An entry in the log of messages.
 #[derive(Serialize, Deserialize)]
@@ -82,7 +77,7 @@ impl<'r> TopicRows<'r> {
     }
 }
 
-/// Numbered rows without a gap: a row is created only if the one before it exists.
+/// A [log](super::log) of a topic.
 pub(crate) struct Log<'r, T> {
     topic: TopicRows<'r>,
     letter: char,
@@ -94,35 +89,9 @@ impl<T: DeserializeOwned> Log<'_, T> {
         RowKey::topic(&self.topic.actor.origin(), self.topic.name, format_args!("{}{position}", self.letter))
     }
 
-    /// The length of the log, and its last entry. This is one request if the process has seen the log lately, and
-    /// otherwise a number that grows with the logarithm of the length.
+    /// The length of the log, and its last entry.
     pub(crate) async fn end(&self) -> Result<(u32, Option<T>), Fault> {
-        let (runtime, name) = (self.topic.runtime, self.at(0));
-        let lengths = || runtime.log_lengths.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut length = lengths().get(&name).map_or(0, |known| known.saturating_sub(1));
-        let (mut free, mut last) = (None, None);
-        let mut positions: Vec<_> = (length..).take(3).collect();
-        while !positions.is_empty() {
-            let keys: Vec<_> = positions.iter().map(|&position| self.at(position)).collect();
-            for (position, row) in positions.into_iter().zip(runtime.home_rows().get_many(&keys).await?) {
-                if row.as_ref().is_none_or(|row| row.body.is_none()) {
-                    free = Some(position);
-                    break;
-                }
-                (length, last) = (position + 1, row);
-            }
-            positions = match free {
-                Some(free) => {
-                    (length..free).step_by((free - length).div_ceil(PROBES).max(1) as usize).collect()
-                }
-                None => (0..PROBES).filter_map(|power| length.checked_add(4_u32.pow(power) - 1)).collect(),
-            };
-        }
-        let mut lengths = lengths();
-        if lengths.len() >= MOST_REMEMBERED {
-            lengths.clear();
-        }
-        lengths.insert(name, length);
+        let (length, last) = super::log::end(self.topic.runtime, |position| self.at(position)).await?;
         Ok((length, content(last)?))
     }
 }

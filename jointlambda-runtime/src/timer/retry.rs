@@ -136,10 +136,20 @@ pub(crate) fn earlier_attempts<'a>(
         let keys: Vec<_> = (1..=made).rev().take(ERRS_READ).map(|attempt| key.err_of(attempt)).collect();
         let kept = rows.get_many(&keys).await?.into_iter().find_map(|row| row?.body);
         let kept = kept.map(|body| (codec.decode)(&codec::unpack_row::<Bytes>(&body, "an attempt")?));
-        let last_err =
-            kept.transpose()?.map(|value| Outcome { value, is_err: true, is_final: false, times: made });
+        let last_err = kept.transpose()?.map(|value| Outcome {
+            value,
+            is_err: true,
+            is_final: false,
+            times: made,
+            transaction: None,
+        });
         Ok(Attempts { made, last_err })
     })
+}
+
+/// When the next attempt of a call is due, or the last one was sent, if it had a long pause.
+pub(crate) async fn attempt_at(runtime: &Runtime, call: &Instance) -> Result<Option<u64>, Fault> {
+    Ok(runtime.home_rows().get(&call.row().later()).await?.and_then(|row| row.looked_at.or(row.check_at)))
 }
 
 /// Records that a call is to be sent again after a wait. Returns whether its run will still be open then.

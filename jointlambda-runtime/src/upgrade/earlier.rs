@@ -174,6 +174,8 @@ fn code(current: &Code, version: &Version) -> Code {
         .iter()
         .map(|(name, _)| AnyTopic { name: name.clone().leak(), message: AnswerType::of::<()> });
     let links = Links {
+        schedule: None,
+        http: None,
         is_child: current.links.is_child,
         children: children.collect::<Vec<_>>().leak(),
         topics: topics.collect::<Vec<_>>().leak(),
@@ -184,6 +186,8 @@ fn code(current: &Code, version: &Version) -> Code {
         reads: &[],
         vars: &[],
         retried: &[],
+        excerpts: &[],
+        error_text: current.error_text,
         links,
         locked: None,
     }

@@ -125,9 +125,11 @@ mod restore {
             let new = NewRun {
                 key,
                 input: Digest::of(&[]),
+                encoded: None,
                 kept_until: rows.expires_at(&term),
                 parent: None,
                 links: 0,
+                transaction: None,
             };
             start::create(runtime, &actor, new, left).await.map(|_| run).map_err(|fault| chain(&fault))
         }

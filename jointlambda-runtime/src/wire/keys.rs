@@ -17,9 +17,10 @@ use crate::wire::stamp::EventId;
 pub(crate) const TAG: usize = 16;
 /// The length of a secret, in hexadecimal digits.
 const SECRET_DIGITS: usize = 64;
-/// The labels from which the keys of envelopes and tickets are derived.
+/// The labels from which the keys of envelopes, tickets and tokens are derived.
 const OF_ENVELOPES: &[u8] = b"jointlambda envelope";
 const OF_TICKETS: &[u8] = b"jointlambda ticket";
+const OF_TOKENS: &[u8] = b"jointlambda token";
 
 /// Signs tickets if there is no secret. This key is public, so it proves nothing. But it reveals a ticket
 /// that was truncated or changed.
@@ -44,6 +45,7 @@ pub struct Keys(Arc<[Derived]>);
 struct Derived {
     envelopes: Hmac<Sha256>,
     tickets: Hmac<Sha256>,
+    tokens: Hmac<Sha256>,
 }
 
 /// The text is not a list of secrets.
@@ -87,21 +89,24 @@ impl Keys {
 
     /// Signs the content of a ticket, and appends the signature.
     pub(crate) fn seal_ticket(&self, claims: &[u8]) -> Vec<u8> {
-        let key = self.0.first().map_or(&*WITHOUT_SECRET, |key| &key.tickets);
-        let proof = key.clone().chain_update(claims).finalize().into_bytes();
-        [claims, &proof[..TAG]].concat()
+        sealed(self.0.first().map_or(&*WITHOUT_SECRET, |key| &key.tickets), claims)
     }
 
     /// The content of a ticket, without its signature. `None` if the signature is not valid.
     pub(crate) fn open_ticket<'t>(&self, ticket: &'t [u8]) -> Option<&'t [u8]> {
-        let (claims, proof) = ticket.split_at_checked(ticket.len().checked_sub(TAG)?)?;
-        let is_by =
-            |key: &Hmac<Sha256>| key.clone().chain_update(claims).verify_truncated_left(proof).is_ok();
-        let is_ours = match &*self.0 {
-            [] => is_by(&WITHOUT_SECRET),
-            keys => keys.iter().any(|key| is_by(&key.tickets)),
-        };
-        is_ours.then_some(claims)
+        match &*self.0 {
+            [] => opened(&WITHOUT_SECRET, ticket),
+            keys => keys.iter().find_map(|key| opened(&key.tickets, ticket)),
+        }
+    }
+
+    /// Like a ticket, but there is no token without a secret.
+    pub(super) fn seal_token(&self, scope: &[u8]) -> Option<Vec<u8>> {
+        Some(sealed(&self.0.first()?.tokens, scope))
+    }
+
+    pub(super) fn open_token<'t>(&self, token: &'t [u8]) -> Option<&'t [u8]> {
+        self.0.iter().find_map(|key| opened(&key.tokens, token))
     }
 
     /// Signs an envelope, and appends the signature.
@@ -127,6 +132,15 @@ impl Keys {
 /// able to read than an event. So a stolen member must not be valid as an event of the function.
 pub(crate) fn as_member(function: &str) -> String {
     format!("{function}, in a batch")
+}
+
+fn sealed(key: &Hmac<Sha256>, claims: &[u8]) -> Vec<u8> {
+    [claims, &key.clone().chain_update(claims).finalize().into_bytes()[..TAG]].concat()
+}
+
+fn opened<'s>(key: &Hmac<Sha256>, sealed: &'s [u8]) -> Option<&'s [u8]> {
+    let (claims, proof) = sealed.split_at_checked(sealed.len().checked_sub(TAG)?)?;
+    key.clone().chain_update(claims).verify_truncated_left(proof).is_ok().then_some(claims)
 }
 
 /// Signs everything except the event id. So the same envelope can be sent as another event, but not to
@@ -157,7 +171,11 @@ impl FromStr for Keys {
                 let key = secret.clone().chain_update(of).finalize().into_bytes();
                 Hmac::new_from_slice(&key).expect("of any length")
             };
-            Ok(Derived { envelopes: derived(OF_ENVELOPES), tickets: derived(OF_TICKETS) })
+            Ok(Derived {
+                envelopes: derived(OF_ENVELOPES),
+                tickets: derived(OF_TICKETS),
+                tokens: derived(OF_TOKENS),
+            })
         };
         Ok(Keys(secrets.map(key).collect::<Result<_, _>>()?))
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod continuation;
 pub mod envelope;
+pub(crate) mod excerpt;
 pub(crate) mod fan_in;
 pub mod keys;
 pub(crate) mod outcome;
@@ -10,6 +11,7 @@ pub(crate) mod row;
 pub(crate) mod stamp;
 pub(crate) mod summary;
 pub(crate) mod ticket;
+pub mod token;
 pub mod trace_id;
 pub mod unnumbered;
 pub(crate) mod value;

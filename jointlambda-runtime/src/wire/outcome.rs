@@ -54,6 +54,11 @@ impl Failure {
         failure
     }
 
+    /// The message of the panic, if the node itself did not fail, but the workflow's code after it.
+    pub fn panic_after(&self) -> Option<&str> {
+        self.cause.strip_prefix("the code after ")?.strip_prefix(&self.at)?.strip_prefix(" panicked: ")
+    }
+
     /// Cuts the cause to `longest` bytes.
     pub(crate) fn cut(&mut self, longest: usize) {
         if self.cause.len() > longest {
@@ -65,6 +70,10 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(message) = self.panic_after() {
+            let path = if self.path.is_empty() { String::new() } else { format!("{:?}", self.path) };
+            return write!(f, "the workflow's code after {}{path} panicked: {message}", self.at);
+        }
         write!(f, "{}", self.at)?;
         if !self.path.is_empty() {
             write!(f, "{:?}", self.path)?;

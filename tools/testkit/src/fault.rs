@@ -194,6 +194,11 @@ impl Faults {
         self.watch.rows_of_sleeps()
     }
 
+    /// How many rows only record why deliveries failed.
+    pub fn rows_of_faults(&self) -> u64 {
+        self.watch.rows_of_faults()
+    }
+
     /// Wraps backends, so that their operations are numbered and may fail.
     pub fn wrap(self: &Arc<Self>, backends: Vec<Backend>) -> Vec<Backend> {
         backends

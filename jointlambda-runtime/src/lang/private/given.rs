@@ -209,6 +209,11 @@ impl<A> AnyArgs<A> for Encoded<'_, A> {}
 
 /// The method for a future that a workflow cannot wait for. Such a program does not compile.
 pub trait AnyFuture<W: IntoFuture> {
+    /// That of a `sleep`.
+    fn form(&self) -> crate::lang::lock::Form {
+        Sleep::form()
+    }
+
     /// An error.
     ///
     /// # Errors

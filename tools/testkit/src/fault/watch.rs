@@ -42,6 +42,8 @@ struct Seen {
     /// Incarnations of cancelled runs, and the expiry of their run rows.
     cancelled: BTreeMap<String, Timestamp>,
     violations: Vec<String>,
+    /// The rows that record why deliveries failed.
+    of_faults: std::collections::BTreeSet<RowKey>,
     /// How many calls ran in the process of the call before them.
     fused: usize,
     /// The join rows of the races that are due, and of other waits that ended without all their answers, each with
@@ -178,6 +180,9 @@ impl Watch {
     /// A slot was filled for the first time. After a run was cancelled, nothing more may be decided in it. An
     /// answer from outside may still arrive, but nothing in the run waits for it.
     pub(super) fn filled(&self, key: &RowKey, arrival: &Arrival, now: Timestamp) {
+        if key.as_str().ends_with("/f") {
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).of_faults.insert(key.clone());
+        }
         if !testing::is_arrival(&arrival.value) {
             return;
         }
@@ -233,6 +238,10 @@ impl Watch {
     pub(super) fn rows_of_sleeps(&self) -> u64 {
         let seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         seen.rows.values().filter(|(body, _)| testing::is_sleep(body)).count() as u64
+    }
+
+    pub(super) fn rows_of_faults(&self) -> u64 {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).of_faults.len() as u64
     }
 
     pub(super) fn violations(&self) -> Vec<String> {

@@ -1,0 +1,78 @@
+//! Indexes over all runs of a table, for people's requests. The protocol does not depend on them.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use serde::Serialize;
+
+use crate::{
+    error::StoreError,
+    id::{DeploymentId, Digest, RunId},
+    time::Timestamp,
+};
+
+/// What a store can find out about runs without reading them all.
+#[async_trait]
+pub trait Catalog: Send + Sync {
+    /// The deployments that have runs, of any workflow. `None` while the indexes are missing.
+    async fn versions(&self) -> Result<Option<Vec<DeploymentId>>, StoreError>;
+
+    /// The newest `limit` runs with their start times, and any others that started with the last of them. Some may not
+    /// match.
+    async fn search(&self, search: &Search, limit: usize) -> Result<Vec<(Timestamp, RunId)>, StoreError>;
+
+    /// Counts the runs of some deployments in steps of `step_ms` from `since`: the step, its runs, and those of them that
+    /// failed or returned an `Err`. A step may be missing, or come in parts.
+    async fn count(
+        &self,
+        of: &[DeploymentId],
+        since: Timestamp,
+        step_ms: u64,
+    ) -> Result<Vec<[u64; 3]>, StoreError>;
+
+    /// How many open runs a deployment has, and how many worker processes.
+    async fn load(&self, of: DeploymentId) -> Result<(u64, u64), StoreError>;
+
+    /// The queue of each of these functions, in this deployment.
+    async fn queues(&self, functions: &[&'static str]) -> Result<Vec<Queue>, StoreError>;
+
+    /// Makes [`Search::tags`] find a run. It may be repeated.
+    async fn tag(
+        &self,
+        run: &RunId,
+        started_at: Timestamp,
+        tags: &[Digest],
+        expires_at: Timestamp,
+    ) -> Result<(), StoreError>;
+}
+
+/// What the runs of a search have.
+#[derive(Clone, Debug)]
+pub struct Search {
+    /// One of these deployments.
+    pub deployments: Vec<DeploymentId>,
+    /// One of these letters: `o` if the run is open, and otherwise the stored name of its [end](crate::envelope::Ended).
+    pub ends: String,
+    /// A start in this time.
+    pub started: Range<Timestamp>,
+    /// A key that begins with this.
+    pub prefix: String,
+    /// All these tags.
+    pub tags: Vec<Digest>,
+}
+
+impl Search {
+    /// The [`ends`](Self::ends) of all runs.
+    pub const ANY_END: &str = "orefx";
+}
+
+/// The calls of a function that wait for a worker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Queue {
+    /// The function.
+    pub function: &'static str,
+    /// How many there are.
+    pub depth: u64,
+    /// How long the oldest has waited.
+    pub oldest_ms: u64,
+}

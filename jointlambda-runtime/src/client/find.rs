@@ -1,0 +1,189 @@
+//! Finds runs by a filter: in the catalog of the table if it has one, and otherwise by reading the runs.
+
+use futures_util::{
+    StreamExt as _,
+    future::{BoxFuture, try_join_all},
+    stream,
+};
+
+use super::{
+    Client, Condition, Core, Filter, MAX_LISTED, RunError, RunList, RunSummary, Which, list::Version,
+    redrive::redriven_as,
+};
+use crate::{
+    backend::{Catalog, Search},
+    error::Fault,
+    id::{RowKey, RunId},
+    store::runs::Run,
+    time::Timestamp,
+};
+
+/// A page ends after it has passed over this many runs, even if it is not full.
+const MAX_SKIPPED: usize = 2_000;
+/// How many candidates are examined in one step, and how many of them at once.
+const STEP: usize = 128;
+const AT_ONCE: usize = 32;
+
+/// A table's catalog, with the versions of this workflow in it.
+pub(super) type Indexed<'c> = (&'c dyn Catalog, Vec<Version>);
+
+impl<W> Client<W> {
+    /// A page of up to `most` runs that match, the newest first, with their tags and activities. If
+    /// [`RunList::next`] is set, more may follow, even after an empty page.
+    ///
+    /// PostgreSQL has indexes for times, statuses, tags and prefixes. Elsewhere this reads as [`list`](Self::list) does.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn find(&self, filter: &Filter, most: usize) -> Result<RunList, RunError> {
+        self.core.located().await?.find(filter.clone(), most.clamp(1, MAX_LISTED)).await
+    }
+
+    /// Whether runs that have ended are found without reading the whole table.
+    #[doc(hidden)]
+    pub async fn has_catalog(&self) -> bool {
+        let Some(catalog) = self.core.rows().catalog() else { return false };
+        matches!(catalog.versions().await, Ok(Some(_)))
+    }
+}
+
+impl Core {
+    pub(super) fn find(&self, mut filter: Filter, most: usize) -> BoxFuture<'_, Result<RunList, RunError>> {
+        Box::pin(async move {
+            let (indexed, mut found, mut read) = (self.indexed().await?, RunList::default(), 0);
+            loop {
+                let candidates = match &indexed {
+                    Some(indexed) => self.search(indexed, &filter, &mut read).await?,
+                    None => self.scan(&filter).await?,
+                };
+                found.unreadable += candidates.unreadable;
+                found.next = candidates.next;
+                for step in candidates.runs.chunks(STEP.min(most.max(AT_ONCE) + 1)) {
+                    for run in self.examine(step.to_vec(), &filter).await? {
+                        if filter.matches(&run) {
+                            found.runs.push(run);
+                        } else if run.activity.is_none() {
+                            found.unreadable += 1;
+                        }
+                    }
+                    if found.runs.len() > most {
+                        found.runs.truncate(most);
+                        return Ok(RunList {
+                            next: found.runs.last().map(RunSummary::position),
+                            truncated: true,
+                            ..found
+                        });
+                    }
+                }
+                if found.next.is_none() || indexed.is_none() || read >= found.runs.len() + MAX_SKIPPED {
+                    return Ok(RunList { truncated: found.next.is_some(), ..found });
+                }
+                filter.after = found.next.take();
+            }
+        })
+    }
+
+    pub(super) async fn indexed(&self) -> Result<Option<Indexed<'_>>, Fault> {
+        let Some(catalog) = self.rows().catalog() else { return Ok(None) };
+        let Some(mut others) = catalog.versions().await? else { return Ok(None) };
+        others.retain(|id| *id != self.runtime.deployment);
+        let if_own = |id| async move {
+            let any = Search { deployments: vec![id], ..self.search_of(&[], &Filter::default()) };
+            let keys: Vec<_> =
+                catalog.search(&any, 2).await?.iter().take(2).map(|(_, run)| RowKey::run(run)).collect();
+            if self.has_own(&keys).await? { self.version(id).await.map(Some) } else { Ok(None) }
+        };
+        let (own, others) = (
+            self.version(self.runtime.deployment).await?,
+            try_join_all(others.into_iter().map(if_own)).await?,
+        );
+        Ok(Some((catalog, [own].into_iter().chain(others.into_iter().flatten()).collect())))
+    }
+
+    /// The runs that may match, from the table or the run index.
+    pub(super) async fn scan(&self, filter: &Filter) -> Result<RunList, RunError> {
+        let which = if filter.is_of_open_runs() { Which::Open } else { Which::All };
+        let list = self.list_matching(which, MAX_LISTED, &|run| filter.may_match(run)).await?;
+        Ok(RunList { next: list.runs.last().filter(|_| list.truncated).map(RunSummary::position), ..list })
+    }
+
+    /// The next runs that may match, from the catalog. Counts the rows that it reads.
+    async fn search(
+        &self,
+        (catalog, versions): &Indexed<'_>,
+        filter: &Filter,
+        read: &mut usize,
+    ) -> Result<RunList, Fault> {
+        let entries = catalog.search(&self.search_of(versions, filter), STEP).await?;
+        *read += entries.len();
+        // Every key sorts after the empty one.
+        let next = entries.get(STEP - 1).map(|(started_at, _)| (started_at.saturating_sub(1), String::new()));
+        let mut list = RunList { next, ..RunList::default() };
+        for summary in try_join_all(entries.iter().map(|(_, run)| self.unless_continued(run, versions)))
+            .await?
+            .into_iter()
+            .flatten()
+        {
+            match summary {
+                Ok(summary) => list.runs.extend(Some(summary).filter(|run| filter.may_match(run))),
+                Err(_) => list.unreadable += 1,
+            }
+        }
+        list.runs.sort_by(|a, b| (b.started_at, &a.key).cmp(&(a.started_at, &b.key)));
+        Ok(list)
+    }
+
+    /// The summary of a run, unless it is gone, or another run continues it and is listed in its place.
+    async fn unless_continued(
+        &self,
+        run: &RunId,
+        versions: &[Version],
+    ) -> Result<Option<Result<RunSummary, Fault>>, Fault> {
+        let Some(row) = self.rows().run(run).await? else { return Ok(None) };
+        if let Ok(Some(next)) = redriven_as(&row)
+            && self.rows().run(&next).await?.is_some()
+        {
+            return Ok(None);
+        }
+        match Run::of(run.clone(), row) {
+            // A redriven run outlives the row of its key.
+            Ok(run) if !self.is_own(&run).await? => Ok(None),
+            run => Ok(Some(run.and_then(|run| self.summary_of(run.record, &run.row, versions)))),
+        }
+    }
+
+    fn search_of(&self, versions: &[Version], filter: &Filter) -> Search {
+        let after = filter.after.as_ref().map(|(started_at, _)| started_at.saturating_add(1));
+        Search {
+            deployments: versions
+                .iter()
+                .skip(filter.is_of_another_version.into())
+                .map(|version| version.id)
+                .collect(),
+            ends: Search::ANY_END.chars().filter(|&end| filter.may_end_as(end)).collect(),
+            started: filter.since.unwrap_or(0)
+                ..filter.until.into_iter().chain(after).min().unwrap_or(Timestamp::MAX),
+            prefix: filter.prefix.clone(),
+            tags: filter.tags.iter().map(|tag| self.rows().tag_digest(tag)).collect(),
+        }
+    }
+
+    /// Reads what other rows say about some runs, and keeps those with the tags of a filter.
+    pub(super) async fn examine(
+        &self,
+        mut runs: Vec<RunSummary>,
+        filter: &Filter,
+    ) -> Result<Vec<RunSummary>, Fault> {
+        let tags = self.rows().tags(&runs.iter().filter_map(|run| run.origin).collect::<Vec<_>>()).await?;
+        runs.iter_mut().zip(tags).for_each(|(run, tags)| run.tags = tags);
+        runs.retain(|run| filter.has_tags(run));
+        let with_activity = |mut run: RunSummary| async move {
+            if Condition::of(&run.status).is_open() {
+                // A cloud that is down must not hide the run.
+                run.activity = self.activity(&run.run, run.has_no_worker).await.ok().flatten();
+            }
+            run
+        };
+        Ok(stream::iter(runs).map(with_activity).buffered(AT_ONCE).collect().await)
+    }
+}

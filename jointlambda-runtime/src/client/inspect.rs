@@ -1,0 +1,209 @@
+//! What an operator needs to know about one run: what it is doing, its tags, and its values.
+
+use std::fmt;
+
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Client, Core, MAX_REDRIVES, MAX_REPORTED, RunError, RunReport, children::MOST_REPORTED, ended,
+    report::Versions,
+};
+use crate::{
+    definition::{CloudDef, Definition, WaitKind},
+    error::Fault,
+    id::RunId,
+    recovery::report::{self, InstanceReport, InstanceState, Kept, ValuesOf},
+    store::runs::Run,
+    upgrade::earlier::Earlier,
+    wire::envelope::Ended,
+};
+
+/// How many children of a run are asked what they are doing.
+const MAX_CHILDREN: usize = 4;
+
+/// What an open run is doing. If its branches differ, the last of these counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Activity {
+    /// It waits for a time: a `sleep`, or a long pause before a retry.
+    Sleeping,
+    /// A call is queued or running.
+    Working,
+    /// It waits for a signal or a message.
+    Waiting,
+    /// It should have made progress by now, or no worker runs its version.
+    Stalled,
+}
+
+impl fmt::Display for Activity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Activity::Sleeping => "sleeping",
+            Activity::Working => "working",
+            Activity::Waiting => "waiting for a signal",
+            Activity::Stalled => "stalled",
+        })
+    }
+}
+
+impl<W> Client<W> {
+    /// Like [`report_any_version`](Self::report_any_version), with the run's activity, its tags, the tickets of its open
+    /// waits, and the values that are asked for.
+    ///
+    /// # Errors
+    /// There is no such run, or the store fails.
+    pub async fn inspect(&self, run: &RunId, values: ValuesOf) -> Result<RunReport, RunError> {
+        self.core.located().await?.inspect(run, &values).await
+    }
+
+    /// The key of the run that a person means by `name`, which is a key or a run id.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn key_of(&self, name: &str) -> Result<String, RunError> {
+        Ok(self.core.key_of(name).await?)
+    }
+
+    /// The definition for drawing runs: clouds that this deployment keeps in a database are named after that.
+    #[doc(hidden)]
+    pub fn drawn(&self) -> &'static Definition {
+        let (runtime, own) = (&self.core.runtime, self.core.runtime.definition);
+        if own.clouds.iter().all(|cloud| runtime.place_of(cloud.name).is_none()) {
+            return own;
+        }
+        let clouds = own.clouds.iter().map(|cloud| match runtime.place_of(cloud.name) {
+            Some(name) => CloudDef { name, cloud: jointlambda_providers::Cloud::server("") },
+            None => CloudDef { ..*cloud },
+        });
+        Box::leak(Box::new(Definition { clouds: Vec::leak(clouds.collect()), ..*own }))
+    }
+}
+
+impl Core {
+    fn inspect<'a>(
+        &'a self,
+        run: &'a RunId,
+        values: &'a ValuesOf,
+    ) -> BoxFuture<'a, Result<RunReport, RunError>> {
+        Box::pin(async move {
+            self.check_moved::<RunError>(run).await?;
+            let mut report = self.report_alone(run, Versions::All, MAX_REPORTED, Some(values)).await?;
+            self.report_children(&mut report, &mut { MOST_REPORTED }).await?;
+            let latest = self
+                .rows()
+                .follow(run, MAX_REDRIVES)
+                .await?
+                .ok_or_else(|| RunError::NoSuchRun(run.clone()))?;
+            report.tags = self.rows().tags(&[latest.actor.origin()]).await?.remove(0);
+            if report.ended_at.is_some() {
+                report.instances.iter_mut().for_each(|step| (step.signals, step.retry_at) = (None, None));
+            } else if report.unseen.is_empty() {
+                report.has_no_worker =
+                    self.rows().has_workers(latest.record.deployment).await? == Some(false);
+                report.activity = self.activity_at(&latest, &report.instances, report.has_no_worker).await?;
+            }
+            if *values != ValuesOf::Nothing {
+                report.input = Some(Kept::in_row(self.rows().run(run).await?.and_then(|row| row.body)));
+                if let Some(Ended::Returned(value) | Ended::Err(value)) =
+                    ended(&latest.row)?.map(|end| end.ended)
+                {
+                    report.result = Some(Kept::fetch(&self.runtime, &latest.actor.of, &value).await?);
+                }
+            }
+            Ok(report)
+        })
+    }
+
+    fn key_of<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<String, Fault>> {
+        Box::pin(async move {
+            if let Some(id) = RunId::parse(name)
+                && self.rows().run(&self.run_id(name)).await?.is_none()
+                && let Some(run) = self.rows().follow(&id, 0).await?
+                && self.is_own(&run).await?
+            {
+                return Ok(run.record.key);
+            }
+            Ok(name.to_owned())
+        })
+    }
+
+    /// What a run is doing, from its newest steps alone.
+    pub(super) fn activity<'a>(
+        &'a self,
+        run: &'a RunId,
+        has_no_worker: bool,
+    ) -> BoxFuture<'a, Result<Option<Activity>, Fault>> {
+        Box::pin(async move {
+            let Some(run) = self.rows().follow(run, MAX_REDRIVES).await?.filter(Run::is_open) else {
+                return Ok(None);
+            };
+            let is_readable = run.record.deployment == self.runtime.deployment;
+            // The lock file describes the steps of earlier definitions.
+            if !is_readable
+                && !has_no_worker
+                && let Ok(Earlier { runtime, .. }) = Earlier::of(&self.runtime, &run.record)
+            {
+                let steps = report::newest_instances(&runtime, &run).await?;
+                return Core { runtime, ..self.clone() }.activity_at(&run, &steps, false).await;
+            }
+            let steps =
+                if is_readable { report::newest_instances(&self.runtime, &run).await? } else { Vec::new() };
+            self.activity_at(&run, &steps, has_no_worker).await
+        })
+    }
+
+    /// `None` if the run is not open, or another version has its steps and is running them.
+    async fn activity_at(
+        &self,
+        run: &Run,
+        steps: &[InstanceReport],
+        has_no_worker: bool,
+    ) -> Result<Option<Activity>, Fault> {
+        if !run.is_open() || run.record.deployment != self.runtime.deployment {
+            return Ok((run.is_open() && has_no_worker).then_some(Activity::Stalled));
+        }
+        let (definition, now) = (self.runtime.definition, self.rows().now());
+        // A wide fan-out may queue for long. It is not stalled while its branches end.
+        let progress = steps.iter().map(|step| match step.state {
+            InstanceState::Committed { at, .. } => at,
+            _ => step.since,
+        });
+        let progress = progress.max().unwrap_or(run.record.term.started_at);
+        let due = |at: u64, takes_ms: u64| match now.checked_sub(at) {
+            None => Activity::Sleeping,
+            Some(late) if has_no_worker || late > takes_ms + 2 * self.runtime.pause(0) => Activity::Stalled,
+            Some(_) => Activity::Working,
+        };
+        let (mut all, mut children) = (None, 0);
+        for step in steps {
+            let Some(node) = definition.nodes.iter().position(|node| node.name == step.node) else {
+                continue;
+            };
+            let takes_ms =
+                definition.function_of(&definition.nodes[node]).map_or(0, |function| function.delivery_ms());
+            all = all.max(match (&step.state, definition.wait_of(node.into())) {
+                (InstanceState::Running, _) => {
+                    Some(due(progress.min(now).max(step.retry_at.unwrap_or(0)), takes_ms))
+                }
+                (InstanceState::Waiting { until, .. }, Some(WaitKind::Answers | WaitKind::Message)) => {
+                    Some(until.filter(|until| *until <= now).map_or(Activity::Waiting, |until| due(until, 0)))
+                }
+                (InstanceState::Waiting { until, .. }, Some(WaitKind::Time | WaitKind::PreciseTime)) => {
+                    until.map(|until| due(until, 0))
+                }
+                (InstanceState::Waiting { .. }, Some(WaitKind::Child)) if children < MAX_CHILDREN => {
+                    children += 1;
+                    let child = Core { runtime: self.runtime.guest(node.into())?, ..self.clone() };
+                    child
+                        .activity(&child.run_id(step.child.as_deref().unwrap_or_default()), has_no_worker)
+                        .await?
+                        .or(Some(Activity::Working))
+                }
+                _ => None,
+            });
+        }
+        Ok(all.or(Some(due(progress.min(now), 0))))
+    }
+}

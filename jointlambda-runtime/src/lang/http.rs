@@ -1,0 +1,73 @@
+//! The input and the result of a `#[workflow(http)]` as JSON. Other workflows do not compile this.
+
+pub use serde_json::Value as Json;
+
+use super::{
+    machine::Travel,
+    private::Probe,
+    untyped::{AnyInput, AnyOutput},
+};
+use crate::codec;
+
+/// The schemas of an OpenAPI document that others refer to, by name.
+pub type Schemas = serde_json::Map<String, Json>;
+
+/// Gives the JSON schema of a type.
+pub type Schema = fn(&mut Schemas) -> Json;
+
+/// Where JSON does not fit its type.
+pub type Misfit = serde_path_to_error::Error<serde_json::Error>;
+
+/// The types of a workflow.
+pub struct Http {
+    /// Its parameters.
+    pub params: &'static [Schema],
+    /// Its topics.
+    pub topics: &'static [Schema],
+    /// Reads the first value of a text. Several parameters are an array.
+    pub input: fn(&str) -> Result<AnyInput, Misfit>,
+    output: fn(&AnyOutput) -> Option<String>,
+    is_result: bool,
+}
+
+impl Http {
+    /// For a workflow with this input and output.
+    pub const fn of<I: Travel, O: Travel>(
+        is_result: bool,
+        params: &'static [Schema],
+        topics: &'static [Schema],
+    ) -> Self {
+        Http {
+            params,
+            topics,
+            input: |json| {
+                serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_str(json))
+                    .map(AnyInput::of::<I>)
+            },
+            output: |output| serde_json::to_string(&output.decode::<O>().ok()?).ok(),
+            is_result,
+        }
+    }
+
+    /// What a run has returned, without an `Ok` or an `Err` around it.
+    pub fn output(&self, output: &AnyOutput) -> Option<String> {
+        // Another version may have another type, and serde_json refuses some keys of maps.
+        let json = (self.output)(output).or_else(|| codec::json::to_json(&output.0, usize::MAX).ok())?;
+        let inside =
+            [r#"{"Ok":"#, r#"{"Err":"#].iter().find_map(|start| json.strip_prefix(start)?.strip_suffix('}'));
+        Some(inside.filter(|_| self.is_result).unwrap_or(&json).to_owned())
+    }
+}
+
+impl<T, E> Probe<Result<T, E>> {
+    /// Whether this is a `Result`.
+    pub const IS_RESULT: bool = true;
+}
+
+/// The same for other types.
+pub trait IsResult {
+    /// Always false.
+    const IS_RESULT: bool = false;
+}
+
+impl<T> IsResult for Probe<T> {}

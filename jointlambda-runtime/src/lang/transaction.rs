@@ -1,0 +1,70 @@
+//! How a `#[function(transaction)]` leaves its open transaction to the runtime, which commits the outcome in it.
+
+use std::cell::{Cell, RefCell};
+
+use futures_util::future::BoxFuture;
+
+use super::{
+    current,
+    function::{Outcome, Started},
+};
+use crate::{
+    backend::{Sql, TransactionError},
+    error::Fault,
+};
+
+/// An open transaction. Dropping it rolls it back.
+pub trait Open: Sql + Send {
+    /// Commits it.
+    fn commit(&self) -> BoxFuture<'_, Result<(), TransactionError>>;
+}
+
+/// What a function has left: its transaction, or the reason why its outcome does not count.
+pub type Left = Result<Box<dyn Open>, Fault>;
+
+#[derive(Default)]
+struct Slot {
+    is_taken: Cell<bool>,
+    left: RefCell<Option<Left>>,
+}
+
+tokio::task_local! {
+    static SLOT: Slot;
+}
+
+/// The right to leave a transaction to the runtime.
+pub struct Handover(());
+
+impl Handover {
+    /// `None` in a direct call.
+    ///
+    /// # Panics
+    /// The function lacks `transaction`, or has begun one before. Its SQL could then take effect twice.
+    pub fn take() -> Option<Self> {
+        match (SLOT.try_with(|slot| slot.is_taken.replace(true)), current::CurrentCall::of_this_task()) {
+            (Ok(false), _) => Some(Handover(())),
+            (Ok(true), _) => {
+                panic!("a function has one `transaction`: pass its connection on, or write two functions")
+            }
+            (Err(_), Some(_)) => {
+                panic!("a function that calls `transaction` needs `#[function(transaction)]`")
+            }
+            (Err(_), None) => None,
+        }
+    }
+
+    /// Leaves it.
+    pub fn leave(self, left: Left) {
+        SLOT.with(|slot| slot.left.replace(Some(left)));
+    }
+}
+
+/// Adds to the outcome of a function what it leaves.
+pub fn with_transaction(started: Started<Outcome>) -> Started<Outcome> {
+    let function = started?;
+    Ok(Box::pin(SLOT.scope(Slot::default(), async {
+        let outcome = function.await;
+        let transaction = SLOT.with(|slot| slot.left.take()).filter(|left| left.is_err() || !outcome.is_err);
+        Outcome { transaction: transaction.map(Box::new), ..outcome }
+    })))
+}

@@ -1,0 +1,263 @@
+//! What a report adds for an operator: the values of steps, and what open steps wait for.
+
+use bytes::Bytes;
+use serde::{Serialize, Serializer, ser::Error as _};
+use serde_json::value::RawValue;
+
+use super::{InstanceReport, InstanceState, Report};
+use crate::{
+    codec::json::to_json,
+    commit::Settled,
+    error::{Fault, StoreError},
+    id::Incarnation,
+    runtime::Runtime,
+    store::{attempts::Why, instance::Instance, payload::Values},
+    time::Timestamp,
+    timer::retry,
+    wire::{
+        envelope::{Arrived, Call, Ended, Frame, Value},
+        excerpt,
+        ticket::{Claims, Ticket},
+    },
+};
+
+/// Longer JSON is shown in part.
+const MAX_JSON: usize = 16 * 1024;
+/// A larger object is not fetched for that part.
+const MAX_FETCHED: u64 = 32 << 20;
+/// For how many steps of each kind, done or not, a report reads further rows.
+const MAX_DETAILED: usize = 200;
+
+/// Which values [`Client::inspect`](crate::Client::inspect) reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ValuesOf {
+    /// None.
+    Nothing,
+    /// The input and the result.
+    Run,
+    /// Those, and the values of up to 200 steps that are done and 200 that are not.
+    Steps,
+    /// Those of the run, and of the step with this node and path.
+    Step(String, Vec<u32>),
+}
+
+/// A value of a run, as far as its rows have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kept {
+    /// Its JSON.
+    Value(#[serde(serialize_with = "raw")] String),
+    /// The beginning of its JSON.
+    Partial(String),
+    /// Why it is not there.
+    Missing(&'static str),
+}
+
+/// The values of a step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StepValues {
+    /// The arguments of a call, as an array.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arguments: Option<Kept>,
+    /// What the function returned, or the first signal or message that a wait got.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub result: Option<Kept>,
+    /// What the branch or the run returned after its last call. Such a call stores no result of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub passed_on: Option<Kept>,
+    /// The attempts that failed, in order. An `Err` that was committed is the result instead.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attempts: Vec<FailedAttempt>,
+}
+
+/// An attempt that failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FailedAttempt {
+    /// When, in milliseconds since the epoch.
+    pub at: Option<Timestamp>,
+    /// Its `Err`, or the text of a panic or a timeout.
+    pub error: Kept,
+}
+
+/// The signals that a wait still takes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct OpenSignals {
+    /// The Rust type of their values.
+    #[serde(rename = "type")]
+    pub type_name: &'static str,
+    /// A ticket for each.
+    pub tickets: Vec<Ticket>,
+}
+
+impl Kept {
+    const DELETED: Kept =
+        Kept::Missing("large values are deleted when a run returns, is cancelled or is redriven");
+    const IN_LINE: Kept = Kept::Missing("values between `pure` calls are not stored");
+
+    /// The excerpt in the body of a row.
+    pub(crate) fn in_row(body: Option<Bytes>) -> Self {
+        Kept::of(&excerpt::of(&body.unwrap_or_default()))
+    }
+
+    pub(crate) async fn fetch(runtime: &Runtime, of: &Incarnation, value: &Value) -> Result<Self, Fault> {
+        match value.len() {
+            // The placeholder of a summary.
+            0 => Ok(Kept::DELETED),
+            MAX_FETCHED.. => Ok(Kept::Missing("it is too large to show")),
+            _ => match Values::of(runtime).fetch(of, value).await {
+                Err(Fault::Store(StoreError::Corrupt(_))) => Ok(Kept::DELETED),
+                fetched => Ok(Kept::of(&fetched?)),
+            },
+        }
+    }
+
+    fn of(encoded: &[u8]) -> Self {
+        match encoded {
+            [] => Kept::Missing("its row had no room for it, or an earlier release wrote that row"),
+            _ => to_json(encoded, MAX_JSON).map_or_else(Kept::Partial, Kept::Value),
+        }
+    }
+}
+
+impl Report<'_> {
+    /// Adds the details of a call. `steps` is the call, or the calls of its line.
+    pub(super) async fn detail_call(
+        &self,
+        steps: &mut [InstanceReport],
+        instance: &Instance,
+        call: &Call,
+        settled: Option<&Settled>,
+    ) -> Result<(), Fault> {
+        let (Some(_), Some(last)) = (self.details, steps.len().checked_sub(1)) else { return Ok(()) };
+        let (runtime, of) = (self.runtime, &self.actor.of);
+        let (_, function) = runtime.callee(call.node)?;
+        let rows = runtime.rows(function.on)?;
+        for (at, step) in steps.iter_mut().enumerate() {
+            let wants_values = self.wants_values(step);
+            if step.state == InstanceState::Running
+                && function.is_tried_again()
+                && (wants_values || self.has_room(step))
+            {
+                step.retry_at = retry::attempt_at(runtime, instance).await?;
+            }
+            if !wants_values {
+                continue;
+            }
+            let mut values = StepValues { arguments: Some(Kept::IN_LINE), ..StepValues::default() };
+            if at == 0 {
+                values.arguments = Some(Kept::fetch(runtime, of, &call.args).await?);
+                values.attempts = rows.attempts(instance).await?.into_iter().map(FailedAttempt::of).collect();
+            }
+            match settled {
+                _ if at < last => values.result = Some(Kept::IN_LINE),
+                _ if !matches!(step.state, InstanceState::Committed { .. }) => {}
+                Some(Settled::Ended(Arrived {
+                    ended: Ended::Returned(value) | Ended::Err(value), ..
+                })) => {
+                    values.passed_on = Some(Kept::fetch(runtime, of, value).await?);
+                }
+                _ => {
+                    values.result =
+                        Some(Kept::in_row(rows.get(&instance.row()).await?.and_then(|row| row.body)))
+                }
+            }
+            step.values = Some(Box::new(values));
+        }
+        Ok(())
+    }
+
+    /// Adds the details of a wait.
+    pub(super) async fn detail_wait(
+        &self,
+        step: &mut InstanceReport,
+        frame: &Frame,
+        arrived: &[Option<Arrived>],
+    ) -> Result<(), Fault> {
+        let (runtime, actor) = (self.runtime, self.actor);
+        let (Some(_), Some(wait)) = (self.details, frame.fan_in.wait()) else { return Ok(()) };
+        if let (InstanceState::Waiting { .. }, Some(id)) = (&step.state, wait.ticket)
+            && let Some(answer) = runtime.answer_at(frame.join)
+        {
+            let (deployment, started_at, shape) = (runtime.deployment, actor.term.started_at, answer.id());
+            let claims = |slot| Claims {
+                deployment,
+                run: actor.run.clone(),
+                started_at,
+                id,
+                slot,
+                of: frame.of,
+                shape,
+            };
+            let open = (0..).zip(arrived).filter(|(_, arrived)| arrived.is_none());
+            let tickets = open.map(|(slot, _)| Ticket::new(&claims(slot), &runtime.options.keys)).collect();
+            step.signals = Some(OpenSignals { type_name: answer.name, tickets });
+        }
+        if let Some(Arrived { ended: Ended::Returned(value), .. }) = arrived.iter().flatten().next()
+            && step.child.is_none()
+            && self.wants_values(step)
+        {
+            step.values = Some(Box::new(StepValues {
+                result: Some(Kept::fetch(runtime, &actor.of, value).await?),
+                ..StepValues::default()
+            }));
+        }
+        Ok(())
+    }
+
+    /// Whether continuations are read with their values, and not as summaries.
+    pub(super) fn reads_values(&self) -> bool {
+        matches!(self.details, Some(ValuesOf::Steps | ValuesOf::Step(..)))
+    }
+
+    fn wants_values(&self, step: &InstanceReport) -> bool {
+        match self.details {
+            Some(ValuesOf::Steps) => self.has_room(step),
+            Some(ValuesOf::Step(node, path)) => {
+                [&*step.node, step.name()].contains(&&**node) && *path == step.path
+            }
+            _ => false,
+        }
+    }
+
+    fn has_room(&self, step: &InstanceReport) -> bool {
+        self.detailed[usize::from(step.state.is_done())].fetch_add(1, std::sync::atomic::Ordering::Relaxed)
+            < MAX_DETAILED
+    }
+}
+
+impl StepValues {
+    /// Each value with a label for people, in the order in which they came about.
+    pub fn labelled(&self) -> impl Iterator<Item = (String, &Kept)> {
+        let attempts = (1..)
+            .zip(&self.attempts)
+            .map(|(number, attempt)| (format!("attempt {number}"), Some(&attempt.error)));
+        let [arguments, result, passed_on] =
+            [("arguments", &self.arguments), ("result", &self.result), ("passed on", &self.passed_on)]
+                .map(|(label, kept)| (label.to_owned(), kept.as_ref()));
+        [arguments]
+            .into_iter()
+            .chain(attempts)
+            .chain([result, passed_on])
+            .filter_map(|(label, kept)| Some((label, kept?)))
+    }
+}
+
+impl FailedAttempt {
+    fn of(kept: Option<(Timestamp, Why)>) -> Self {
+        let (at, why) = kept.unzip();
+        let error = match why {
+            Some(Why::Fault(text)) => Kept::Value(serde_json::Value::from(text).to_string()),
+            Some(Why::Err(encoded)) => Kept::of(&encoded),
+            None => Kept::of(&[]),
+        };
+        FailedAttempt { at, error }
+    }
+}
+
+fn raw<S: Serializer>(json: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serde_json::from_str::<&RawValue>(json).map_err(S::Error::custom)?.serialize(serializer)
+}
