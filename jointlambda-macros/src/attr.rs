@@ -3,9 +3,12 @@
 //! Each key is read by itself, so one mistake does not hide another. This module does not judge the values:
 //! `validate` checks what a provider offers.
 
+mod schedule;
+
 use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
 use quote::ToTokens;
 
+pub(crate) use self::schedule::{Schedule, Times};
 use crate::{
     diagnostics::Diagnostics,
     suggest,
@@ -30,6 +33,8 @@ pub(crate) struct FunctionArgs {
     pub(crate) pure: Option<Ident>,
     /// The word `isolate`, when it is given.
     pub(crate) isolate: Option<Ident>,
+    /// The word `transaction`, when it is given.
+    pub(crate) transaction: Option<Ident>,
     pub(crate) batch: Option<BatchArgs>,
 }
 
@@ -69,6 +74,8 @@ pub(crate) struct WorkflowArgs {
     pub(crate) is_child: bool,
     pub(crate) show: Vec<Ident>,
     pub(crate) lock: Option<WithSpan<String>>,
+    pub(crate) schedule: Option<Schedule>,
+    pub(crate) has_http: bool,
 }
 
 /// A cloud that a key may name.
@@ -126,6 +133,7 @@ const FUNCTION: &[Key] = &[
     key("pure", "pure"),
     key("isolate", "isolate"),
     key("batch", BATCH_EXAMPLE),
+    key("transaction", "transaction"),
 ];
 
 const RETRY: &[Key] = &[
@@ -151,6 +159,8 @@ const WORKFLOW: &[Key] = &[
     key("child", "child"),
     key("show", "show(stage, total)"),
     key("lock", "lock = \"orders.lock\""),
+    key("schedule", schedule::EXAMPLE),
+    key("http", "http"),
 ];
 
 const UPGRADE: &[Key] = &[
@@ -178,6 +188,7 @@ pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> Func
             "retry" => function.retry = retry(&entry, diagnostics),
             "dedupe" => function.dedupe_before = entry.value("`before`", value::before, diagnostics),
             "at_most_once" => function.at_most_once = entry.flag(diagnostics),
+            "transaction" => function.transaction = entry.flag(diagnostics),
             "pure" => function.pure = entry.flag(diagnostics),
             "isolate" => function.isolate = entry.flag(diagnostics),
             _ => function.batch = Some(batch(&entry, diagnostics)),
@@ -202,6 +213,8 @@ pub(crate) fn workflow(args: TokenStream, diagnostics: &mut Diagnostics) -> Work
             "lock" => {
                 workflow.lock = entry.value("a path from the root of the package", value::text, diagnostics)
             }
+            "schedule" => workflow.schedule = schedule::read(&entry, diagnostics),
+            "http" => workflow.has_http = entry.flag(diagnostics).is_some(),
             "show" => workflow.show = entry.variables(diagnostics),
             _ => workflow.public_callbacks = entry.value("`public`", value::public, diagnostics),
         }

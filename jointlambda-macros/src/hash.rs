@@ -8,6 +8,7 @@
 //! - `failover`: rows live in the table of `on`, wherever a copy runs;
 //! - `dedupe`: it changes the order of a read and a call, and no name depends on it;
 //! - `isolate`: a call has the same row in any process;
+//! - `schedule` and `http`: they only start runs;
 //! - where the code stands in its file.
 //!
 //! Some of these keys decide which calls of `pure` functions run as one instance. The hash covers that
@@ -112,6 +113,9 @@ fn sources(text: &mut String, model: &Model, bodies: Bodies) {
     for function in &model.functions {
         let placement = &function.placement;
         _ = writeln!(text, "function {} on {}", normal::signature(&function.sig), placement.on);
+        if placement.transaction {
+            text.push_str("transaction\n");
+        }
         // Rows of a batch are named by the time in units of `wait`, and have `size` slots.
         if let Some(Batch { size, wait_ms }) = placement.batch {
             _ = writeln!(text, "batch {size} {wait_ms}");

@@ -113,6 +113,7 @@ pub(crate) struct Placement {
     /// `dedupe = before`.
     pub(crate) dedupe_before: bool,
     pub(crate) at_most_once: bool,
+    pub(crate) transaction: bool,
     /// It does no harm to run the function twice, or in vain.
     pub(crate) pure: bool,
     /// Its calls never run together with other calls.
@@ -174,6 +175,10 @@ pub(crate) struct Workflow {
     pub(crate) show: Vec<Ident>,
     /// `lock = "…"`.
     pub(crate) lock: Option<LitStr>,
+    /// `schedule(…)`.
+    pub(crate) schedule: Option<crate::attr::Schedule>,
+    /// `http`.
+    pub(crate) has_http: bool,
 }
 
 impl Workflow {

@@ -146,6 +146,8 @@ fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Work
         deadline_ms: value(args.deadline_ms),
         is_child: args.is_child,
         show: args.show.clone(),
+        schedule: args.schedule.clone(),
+        has_http: args.has_http,
         lock: args.lock.as_ref().map(|path| syn::LitStr::new(&path.value, path.span)),
     })
 }
@@ -187,6 +189,7 @@ fn placement(args: &FunctionArgs, clouds: &[Cloud]) -> Option<Placement> {
         dedupe_before: args.dedupe_before.is_some(),
         at_most_once: args.at_most_once.is_some(),
         pure: args.pure.is_some(),
+        transaction: args.transaction.is_some(),
         isolate: args.isolate.is_some(),
         batch: match &args.batch {
             Some(batch) => Some(Batch { size: value(batch.size)?, wait_ms: value(batch.wait_ms)? }),

@@ -19,7 +19,9 @@ use crate::{
 mod batch;
 mod calls;
 mod placement;
+mod schedule;
 mod signature;
+mod transaction;
 
 /// The longest `version`, in bytes.
 const LONGEST_VERSION: usize = 64;
@@ -41,7 +43,9 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
         home(source, diagnostics);
         placement::validate(source, diagnostics);
         batch::validate(source, diagnostics);
+        transaction::validate(source, diagnostics);
     }
+    schedule::validate(source, diagnostics);
     bounds(source, diagnostics);
     version(source, diagnostics);
     let of_keys = diagnostics.len() - of_keys;

@@ -136,7 +136,7 @@ impl<'a> Glue<'a> {
             }
         });
         let (items, names) = (&self.lowered.items, names::expand_checks(self.lowered));
-        let (waits, answers) = (self.waits(), self.answers());
+        let (waits, answers, forms) = (self.waits(), self.answers(), self.forms());
         let states = self.lowered.order.iter().map(|&state| self.state(state));
         let numbers = self.witnesses_of_numbers();
         let (workflow, is_err, shapes) = (&self.model.workflow.type_ident, is_err(), ident("__shapes"));
@@ -175,7 +175,7 @@ impl<'a> Glue<'a> {
                         #(#marks.mark_texts(); #marks.mark();)*
                         #(#kinds)*
                         #downcasts
-                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, advanced: &[#(#advanced),*] };
+                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, waits: #forms, advanced: &[#(#advanced),*] };
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
                     #shown

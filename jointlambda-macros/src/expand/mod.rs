@@ -6,6 +6,7 @@
 
 mod editor;
 mod glue;
+mod links;
 mod names;
 mod rewrite;
 mod tables;
@@ -43,12 +44,14 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         let at = tables::index(at);
         quote_spanned!(output.span()=> (#at, __private::outcomes::<#output, _>()))
     });
+    let outputs = model.functions.iter().map(|function| &function.output);
+    let returned = &model.workflow.output;
     let bodies = model.subroutines.iter().map(|subroutine| &subroutine.sig).chain([&model.workflow.sig]);
     let compile = bodies.map(|sig| {
         let (name, inferred) = (&sig.ident, sig.inputs.iter().map(|_| quote!(_)));
         quote!(__private::compiles(#name as fn(#(#inferred),*) -> _))
     });
-    let (links, locked) = (expand_links(model, lowered), glue.locked());
+    let (links, locked) = (links::expand(model, lowered), glue.locked());
     let (implementation, editor) = (expand_impl(model), editor::expand(model));
     quote! {
         #workflow_type
@@ -57,7 +60,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         const _: () = {
             use ::jointlambda::private as __private;
             #[allow(unused_imports)]
-            use __private::{AnyArgs as _, AnyGiven as _, NeverErr as _};
+            use __private::{AnyArgs as _, AnyExcerpt as _, AnyGiven as _, Excerpt as _, NeverErr as _};
             #editor
             #checks
             #(#starts)*
@@ -70,6 +73,8 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 reads: #reads,
                 vars: &[#(#vars),*],
                 retried: &[#(#retried),*],
+                excerpts: &[#(|__outcome| __private::Probe::<#outputs>::new().excerpt(__outcome)),*],
+                error_text: |__err| __private::Probe::<#returned>::new().error_text(__err),
                 links: #links,
                 locked: #locked,
             };
@@ -80,35 +85,6 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
             #implementation
         };
     }
-}
-
-/// The children and topics of a workflow.
-fn expand_links(model: &Model, lowered: &Lowered) -> TokenStream {
-    let is_child = model.workflow.is_child;
-    if !is_child && lowered.children.is_empty() && lowered.topics.is_empty() {
-        return quote!(__private::Links::NONE);
-    }
-    let children = lowered.children.iter().map(|(node, workflow)| {
-        let node = tables::index(*node);
-        quote_spanned!(workflow.span()=> __private::child_site::<<#workflow as __private::Sound<__COMPILES>>::Itself>(#node))
-    });
-    let topics =
-        lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
-    let all = &lowered.topics;
-    let distinct = all.get(1).map(|second| {
-        let why = "two topics of the workflow have one name: rename one";
-        quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why);)
-    });
-    let imports = imports(lowered);
-    quote!({
-        #imports
-        #distinct
-        __private::Links {
-            is_child: #is_child,
-            children: &[#(#children),*],
-            topics: &[#(#topics),*],
-        }
-    })
 }
 
 /// The imports of the workflow function that may name a child: all but those from its own enums and modules.
@@ -198,18 +174,18 @@ fn expand_function(function: &Function) -> TokenStream {
     let args: Vec<_> = (0..types.len()).map(|i| format_ident!("__a{i}")).collect();
     let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(__args).decoded()?);
     let call = called(ident, &function.params, &args);
-    let start = match &function.placement.retry.unless {
-        Some(unless) => quote_spanned! {ident.span()=>
-            |__args| {
-                __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #unless)
-            }
-        },
-        None => quote_spanned! {ident.span()=>
-            |__args| {
-                __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #is_err)
-            }
-        },
+    let mut started = match &function.placement.retry.unless {
+        Some(unless) => {
+            quote_spanned!(ident.span()=> __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #unless))
+        }
+        None => {
+            quote_spanned!(ident.span()=> __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #is_err))
+        }
     };
+    if function.placement.transaction {
+        started = quote!(__private::with_transaction(#started));
+    }
+    let start = quote_spanned!(ident.span()=> |__args| { #started });
     match function.placement.pure {
         true => {
             quote_spanned!(ident.span()=> __private::Start::Pure(#start, __private::encoded::<#output, _>))

@@ -23,8 +23,12 @@ pub(super) fn analyse(model: &Model, lowered: &mut Lowered) {
             && (lowered.shown.is_empty() || lowered.states[resume].region != RegionId::WORKFLOW);
         let node = &mut lowered.nodes[id];
         node.next = next.into_iter().collect();
-        // With a lock file the rows alone describe a run, so each wait and each fan-in commits.
-        let commits = model.workflow.lock.is_some() && matches!(node.kind, NodeKind::Join { .. });
+        let commits = match node.kind {
+            // With a lock file the rows alone describe a run, so each wait and each fan-in commits.
+            NodeKind::Join { .. } => model.workflow.lock.is_some(),
+            // A transaction must not lock a row that other calls write.
+            NodeKind::Call { function, .. } => model.functions[function].placement.transaction,
+        };
         node.tail = tail && !commits;
         node.pure = pure && !commits;
     }

@@ -392,6 +392,7 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     rules::check_borrows(&lowered, diagnostics);
     rules::check_changes(&lowered, diagnostics);
     rules::check_chunks(model, &lowered, diagnostics);
+    rules::check_transactions(model, &lowered, diagnostics);
     if diagnostics.is_empty() {
         live::check(&lowered, diagnostics);
     }

@@ -30,12 +30,14 @@ mod lowered;
 mod macros;
 mod patterns;
 mod select;
+mod transactions;
 mod waits;
 
 pub(super) use chunks::check_chunks;
 pub(super) use lists::check_changes;
 pub(super) use lowered::{check_borrows, check_cursors_and_shown};
 pub(super) use macros::parse as parse_macros;
+pub(super) use transactions::check_transactions;
 
 /// Checks a body whose macros are parsed: that of the workflow function, or of a subroutine. Returns its longest
 /// literal wait, in milliseconds.

@@ -6,7 +6,7 @@ use proc_macro2::TokenStream;
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{Ident, Pat, Type, spanned::Spanned as _};
 
-use super::{Glue, returns, waits::waited};
+use super::{Glue, returns};
 use crate::{
     expand::tables::index,
     hash,
@@ -75,16 +75,12 @@ impl Glue<'_> {
             quote!(__private::Type::#of(&#witness))
         });
         let branches = self.lowered.regions.ids().skip(1).map(returns);
-        let waits = self.lowered.seqs.iter().flat_map(|seq| &seq.ops).filter_map(|op| {
-            let Op::Wait { node, .. } = op else { return None };
-            let (number, witness) = (index(*node), waited(*node));
-            Some(quote!((#number, #witness.form())))
-        });
+        let waits = self.forms();
         Some(quote! {
             __private::STORED => ::core::result::Result::Ok(__private::Step::Stored(__private::StoredTypes {
                 vars: ::std::vec![#(#vars),*],
                 branches: ::std::vec![#(__private::Type::of_var(&#branches)),*],
-                waits: ::std::vec![#(#waits),*],
+                waits: #waits,
             })),
         })
     }

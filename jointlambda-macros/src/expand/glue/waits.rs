@@ -27,6 +27,16 @@ impl Glue<'_> {
         ops.map(witness).collect()
     }
 
+    /// What each wait is for, by its node.
+    pub(super) fn forms(&self) -> TokenStream {
+        let forms = self.lowered.seqs.iter().flat_map(|seq| &seq.ops).filter_map(|op| {
+            let Op::Wait { node, .. } = op else { return None };
+            let (number, witness) = (index(*node), waited(*node));
+            Some(quote!((#number, #witness.form())))
+        });
+        quote!(::std::vec![#(#forms),*])
+    }
+
     /// The types of answers from outside, each with the code that reads it.
     pub(super) fn answers(&self) -> TokenStream {
         let types = self.lowered.answers.iter();

@@ -1,0 +1,97 @@
+//! How a workflow is connected: its children, its topics, its schedule, and its types for HTTP.
+
+use proc_macro2::TokenStream;
+use quote::{format_ident, quote, quote_spanned};
+use syn::spanned::Spanned as _;
+
+use super::{imports, input, output, tables};
+use crate::{
+    attr::{Schedule, Times},
+    lower::Lowered,
+    model::{Model, Workflow},
+    params,
+};
+
+pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
+    let is_child = model.workflow.is_child;
+    let schedule = model.workflow.schedule.as_ref().map(|keys| schedule(keys, &model.workflow));
+    let http = model.workflow.has_http.then(|| http(&model.workflow, lowered));
+    if !is_child
+        && schedule.is_none()
+        && http.is_none()
+        && lowered.children.is_empty()
+        && lowered.topics.is_empty()
+    {
+        return quote!(__private::Links::NONE);
+    }
+    let children = lowered.children.iter().map(|(node, workflow)| {
+        let node = tables::index(*node);
+        quote_spanned!(workflow.span()=> __private::child_site::<<#workflow as __private::Sound<__COMPILES>>::Itself>(#node))
+    });
+    let topics =
+        lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
+    let all = &lowered.topics;
+    let distinct = all.get(1).map(|second| {
+        let why = "two topics of the workflow have one name: rename one";
+        quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why);)
+    });
+    let imports = imports(lowered);
+    let [schedule, http] = [schedule, http].map(|value| match value {
+        Some(value) => quote!(::core::option::Option::Some(#value)),
+        None => quote!(::core::option::Option::None),
+    });
+    quote!({
+        #imports
+        #distinct
+        __private::Links {
+            is_child: #is_child,
+            children: &[#(#children),*],
+            topics: &[#(#topics),*],
+            schedule: #schedule,
+            http: #http,
+        }
+    })
+}
+
+fn schedule(schedule: &Schedule, workflow: &Workflow) -> TokenStream {
+    let (text, after) = match &schedule.times {
+        Times::Cron(expression) => {
+            let (expression, zone) = (&expression.value, schedule.zone());
+            let after = quote!(|__time| {
+                static __CALENDAR: ::std::sync::LazyLock<__private::Calendar> =
+                    ::std::sync::LazyLock::new(|| __private::calendar(#expression, #zone));
+                __CALENDAR.after(__time)
+            });
+            (format!("{expression} ({zone})"), after)
+        }
+        Times::Every(interval) => {
+            let (ms, text) = &interval.value;
+            (format!("every {text}"), quote!(|__time| (__time / #ms + 1).checked_mul(#ms)))
+        }
+        Times::Off => ("off".to_owned(), quote!(|_| ::core::option::Option::None)),
+    };
+    let input = match workflow.params.first().map(|param| &param.ty) {
+        Some(ty) => quote_spanned!(ty.span()=> __private::AnyInput::of::<#ty>),
+        None => quote!(|_| __private::AnyInput::of(())),
+    };
+    let (overlap, catch_up) = (format_ident!("{}", schedule.overlap), usize::from(schedule.catch_up));
+    quote!(__private::Schedule {
+        text: #text,
+        after: #after,
+        overlap: __private::Overlap::#overlap,
+        catch_up: #catch_up,
+        input: #input,
+    })
+}
+
+fn http(workflow: &Workflow, lowered: &Lowered) -> TokenStream {
+    let (input, output, topics) = (input(workflow), output(workflow), &lowered.topics);
+    let types = workflow.params.iter().map(|param| params::sent(&param.ty));
+    quote!({
+        #[allow(unused_imports)]
+        use __private::{AnySchema as _, IsResult as _};
+        const __PARAMS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::<#types>::TYPE.schema(__all)),*];
+        const __TOPICS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::topic(&#topics).schema(__all)),*];
+        __private::Http::of::<#input, #output>(__private::Probe::<#output>::IS_RESULT, __PARAMS, __TOPICS)
+    })
+}

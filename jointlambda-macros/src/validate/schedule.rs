@@ -1,0 +1,61 @@
+//! The rules of `schedule(…)`.
+
+use syn::{FnArg, Type};
+
+use crate::{
+    attr::{Schedule, Times},
+    diagnostics::Diagnostics,
+    source::Source,
+    value::WithSpan,
+};
+
+pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
+    for (item, args) in source.workflows() {
+        let Some(schedule) = &args.schedule else { continue };
+        match (&schedule.times, &schedule.zone) {
+            (Times::Cron(expression), _) => cron(expression, schedule, diagnostics),
+            (Times::Every(_), Some(zone)) => diagnostics.error(
+                zone.span,
+                "`every` counts from the epoch, in no zone\nhelp: remove `zone`, or write `cron`",
+            ),
+            (Times::Every(WithSpan { value: (ms, _), span }), _) if *ms < 60_000 || ms % 1000 != 0 => {
+                diagnostics.error(*span, "`every` is at least a minute, in whole seconds\nhelp: write `every = \"1m\"`, or loop around `sleep` in one run");
+            }
+            _ => {}
+        }
+        if item.sig.inputs.len() > 1 || !item.sig.inputs.iter().all(is_tick) {
+            diagnostics.error(&item.sig.inputs, "a schedule gives its workflow only the time\nhelp: write `tick: jointlambda::Tick`, or no parameter");
+        }
+    }
+}
+
+fn is_tick(param: &FnArg) -> bool {
+    let FnArg::Typed(param) = param else { return false };
+    matches!(&*param.ty, Type::Path(ty) if ty.path.segments.last().is_some_and(|name| name.ident == "Tick"))
+}
+
+#[cfg(feature = "cron")]
+fn cron(expression: &WithSpan<String>, schedule: &Schedule, diagnostics: &mut Diagnostics) {
+    use jointlambda_calendar::{Calendar, Refusal};
+
+    match Calendar::new(&expression.value, schedule.zone()) {
+        Ok(_) => {}
+        Err(Refusal::Expression(why)) => diagnostics.error(
+            expression.span,
+            format!("this is no cron expression: {why}\nhelp: write the minute, hour, day, month and weekday, such as `\"0 3 * * MON-FRI\"`"),
+        ),
+        Err(Refusal::NeverFires) => diagnostics.error(expression.span, "this schedule never fires\nhelp: name a day that exists, or write `schedule(off)`"),
+        Err(Refusal::Zone) => diagnostics.error(
+            schedule.zone.as_ref().unwrap_or(expression).span,
+            "unknown time zone\nhelp: write a name of the IANA database, such as `\"Asia/Tokyo\"`",
+        ),
+    }
+}
+
+#[cfg(not(feature = "cron"))]
+fn cron(expression: &WithSpan<String>, _: &Schedule, diagnostics: &mut Diagnostics) {
+    diagnostics.error(
+        expression.span,
+        "`cron` needs the data of time zones\nhelp: turn on the feature `cron` of jointlambda",
+    );
+}
