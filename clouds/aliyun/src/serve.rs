@@ -126,7 +126,11 @@ async fn serve(function: Arc<Function>) -> io::Result<Infallible> {
             let in_flight = requests.upgrade();
             async move {
                 let (head, body) = request.into_parts();
-                let longest = if function.callbacks().is_some() { LONGEST } else { MAX_BODY };
+                let longest = if function.callbacks().is_some() {
+                    LONGEST
+                } else {
+                    function.api().map_or(MAX_BODY, |_| jointlambda_deploy::http::MAX_BODY)
+                };
                 let body = Limited::new(body, longest).collect().await.ok().map(Collected::to_bytes);
                 let _handled = progress.handles();
                 let mut response = answer(&function, Request::from_parts(head, body)).await;
@@ -152,6 +156,10 @@ async fn serve(function: Arc<Function>) -> io::Result<Infallible> {
 async fn answer(function: &Function, request: Request<Option<Bytes>>) -> Response<Full<Bytes>> {
     if let Some(callbacks) = function.callbacks() {
         return answer_outside(callbacks, request).await;
+    }
+    if let Some(api) = function.api() {
+        renew_from_outside(request.headers());
+        return api.answer_read(request).await.map(Full::new);
     }
     let (head, body) = request.into_parts();
     match (head.method, head.uri.path()) {
@@ -193,10 +201,7 @@ async fn answer(function: &Function, request: Request<Option<Bytes>>) -> Respons
 /// Answers a request to the public address. The platform forwards such a request unchanged.
 async fn answer_outside(callbacks: &Callbacks, request: Request<Option<Bytes>>) -> Response<Full<Bytes>> {
     let (head, body) = request.into_parts();
-    // An outsider cannot set these headers: the platform drops them from requests.
-    if let Some(key) = of_request(&head.headers) {
-        client::renew(key);
-    }
+    renew_from_outside(&head.headers);
     let said = callbacks.answer(head.method.as_str(), head.uri.path(), body.as_deref()).await;
     let status = StatusCode::from_u16(said.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut response = plain(status, &said.line);
@@ -204,6 +209,13 @@ async fn answer_outside(callbacks: &Callbacks, request: Request<Option<Bytes>>) 
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
+}
+
+/// An outsider cannot set the headers with credentials: the platform drops them from requests.
+fn renew_from_outside(headers: &hyper::HeaderMap) {
+    if let Some(key) = of_request(headers) {
+        client::renew(key);
+    }
 }
 
 /// The answer to the platform about an event.

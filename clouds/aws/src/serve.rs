@@ -67,6 +67,9 @@ fn start(
             Some(callbacks) => serve(Some(&function), async |event: &[u8], _| {
                 Ok::<_, Unhandled>(url::answer(callbacks, event).await)
             }),
+            None if let Some(api) = function.api() => serve(Some(&function), async |event: &[u8], _| {
+                Ok::<_, Unhandled>(url::answer_api(api, event).await)
+            }),
             None => serve(Some(&function), async |event: &[u8], time| {
                 function.handle(event, Some(time)).await.map(|done| json!(done))
             }),

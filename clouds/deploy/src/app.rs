@@ -55,7 +55,10 @@ pub(crate) fn reached_by(app: &AnyApp, workflow: AnyWorkflow) -> impl Iterator<I
         .copied()
         .filter(|parent| parent.children().any(|child| child.definition.name == name));
     let descendants = workflow.children().flat_map(AnyWorkflow::family);
-    let all = parents.chain(descendants).chain(workflow.topics().map(|_| workflow));
+    let all = parents
+        .chain(descendants)
+        .chain(workflow.topics().map(|_| workflow))
+        .chain(workflow.http().map(|_| workflow));
     all.map(|other| other.definition.name).collect::<BTreeSet<_>>().into_iter()
 }
 

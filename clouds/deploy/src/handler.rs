@@ -8,15 +8,16 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use crate::{
-    self as deployment, CALLBACKS, Mistake, Names, Platform, SWEEPER, SettingsError,
+    self as deployment, CALLBACKS, HTTP, Mistake, Names, Platform, SWEEPER, SettingsError,
     callbacks::Callbacks,
     dead_letter::{self, Record, deployed, given_up},
     event::{from_text, read_wake},
     exporter,
+    http::Api,
 };
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::{
-    Exporter,
+    Client, Exporter,
     app::AnyApp,
     backend::{Delivery, Handler},
     error::{Cause, Fault, GivenUp, chain},
@@ -44,6 +45,8 @@ pub struct Function {
     name: String,
     /// Set for the function at the public address.
     callbacks: Option<Callbacks>,
+    /// Set for the function that serves the HTTP API.
+    api: Option<Api>,
     /// Set for a sweeper that exports ended runs.
     exporter: Option<Arc<dyn Exporter>>,
 }
@@ -98,7 +101,9 @@ impl Function {
         let name = std::env::var(deployment::FUNCTION)
             .map_err(|_| SettingsError::NotDeployed(deployment::FUNCTION))?;
         let is_public = name == CALLBACKS && definition.public_callbacks;
-        let is_known = name == SWEEPER || definition.functions.iter().any(|function| function.name == name);
+        let is_known = name == SWEEPER
+            || name == HTTP
+            || definition.functions.iter().any(|function| function.name == name);
         if !is_public && !is_known {
             return Err(SettingsError::UnknownFunction { name });
         }
@@ -113,11 +118,18 @@ impl Function {
             );
         }
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        let api = || {
+            Api::new(
+                [(workflow, Client::of(workflow, backends.clone(), options.clone()))],
+                options.keys.clone(),
+            )
+        };
+        let api = (name == HTTP).then(api).transpose()?;
         let runtime = Runtime::of(workflow, backends.into(), options).on(here);
         let receiver = receive(runtime.clone());
         let exporter = if name == SWEEPER { exporter::of_environment(definition)? } else { None };
         let names = Names::of_deployment(definition, &clouds);
-        Ok(Function { runtime, receiver, names, name, callbacks, exporter })
+        Ok(Function { runtime, receiver, names, name, callbacks, api, exporter })
     }
 
     /// Connects to the table of this cloud, before the first event. A failure shows when an event needs the table.
@@ -129,6 +141,11 @@ impl Function {
     /// events.
     pub fn callbacks(&self) -> Option<&Callbacks> {
         self.callbacks.as_ref()
+    }
+
+    /// The same, if this function serves the HTTP API.
+    pub fn api(&self) -> Option<&Api> {
+        self.api.as_ref()
     }
 
     /// Handles an event within `time`, which the platform gives. Without it, the function's deployed timeout
@@ -175,11 +192,15 @@ impl Function {
             return Ok(Done::default());
         }
         let Ok(record) = serde_json::from_slice::<Record<'_>>(event) else {
-            let swept = match &self.exporter {
-                Some(exporter) => self.runtime.sweep_and_export(time, &**exporter).await?,
-                None => self.runtime.sweep_for(time).await?,
+            let sweep = async {
+                match &self.exporter {
+                    Some(exporter) => self.runtime.sweep_and_export(time, &**exporter).await,
+                    None => self.runtime.sweep_for(time).await,
+                }
             };
-            return Ok(Done { swept: Some(swept.runs) });
+            let (ticked, swept) = futures_util::join!(self.runtime.start_due_ticks(), sweep);
+            ticked.map_err(|error| Unhandled::not_started(chain(&error)))?;
+            return Ok(Done { swept: Some(swept?.runs) });
         };
         let function = self.function_of(&record.context.function);
         let (Some(function), Some(envelope)) = (function, from_text(record.payload.get().as_bytes())) else {

@@ -20,6 +20,7 @@ mod error;
 pub mod event;
 pub mod exporter;
 pub mod handler;
+pub mod http;
 pub mod in_flight;
 pub mod logs;
 mod names;
@@ -60,8 +61,8 @@ use jointlambda_runtime::{
 
 pub use jointlambda_log::log;
 pub use jointlambda_providers::deployed::{
-    CALLBACKS, CALLBACKS_MEMORY_MB, CALLBACKS_TIMEOUT_S, DESCRIBE, EVENTS_AT_ONCE, FUNCTION, SECRET, SWEEPER,
-    SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
+    CALLBACKS, CALLBACKS_MEMORY_MB, CALLBACKS_TIMEOUT_S, DESCRIBE, EVENTS_AT_ONCE, FUNCTION, HTTP, SECRET,
+    SWEEPER, SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
 };
 pub use jointlambda_quorum as quorum;
 pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
@@ -238,7 +239,7 @@ pub fn from_variables(
 pub fn timeout(definition: &Definition, function: &str) -> Duration {
     let mut functions = definition.functions.iter();
     let found = functions.find(|def| def.name == function);
-    let own = if function == CALLBACKS { CALLBACKS_TIMEOUT_S } else { SWEEPER_TIMEOUT_S };
+    let own = if [CALLBACKS, HTTP].contains(&function) { CALLBACKS_TIMEOUT_S } else { SWEEPER_TIMEOUT_S };
     Duration::from_secs(found.map_or(own, |def| def.delivery_ms().div_ceil(1_000)))
 }
 
@@ -304,6 +305,8 @@ pub fn describe(
         descendants: Vec::new(),
         other_sweepers: Vec::new(),
         lock: None,
+        http: None,
+        has_schedule: false,
     }
 }
 
@@ -360,6 +363,12 @@ fn described(
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
         other_sweepers: other_sweepers.collect(),
         lock: releases::lock(workflow),
+        http: workflow.http().map(|_| description::OwnFunction {
+            name: names.as_ref().map(|names| names.of(HTTP)).unwrap_or_default(),
+            memory_mb: CALLBACKS_MEMORY_MB,
+            timeout_s: CALLBACKS_TIMEOUT_S,
+        }),
+        has_schedule: workflow.has_schedule(),
         ..describe(definition, platforms, provider, clouds.as_deref())
     })
 }

@@ -94,7 +94,10 @@ impl Names {
 
     /// The deployed name of `function`.
     pub fn of(&self, function: &str) -> String {
-        let whole = self.prefix(self.deployment) + function;
+        // The name of the API has no version, so that its URL stays.
+        let start =
+            if function == crate::HTTP { self.family.to_string() } else { self.prefix(self.deployment) };
+        let whole = start + function;
         if whole.len() <= LONGEST_NAME {
             return whole;
         }

@@ -3,7 +3,7 @@
 use std::{env, time::Duration};
 
 use jointlambda_providers::{
-    deployed::{FUSION, KEYS, RETENTION, TRACED_ERRORS, TRACES},
+    deployed::{DEADLINE, FUSION, KEYS, RETENTION, TRACED_ERRORS, TRACES},
     span,
 };
 use jointlambda_runtime::{
@@ -65,21 +65,19 @@ pub fn keys_of_environment() -> Result<Keys, SettingsError> {
         .map_err(|why: NoSecret| Mistake::new(format!("{KEYS} cannot be read"), why.to_string()).into())
 }
 
-/// Like [`options()`], for a deployed function: reads the environment. It has no deadline, because each event
-/// carries its own.
+/// Like [`options()`], for a deployed function: reads the environment.
 ///
 /// # Errors
 /// `JOINTLAMBDA_KEYS` holds no valid secrets.
 pub fn options_of_environment() -> Result<Options, SettingsError> {
-    let retention = env::var(RETENTION).ok().and_then(|text| span::milliseconds(&text));
+    let time =
+        |name| env::var(name).ok().and_then(|text| span::milliseconds(&text)).map(Duration::from_millis);
     let fusion = if env::var(FUSION).as_deref() == Ok("off") { Fusion::Off } else { Fusion::On };
     let options = Options::default().keys(keys_of_environment()?).fusion(fusion);
     let is_exported = telemetry_of_environment().sweeper.is_some();
     let options = if is_exported { options.exported() } else { options };
-    Ok(match retention {
-        Some(ms) => options.retention(Duration::from_millis(ms)),
-        None => options,
-    })
+    let options = time(DEADLINE).into_iter().fold(options, Options::deadline);
+    Ok(time(RETENTION).into_iter().fold(options, Options::retention))
 }
 
 #[cfg(test)]

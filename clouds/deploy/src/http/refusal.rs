@@ -1,0 +1,100 @@
+//! Errors as responses.
+
+use std::{error::Error, fmt::Display};
+
+use http::{HeaderValue, StatusCode};
+use jointlambda_runtime::{Fault, RunError, SendError, StartError, error::chain};
+
+use super::{Response, json};
+
+/// Messages of serde quote the request.
+const MAX_MESSAGE_BYTES: usize = 500;
+
+pub(super) struct Refusal {
+    status: StatusCode,
+    message: String,
+    header: Option<(&'static str, &'static str)>,
+}
+
+impl Refusal {
+    pub(super) fn new(status: StatusCode, message: impl Display) -> Self {
+        Refusal { status, message: message.to_string(), header: None }
+    }
+
+    pub(super) fn unauthorised(message: &str) -> Self {
+        Refusal {
+            header: Some(("www-authenticate", "Bearer")),
+            ..Refusal::new(StatusCode::UNAUTHORIZED, message)
+        }
+    }
+
+    pub(super) fn other_method(allowed: &'static str) -> Self {
+        Refusal {
+            header: Some(("allow", allowed)),
+            ..Refusal::new(StatusCode::METHOD_NOT_ALLOWED, format!("this path takes {allowed}"))
+        }
+    }
+
+    /// The cause names tables and hosts, so only the log gets it.
+    pub(super) fn unavailable(cause: &(dyn Error + 'static)) -> Self {
+        tracing::error!(why = chain(cause), "failed to serve a request");
+        Refusal {
+            header: Some(("retry-after", "1")),
+            ..Refusal::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the request may not have taken effect: send it again",
+            )
+        }
+    }
+
+    pub(super) fn into_response(self) -> Response {
+        let message = &self.message[..self.message.floor_char_boundary(MAX_MESSAGE_BYTES)];
+        let mut response = json(self.status, &serde_json::json!({ "message": message }));
+        if let Some((name, value)) = self.header {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+}
+
+impl From<StartError> for Refusal {
+    fn from(error: StartError) -> Self {
+        let status = match error {
+            StartError::OtherInput { .. } | StartError::OtherDeployment { .. } => StatusCode::CONFLICT,
+            StartError::BadKey { .. } => StatusCode::NOT_FOUND,
+            StartError::Fault(Fault::Value { .. }) => StatusCode::UNPROCESSABLE_ENTITY,
+            _ => return Refusal::unavailable(&error),
+        };
+        Refusal::new(status, error)
+    }
+}
+
+impl From<RunError> for Refusal {
+    fn from(error: RunError) -> Self {
+        match error {
+            RunError::NoSuchRun(_) => Refusal::new(StatusCode::NOT_FOUND, "there is no run with this key"),
+            RunError::OtherDeployment(_) => Refusal::new(StatusCode::CONFLICT, error),
+            _ => Refusal::unavailable(&error),
+        }
+    }
+}
+
+impl From<SendError> for Refusal {
+    fn from(error: SendError) -> Self {
+        let status = match error {
+            SendError::NoSuchRun(_) | SendError::NoSuchTopic { .. } | SendError::BadId { .. } => {
+                StatusCode::NOT_FOUND
+            }
+            SendError::Ended(_)
+            | SendError::Closed
+            | SendError::Full { .. }
+            | SendError::OtherMessage
+            | SendError::OtherType
+            | SendError::OtherDeployment(_) => StatusCode::CONFLICT,
+            SendError::NotOfItsType { .. } => StatusCode::UNPROCESSABLE_ENTITY,
+            SendError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
+            _ => return Refusal::unavailable(&error),
+        };
+        Refusal::new(status, error)
+    }
+}
