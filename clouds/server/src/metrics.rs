@@ -31,7 +31,7 @@ pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0
 /// Prometheus waits 10 s by default.
 const READ_WITHIN: Duration = Duration::from_secs(8);
 
-const QUEUES: &str = "\
+pub(crate) const QUEUES: &str = "\
 select name, count(e.id) as depth, coalesce(extract(epoch from now() - min(case when e.attempt + e.lost = 0 then e.due_at else e.visible_at end)), 0)::int8 as age_s
 from unnest($1::text[]) f(name) left join jl.events e on e.function = f.name
     and (e.visible_at <= now() or e.due_at <= now() and not e.leased and e.attempt + e.lost = 0) group by name";

@@ -31,9 +31,9 @@ with recursive parts(part) as (
     from parts where part is not null)
 select part from parts where part is not null";
 
-const HAS_WORKERS: &str = "\
+const WORKERS: &str = "\
 select from jl.rows where key > $1::text || '/' and key < $1::text || '0'
-    and expires_at + 0 > (extract(epoch from now()) * 1000)::int8 limit 1";
+    and expires_at + 0 > (extract(epoch from now()) * 1000)::int8";
 
 /// Slot 0 holds the end of a run.
 const OPEN_RUNS: &str = "\
@@ -83,15 +83,27 @@ impl Presence {
 
 /// The deployments that have rows in the run index.
 pub(crate) async fn deployments(stage: &Stage) -> Result<BTreeSet<DeploymentId>, StoreError> {
-    let (prefix, rows) = (stage.prefix().await?, stage.pool.ask(DEPLOYMENTS, Vec::new()).await?);
+    deployments_of(stage, DEPLOYMENTS).await
+}
+
+/// The stage's deployments among the parts that a statement returns.
+pub(crate) async fn deployments_of(
+    stage: &Stage,
+    parts: &'static str,
+) -> Result<BTreeSet<DeploymentId>, StoreError> {
+    let (prefix, rows) = (stage.prefix().await?, stage.pool.ask(parts, Vec::new()).await?);
     let parts = rows.iter().filter_map(|row| row.get::<_, &str>("part").strip_prefix(prefix));
     Ok(parts.filter(|part| !part.contains(':')).filter_map(DeploymentId::of_part).collect())
 }
 
 /// Whether workers of a deployment have reported lately.
 pub(crate) async fn has_workers(stage: &Stage, deployment: DeploymentId) -> Result<bool, StoreError> {
+    Ok(workers(stage, deployment).await? > 0)
+}
+
+pub(crate) async fn workers(stage: &Stage, deployment: DeploymentId) -> Result<u64, StoreError> {
     let key = stage.stored(format!("w/{deployment}")).await?;
-    Ok(!stage.pool.ask(HAS_WORKERS, values![key]).await?.is_empty())
+    Ok(stage.pool.ask(WORKERS, values![key]).await?.len() as u64)
 }
 
 /// How many runs of a deployment have not ended.

@@ -16,7 +16,8 @@ use jointlambda_deploy::CloudSettings;
 use jointlambda_runtime::{backend::StoreError, backoff::Backoff};
 
 /// The SQL that creates the tables. It can be run again.
-pub const SCHEMA: &str = include_str!("schema.sql");
+pub const SCHEMA: &str = concat!(include_str!("schema.sql"), include_str!("catalog.sql"));
+const CATALOG: &str = include_str!("catalog.sql");
 /// The version of the tables, as in `jl.version`. Later versions only add to the tables, so a program works
 /// with them too.
 const VERSION: i32 = 1;
@@ -27,6 +28,10 @@ const CREATE_SCHEMA: &str = "create schema if not exists jl;";
 const HAS_SCHEMA: &str = "select to_regnamespace('jl') is not null";
 const IS_THERE: &str = "select to_regclass('jl.version') is not null";
 const IS_MADE: &str = "select exists (select from jl.version where version >= $1::int4)";
+const HAS_CATALOG: &str = "\
+select count(*) = 2 from pg_index where indexrelid in (to_regclass('jl.rows_started'), to_regclass('jl.rows_keys')) and indisvalid";
+/// Creating an index blocks writes, for about a second at this size.
+const IS_SMALL: &str = "select pg_relation_size('jl.rows') < 100e6";
 const REGISTER: &str = "\
 insert into jl.functions as f select unnest($1::text[]), $2::int8
 on conflict (name) do update set objects_ms = greatest(f.objects_ms, excluded.objects_ms)";
@@ -112,6 +117,10 @@ async fn prepare(pool: &Arc<Pool>, durability: Durability) -> Result<(), Databas
         };
         pool.run_script(format!("begin; {LOCK} {tables} commit;")).await.map_err(StoreError::from)?;
     }
+    if !has_catalog(pool).await? && is_true(pool, IS_SMALL, Vec::new()).await? {
+        // The role may lack the permission. Everything works without the indexes, and `doctor` asks for them.
+        _ = pool.run_script(format!("begin; set local lock_timeout = '1s'; {LOCK} {CATALOG} commit;")).await;
+    }
     for row in pool.ask(SETTINGS, Vec::new()).await.map_err(StoreError::from)? {
         let (name, setting): (String, String) = (row.get("name"), row.get("setting"));
         if setting == "off"
@@ -132,6 +141,10 @@ pub(crate) async fn register(
 ) -> Result<(), StoreError> {
     let objects_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
     Ok(pool.ask(REGISTER, values![functions, objects_ms]).await.map(drop)?)
+}
+
+pub(crate) async fn has_catalog(pool: &Arc<Pool>) -> Result<bool, StoreError> {
+    is_true(pool, HAS_CATALOG, Vec::new()).await
 }
 
 async fn is_made(pool: &Arc<Pool>) -> Result<bool, StoreError> {

@@ -47,7 +47,7 @@ struct Arguments {
     /// The size of the connection pool (default 12). The queue uses two more connections
     #[arg(long, value_name = "NUMBER")]
     connections: Option<usize>,
-    /// Serve `GET /health` and `GET /metrics` here. A workflow with public callbacks takes signals here, and has no metrics
+    /// Serve `GET /health` and `GET /metrics` here. A workflow with `http` or public callbacks is served here, without metrics
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
     /// Serve `GET /metrics` and `GET /health` here, and nothing else

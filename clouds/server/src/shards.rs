@@ -3,6 +3,7 @@
 //!
 //! That choice is part of the stored format.
 
+mod catalog;
 pub(crate) mod identity;
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
@@ -14,8 +15,8 @@ use futures_util::future::{join_all, select_ok, try_join_all};
 use crate::{functions, objects, table};
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Created, Functions, IndexPart, Invocation, Invoked, Look, Measured, NewRow,
-        Objects, Page, Row, Sent, StoreError, Subscription, Table, Timestamp,
+        Arrival, Arrived, Catalog, Created, Functions, IndexPart, Invocation, Invoked, Look, Measured,
+        NewRow, Objects, Page, Row, Sent, StoreError, Subscription, Table, Timestamp,
     },
     envelope::first_byte_of_run,
     id::{DeploymentId, Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
@@ -102,6 +103,10 @@ impl Table for Sharded<table::Table> {
     async fn has_workers(&self, deployment: DeploymentId) -> Result<Option<bool>, StoreError> {
         // Workers report to all shards, so any of them knows.
         Ok(select_ok(self.own().map(|one| one.has_workers(deployment))).await?.0)
+    }
+
+    fn catalog(&self) -> Option<&dyn Catalog> {
+        Some(self)
     }
 
     async fn warnings(&self) -> Vec<(String, String)> {

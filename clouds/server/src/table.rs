@@ -2,12 +2,17 @@
 //! is not met, a second statement reads the row. That is safe, because rows are not removed before they expire.
 
 mod arrivals;
+mod catalog;
 mod create;
 mod reads;
 mod statements;
+mod transaction;
 mod waiters;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use tokio_postgres::Row as Stored;
@@ -26,8 +31,8 @@ use jointlambda_deploy::{Names, batch_get, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
-        self, Arrival, Arrived, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent, StoreError,
-        Subscription, Timestamp,
+        self, Arrival, Arrived, Catalog, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent,
+        StoreError, Subscription, Timestamp,
     },
     id::{DeploymentId, Incarnation, RowKey, RunId},
 };
@@ -52,6 +57,8 @@ pub(crate) struct Table {
     database: Arc<Database>,
     inbox: Arc<Inbox>,
     waiters: Arc<Waiters>,
+    /// What the database last said of itself, to compare with transactions of the user.
+    identity: Mutex<Option<Vec<u8>>>,
     expiry: Option<OfSpare>,
 }
 
@@ -68,6 +75,7 @@ impl Table {
             pool: database.pool.clone(),
             arrivals: Arrivals::new(database.clone()),
             polls: PollBackoff::default(),
+            identity: Mutex::default(),
             inbox: database.inbox(&names),
             waiters: database.waiters(&names),
             names,
@@ -109,6 +117,16 @@ impl backend::Table for Table {
         // An envelope that is too large is sent separately, so that its own error says so.
         let are_taken = invocations.iter().all(|one| one.envelope.len() <= LARGEST_EVENT);
         self.create_with(key, row, if are_taken { invocations } else { &[] }).await
+    }
+
+    async fn create_in(
+        &self,
+        transaction: &dyn backend::Sql,
+        key: &RowKey,
+        row: NewRow,
+        with: &[Invocation],
+    ) -> Result<Option<bytes::Bytes>, StoreError> {
+        self.create_within(transaction, key, row, with).await
     }
 
     fn invokes(&self) -> bool {
@@ -154,6 +172,10 @@ impl backend::Table for Table {
         presence::has_workers(&self.stage, deployment).await.map(Some)
     }
 
+    fn catalog(&self) -> Option<&dyn Catalog> {
+        Some(self)
+    }
+
     async fn warnings(&self) -> Vec<(String, String)> {
         let rows = self.pool.ask(statements::OLD_SNAPSHOT, Vec::new()).await.unwrap_or_default();
         let warning = |row: &Stored| {
@@ -165,7 +187,12 @@ impl backend::Table for Table {
                 format!("let it finish, or end it with `select pg_terminate_backend({process})`"),
             )
         };
-        rows.iter().map(warning).collect()
+        let lacks_catalog = matches!(crate::schema::has_catalog(&self.pool).await, Ok(false)).then(|| {
+            let remedy =
+                "as the owner of the tables, run the last four statements that workers print with `--schema`";
+            ("PostgreSQL lacks the indexes for lists, so they read all runs".to_owned(), remedy.to_owned())
+        });
+        rows.iter().map(warning).chain(lacks_catalog).collect()
     }
 
     async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError> {

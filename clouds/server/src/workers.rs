@@ -37,7 +37,7 @@ use crate::{
     schema::{self, DatabaseError},
     shards::identity,
 };
-use jointlambda_deploy::{Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks};
+use jointlambda_deploy::{Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks, http::Api};
 use jointlambda_providers::deployed::objects_kept;
 use jointlambda_runtime::{
     app::{AnyApp, App},
@@ -111,6 +111,7 @@ struct Running {
 struct Upkeep {
     sweeps: Option<sweeps::Sweeps>,
     callbacks: Option<Callbacks>,
+    api: Option<Api>,
     /// How long objects of a run may be needed.
     kept: Duration,
 }
@@ -183,8 +184,12 @@ impl Workers {
         handler: Arc<dyn Handler>,
     ) -> Result<Self, StartError> {
         prepare(&own, settings).await?;
-        let upkeep =
-            Upkeep { sweeps: None, callbacks: None, kept: objects_kept(Duration::ZERO, Duration::ZERO) };
+        let upkeep = Upkeep {
+            sweeps: None,
+            callbacks: None,
+            api: None,
+            kept: objects_kept(Duration::ZERO, Duration::ZERO),
+        };
         let running =
             Running::begin(settings, own, names, functions, handler, upkeep, Siblings::default()).await?;
         Ok(Workers { all: vec![running], grace: settings.grace })
@@ -235,7 +240,7 @@ impl Running {
         names: Names,
         functions: Vec<Served>,
         handler: Arc<dyn Handler>,
-        Upkeep { sweeps, callbacks, kept }: Upkeep,
+        Upkeep { sweeps, callbacks, api, kept }: Upkeep,
         siblings: Siblings,
     ) -> Result<Self, StartError> {
         let database = &own.database;
@@ -257,9 +262,14 @@ impl Running {
         });
         let (limit, main) = (limit(settings, &functions), Handle::current());
         let (health, mut listening) = (Arc::<Health>::default(), Vec::new());
-        for (address, callbacks) in [(settings.listen, callbacks), (settings.metrics, None)] {
-            let callbacks = callbacks.map(|callbacks| (callbacks, main.clone()));
-            let member = Member { health: health.clone(), subject: subject.clone(), callbacks };
+        for (address, callbacks, api) in [(settings.listen, callbacks, api), (settings.metrics, None, None)] {
+            let member = Member {
+                health: health.clone(),
+                subject: subject.clone(),
+                callbacks,
+                api,
+                main: main.clone(),
+            };
             listening.extend(address.map(|address| Listening::on(address, member)).transpose()?);
         }
         let presence = Presence::announce(&own.stage, subject.deployment).await?;

@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use jointlambda_deploy::{
     self as deployment, Backends, CloudSettings, Deployed, Mistake, Names, SWEEPER, SettingsError,
-    callbacks::Callbacks, exporter,
+    callbacks::Callbacks, exporter, http::Api,
 };
 use jointlambda_providers::{Provider, deployed::objects_kept};
 use jointlambda_runtime::{
-    Fusion, app::AnyApp, definition::fusion_plan::Processes, runtime::Runtime, untyped::AnyWorkflow,
+    Client, Fusion, app::AnyApp, definition::fusion_plan::Processes, runtime::Runtime, untyped::AnyWorkflow,
 };
 use jointlambda_settings::database::{Url, urls};
 
@@ -170,17 +170,32 @@ impl Deployment {
         let kept = objects_kept(options.deadline_of(definition), options.retention);
         let is_public = definition.public_callbacks && !options.keys.is_empty();
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        let api = || {
+            let old = match deployed.text() {
+                "" => Vec::new(),
+                text => deployment::moved_from(&settings.platforms, text, definition)?,
+            };
+            let client = Client::of(workflow, backends.clone(), options.clone()).moved_from(old);
+            Api::new([(workflow, client)], options.keys.clone()).map_err(SettingsError::from)
+        };
+        let api =
+            (settings.listen.is_some() && workflow.http().is_some() && served == 0).then(api).transpose()?;
         let runtime = Runtime::of(workflow, backends.into(), options).on(here);
         let functions = functions(&runtime, clouds, here);
 
         let exporter = exporter::of_settings(definition, deployed.text())?;
-        let sweeps = Some(Sweeps { runtime: runtime.clone(), exporter, every: settings.sweep_every });
+        let sweeps = Some(Sweeps {
+            runtime: runtime.clone(),
+            exporter,
+            every: settings.sweep_every,
+            runs_schedule: settings.runs_schedules && served == 0,
+        });
         Ok(Deployment {
             own,
             names,
             functions,
             runtime,
-            upkeep: Upkeep { sweeps, callbacks, kept },
+            upkeep: Upkeep { sweeps, callbacks, api, kept },
             workflow,
             deployed,
         })

@@ -1,4 +1,4 @@
-//! Answers HTTP requests to workers: health checks, metrics, and signals for workflows with a public address. All
+//! Answers HTTP requests to workers: health checks, metrics, signals, and the HTTP API. All
 //! workers of a process that listen on the same address share one endpoint.
 
 use std::{
@@ -23,7 +23,10 @@ use tokio::{runtime::Handle, task::JoinHandle};
 
 use super::health::Health;
 use crate::{background, lock, metrics};
-use jointlambda_deploy::callbacks::{Callbacks, HEADERS, LONGEST, Reply};
+use jointlambda_deploy::{
+    callbacks::{Callbacks, HEADERS, LONGEST, Reply},
+    http::{Api, PREFIX},
+};
 
 /// How long the head of a request may take to arrive.
 const HEAD: Duration = Duration::from_secs(10);
@@ -36,8 +39,11 @@ static OPEN: Mutex<Vec<(SocketAddr, Weak<Endpoint>)>> = Mutex::new(Vec::new());
 pub(super) struct Member {
     pub(super) health: Arc<Health>,
     pub(super) subject: Arc<metrics::Subject>,
-    /// Set if this address is public. Signals run glue, so they run on the runtime of the functions.
-    pub(super) callbacks: Option<(Callbacks, Handle)>,
+    /// Either makes this address public.
+    pub(super) callbacks: Option<Callbacks>,
+    pub(super) api: Option<Api>,
+    /// Their requests run glue, so they run on the runtime of the functions.
+    pub(super) main: Handle,
 }
 
 type Members = Arc<Mutex<Vec<Weak<Member>>>>;
@@ -117,7 +123,10 @@ async fn serve(listener: TcpListener, members: Members) {
 }
 
 async fn answer(request: Request<Incoming>, members: &[Arc<Member>]) -> Response<Full<Bytes>> {
-    let is_public = members.iter().any(|member| member.callbacks.is_some());
+    let mut apis = members.iter().filter_map(|member| member.api.as_ref());
+    let api = apis.next().map(|first| apis.fold(first.clone(), Api::and));
+    let takes_signals = members.iter().any(|member| member.callbacks.is_some());
+    let is_public = takes_signals || api.is_some();
     match (request.method() == Method::GET, request.uri().path()) {
         (true, "/health") => match members.iter().find_map(|member| member.health.problem()) {
             Some(problem) => plain(StatusCode::SERVICE_UNAVAILABLE, &format!("{problem}\n")),
@@ -136,7 +145,13 @@ async fn answer(request: Request<Incoming>, members: &[Arc<Member>]) -> Response
             response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(metrics::CONTENT_TYPE));
             response
         }
-        _ if is_public => signal(request, members).await,
+        (_, path) if let Some(api) = api.filter(|_| path.starts_with(PREFIX) || !takes_signals) => {
+            match members[0].main.spawn(api.answer(request)).await {
+                Ok(response) => response.map(Full::new),
+                Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "failed to serve the request\n"),
+            }
+        }
+        _ if takes_signals => signal(request, members).await,
         _ => plain(StatusCode::NOT_FOUND, "there are only /health and /metrics here\n"),
     }
 }
@@ -149,7 +164,7 @@ async fn signal(request: Request<Incoming>, members: &[Arc<Member>]) -> Response
     let mut public: Vec<_> = members.iter().filter(|member| member.callbacks.is_some()).collect();
     let candidates = if public.len() > 1 { public.len() } else { 0 };
     for at in 0..candidates {
-        if let Some((callbacks, _)) = &public[at].callbacks
+        if let Some(callbacks) = &public[at].callbacks
             && callbacks.is_own(head.uri.path()).await
         {
             public = vec![public[at]];
@@ -157,11 +172,11 @@ async fn signal(request: Request<Incoming>, members: &[Arc<Member>]) -> Response
         }
     }
     for member in public {
-        let Some((_, main)) = &member.callbacks else { continue };
+        let main = &member.main;
         let (member, method, uri, body) =
             (member.clone(), head.method.clone(), head.uri.clone(), body.clone());
         let answered = main.spawn(async move {
-            let (callbacks, _) = member.callbacks.as_ref()?;
+            let callbacks = member.callbacks.as_ref()?;
             Some(callbacks.answer(method.as_str(), uri.path(), body.as_deref()).await)
         });
         said = answered.await.ok().flatten().unwrap_or(said);

@@ -35,6 +35,7 @@ pub struct Settings {
     pub(crate) sweep_every: Duration,
     pub(crate) check_after: Option<Duration>,
     pub(crate) durability: Durability,
+    pub(crate) runs_schedules: bool,
 }
 
 /// The source of the clouds' settings.
@@ -86,7 +87,14 @@ impl Settings {
             sweep_every: Duration::from_secs(30),
             check_after: None,
             durability: Durability::default(),
+            runs_schedules: true,
         }
+    }
+
+    /// These workers start no runs by the clock, and take no schedule from another version.
+    #[must_use]
+    pub fn without_schedules(self) -> Self {
+        Settings { runs_schedules: false, ..self }
     }
 
     /// The providers that the program can use. You need this if the workflow also has functions elsewhere.

@@ -18,17 +18,24 @@ pub(super) struct Sweeps {
     /// Receives ended runs, if the settings name a collector.
     pub(super) exporter: Option<Arc<dyn Exporter>>,
     pub(super) every: Duration,
+    pub(super) runs_schedule: bool,
 }
 
 impl Sweeps {
     pub(super) async fn run(self, stage: Arc<Stage>) {
-        // Each can take minutes, and must not wait for the other.
-        futures_util::future::join(expire(self.every, &stage), sweep(self, &stage)).await;
+        let (runtime, every, runs_schedule) = (self.runtime.clone(), self.every, self.runs_schedule);
+        let schedule = async {
+            if runs_schedule {
+                runtime.run_schedule(every).await;
+            }
+        };
+        // Each can take minutes, and must not wait for another.
+        futures_util::join!(expire(every, &stage), sweep(self, &stage), schedule);
     }
 }
 
 async fn sweep(sweeps: Sweeps, stage: &Stage) {
-    let Sweeps { runtime, exporter, every } = sweeps;
+    let Sweeps { runtime, exporter, every, .. } = sweeps;
     // An empty file has no runs to move yet.
     let locked = runtime
         .described()
