@@ -1,4 +1,5 @@
 """Tests the pages about runs in a browser: `scenarios.py PROGRAM`, where PROGRAM is the tests' `word_count`.
+The other programs of the tests are beside it.
 
 Each scenario is a function, and its docstring says what it checks. The screenshots go to the folder `pictures` beside
 the Python that runs this.
@@ -24,13 +25,25 @@ PICTURES = Path(sys.prefix).parent / "pictures"
 BAD = "<script>document.title = 'bad'</script><img src=x onerror=\"document.title = 'bad'\">\u202eevil"
 WIDTHS = (400, 800, 1600)
 SCHEMES = ("light", "dark")
+PAGES = {
+    "overview": "/-/overview",
+    "runs": "/",
+    "run": "/run?key=one",
+    "err": "/run?key=refused",
+    "redrive": "/redrive?key=refused",
+    "start": "/start",
+    "bulk": "/bulk?action=redrive",
+}
+ORDERS, SHOP, RELEASES = (str(Path(PROGRAM).with_name(name)) for name in ("orders", "shop-command", "shop-releases"))
+MARKUP = "</textarea></pre><img src=x onerror=document.title='bad'>"
+expect.set_options(timeout=60_000)
 
 
 class Ui:
     """Runs `PROGRAM ui` on a store until the end of a `with` block."""
 
-    def __init__(self, store, *flags):
-        self.command = [PROGRAM, "ui", "--store", store, "--port", "0", *flags]
+    def __init__(self, store, *flags, program=PROGRAM):
+        self.command = [program, "ui", "--store", store, "--port", "0", *flags]
 
     def __enter__(self):
         self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, text=True)
@@ -102,6 +115,120 @@ def failed_run_is_redriven(new_page, store):
         expect(page.get_by_text("redriven", exact=True)).to_be_visible()
 
 
+def order(store, key, customer, plan, *flags):
+    given = json.dumps({"customer": customer, "plan": plan})
+    subprocess.run([ORDERS, "run", "--store", store, "--id", key, "--input", given, *flags], capture_output=True)
+
+
+def click(page, *names):
+    """Follows links and buttons. No page on the way may have taken `MARKUP` as markup."""
+    for name in names:
+        assert page.locator("img").count() == 0
+        page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first.click()
+        page.wait_for_load_state()
+
+
+def stuck_order_is_found_and_redriven(new_page, store):
+    """From a customer to the failed call's arguments and attempts, then to all runs with that error, and a redrive."""
+    outage = Path(store).parent / "outage"
+    outage.touch()
+    for number, plan in enumerate([outage, outage, "panic", ""]):
+        order(store, f"order {number}", f"{MARKUP} {number}", str(plan))
+    for flags, shown in ((), "--show-values"), (["--show-values"], f"the bank refused {MARKUP} 1 in attempt 2"):
+        with Ui(store, *flags, program=ORDERS) as ui:
+            page = new_page()
+            page.goto(ui.address)
+            page.get_by_label("Tag").fill(f"customer={MARKUP} 1")
+            click(page, "Show")
+            expect(page.locator(".runs tbody tr")).to_contain_text("the bank refused")
+            click(page, "order 1", "charge")
+            expect(page.locator("#panel")).to_contain_text(shown)
+            assert (str(outage) in page.content()) == bool(flags)
+            if flags:
+                outage.unlink()
+                click(page, "Overview", "the bank refused", "Redrive all…", "Redrive 2 runs")
+                expect(page.get_by_role("status")).to_have_text("2 of 2 runs redriven")
+                click(page, "Runs")
+                expect(page.locator(".badge")).to_have_text(["returned"] * 3 + ["failed"])
+
+
+def runs_are_started_answered_and_sent_messages(new_page, store):
+    """Each form refuses a wrong value without losing it, and then takes the right one."""
+    order(store, "first", "ada", "")
+    with Ui(store, "--show-values", program=ORDERS) as ui:
+        page = new_page()
+
+        def submit(button, value):
+            page.locator("textarea").fill(MARKUP)
+            click(page, button)
+            expect(page.get_by_role("alert")).to_be_visible()
+            expect(page.locator("textarea")).to_have_value(MARKUP)
+            page.locator("textarea").fill(json.dumps(value))
+            click(page, button)
+
+        for plan, waits in ("ask", {"approval": MARKUP, "limit": 7}), ("listen", {"notes": MARKUP}):
+            page.goto(ui.address)
+            click(page, "Start a run…")
+            page.get_by_label("Key").fill(plan + MARKUP)
+            page.get_by_label("Tags").fill(f"by={MARKUP}")
+            submit("Start the run", {"customer": "ada", "plan": plan})
+            for label, value in waits.items():
+                expect(page.locator(".now")).to_contain_text(label)
+                expect(page.locator(".badge")).to_have_text("waiting for a signal")
+                click(page, "Answer…" if plan == "ask" else "Send a message…")
+                submit("Send the", value)
+            expect(page.get_by_label("Result")).to_contain_text(f"shipped {MARKUP}")
+            expect(page.locator(".tag").first).to_have_text(f"by={MARKUP}")
+            click(page, "Runs")
+
+
+def many_runs_are_cancelled_in_two_goes(new_page, store):
+    """A bulk action can be stopped and repeated, and takes only the runs of its filter."""
+    order(store, "other\n", "bob", "sleep", "--detach")
+    for number in range(40):
+        order(store, f"{MARKUP} {number}", "ada", "sleep", "--detach")
+    with Ui(store, program=ORDERS) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "customer=ada", "Cancel all…")
+        expect(page.get_by_role("heading")).to_have_text("Cancel 40 runs?")
+        # A click on "Stop" would come too late.
+        url, token = ui.root + page.locator("form").get_attribute("action"), page.locator("[name=form]").input_value()
+        for phase in ("running", "stopping"):
+            page.request.post(url, form={"form": token, "phase": phase}, headers={"Origin": ui.root}, max_redirects=0)
+        page.goto(url)
+        expect(page.locator("[data-live]")).to_have_count(0)
+        left = 40 - int(page.get_by_role("status").inner_text().split()[0])
+        print(f"    stopped with {left} left")
+        if left:
+            click(page, "Repeat for the others…", f"Cancel {left} run")
+            expect(page.get_by_role("status")).to_contain_text(f"{left} of {left}")
+        click(page, "Runs")
+        expect(page.locator(".badge.cancelled")).to_have_count(40)
+        click(page, "other", "Cancel…", "Cancel the run")
+        expect(page.locator(".badge")).to_have_text("cancelled")
+
+
+def waiting_runs_are_upgraded(new_page, store):
+    """The page of a later release moves a waiting run, and then answers it."""
+    os.environ.update(SHOP_OUTBOX=str(Path(store).parent), SHOP_RELEASE="third")
+    command = [SHOP, "run", "order", "--store", store, "--id", MARKUP, "--input", "17"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE) as first:
+        first.stderr.readline()
+        while b"waiting" not in subprocess.check_output([SHOP, "list", "--store", store]):
+            time.sleep(0.1)
+        first.terminate()
+    with Ui(store, "--show-values", program=RELEASES) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "Upgrade all…", "Upgrade 1 run")
+        expect(page.get_by_role("status")).to_have_text("1 of 1 run upgraded")
+        click(page, "Back to the list", MARKUP, "Answer…")
+        page.locator("textarea").fill("100")
+        click(page, "Send the signal")
+        expect(page.get_by_label("Result")).to_contain_text("for 100 cents by van")
+
+
 def wide_map_is_a_small_page(new_page, store):
     """The page of a map of 10,000 has under 5,000 elements, and its table can find a single call."""
     file = Path(store).parent / "wide.html"
@@ -125,14 +252,14 @@ def page_outlives_the_process_that_runs(new_page, store):
         page = new_page()
         page.goto(ui.address)
         page.get_by_role("link", name="long").click()
-        expect(page.locator(".badge")).to_have_text("running")
+        expect(page.locator(".badge")).to_have_text("working")
         process.send_signal(signal.SIGKILL)
         process.wait()
         process.stderr.close()
         page.reload()
-        expect(page.locator(".badge")).to_have_text("running")
+        expect(page.locator(".badge")).to_have_text("working")
     expect(page.get_by_text("The command does not answer")).to_be_visible(timeout=30_000)
-    expect(page.locator(".badge")).to_have_text("running")
+    expect(page.locator(".badge")).to_have_text("working")
 
 
 def text_of_runs_is_text(new_page, store):
@@ -171,8 +298,9 @@ def others_are_refused(new_page, store):
         assert status("/", known) == 200
         assert status("/", {}) == 401
         assert status("/", known | {"Host": "evil.example"}) == 403
-        assert status("/cancel", known | {"Origin": "http://evil.example"}, b"key=one&form=") == 403
-        assert status("/cancel", known | {"Origin": ui.root}, b"key=one&form=") == 403
+        for path in ("/cancel", "/start", "/signal", "/send", "/job?job=0"):
+            for origin in ("http://evil.example", ui.root):
+                assert status(path, known | {"Origin": origin}, b"key=one&phase=running&form=") == 403
 
 
 def read_only_changes_nothing(new_page, store):
@@ -185,7 +313,8 @@ def read_only_changes_nothing(new_page, store):
         expect(page.locator(".badge")).to_have_text("returned an Err")
         assert page.locator("form[method=post]").count() == 0
         assert page.get_by_text("Redrive").count() == 0
-        assert page.goto(ui.root + "/redrive?key=refused").status == 404
+        for path in ("/redrive", "/start", "/signal", "/send", "/bulk", "/job"):
+            assert page.goto(f"{ui.root}{path}?key=refused&action=cancel").status == 404
 
 
 def file_asks_for_nothing(new_page, store):
@@ -263,7 +392,7 @@ def keyboard_is_enough_and_text_can_be_read(new_page, store):
         assert page.evaluate("document.activeElement.textContent") == "clean", "the focus is lost"
         for scheme in SCHEMES:
             page.emulate_media(color_scheme=scheme)
-            for path in ("/", "/run?key=one", "/run?key=refused", "/redrive?key=refused"):
+            for path in PAGES.values():
                 page.goto(ui.root + path)
                 poor = page.evaluate(CONTRAST)
                 assert not poor, f"{scheme} {path}: {poor}"
@@ -303,10 +432,10 @@ def nothing_overlaps(new_page, store):
     run(store, "refused", ["refuse"], code=1)
     run(store, "one", [f"page {index}" for index in range(80)], pause_ms=20)
     PICTURES.mkdir(exist_ok=True)
-    with Ui(store) as ui:
+    with Ui(store, "--show-values") as ui:
         page = new_page()
         page.goto(ui.address)
-        for path, name in (("/", "runs"), ("/run?key=one", "run"), ("/redrive?key=refused", "redrive")):
+        for name, path in PAGES.items():
             for width, scheme in itertools.product(WIDTHS, SCHEMES):
                 page.set_viewport_size({"width": width, "height": 900})
                 page.emulate_media(color_scheme=scheme)
@@ -319,6 +448,10 @@ def nothing_overlaps(new_page, store):
 SCENARIOS = (
     list_changes_by_itself,
     failed_run_is_redriven,
+    stuck_order_is_found_and_redriven,
+    runs_are_started_answered_and_sent_messages,
+    many_runs_are_cancelled_in_two_goes,
+    waiting_runs_are_upgraded,
     wide_map_is_a_small_page,
     page_outlives_the_process_that_runs,
     text_of_runs_is_text,

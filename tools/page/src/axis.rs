@@ -11,6 +11,8 @@ use crate::calls::Calls;
 const FOLDED: f64 = 5.0;
 /// How many periods are folded: the longest ones. Each is longer than the total time in which something runs.
 const MOST: usize = 6;
+/// The least distance between two labels of a line, in percent. A narrow window has room for them, too.
+const APART: f64 = 15.0;
 
 pub(crate) struct Axis {
     pieces: Vec<Piece>,
@@ -99,6 +101,17 @@ impl Axis {
         })
     }
 
+    /// The lengths of the folded periods, centred below them where there is room.
+    pub(crate) fn fold_labels(&self) -> Vec<Tick> {
+        let centre = |(left, width, text): (f64, f64, _)| Tick {
+            left: (left + width / 2.0).clamp(APART, 100.0 - APART),
+            text,
+        };
+        let mut labels: Vec<_> = self.folds().map(centre).collect();
+        labels.dedup_by(|label, last| label.left - last.left < 2.0 * APART);
+        labels
+    }
+
     /// Labels at round times after the start, where there is room.
     pub(crate) fn ticks(&self) -> Vec<Tick> {
         let Some(start) = self.pieces.first().map(|piece| piece.from) else { return Vec::new() };
@@ -112,7 +125,7 @@ impl Axis {
                 (0..6).map(|index| first + index * step).take_while(|after| start + after <= piece.to);
             for after in times {
                 let left = self.at(start + after);
-                if left <= 92.0 && ticks.last().is_none_or(|last| left - last.left > 9.0) {
+                if left <= 100.0 - APART && ticks.last().is_none_or(|last| left - last.left > APART) {
                     ticks.push(Tick { left, text: label(after) });
                 }
             }
@@ -159,6 +172,13 @@ mod tests {
         assert!((axis.at(3 * day + 100) - 52.5).abs() < 0.01);
         assert!((axis.at(3 * day + 200) - 100.0).abs() < 0.01);
         assert_eq!(axis.folds().next().unwrap().2, "3 d 0 h");
+    }
+
+    #[test]
+    fn labels_of_close_folds_neither_overlap_nor_leave_the_axis() {
+        let axis = Axis::with(0, 9_100, &[(0, 2_000), (2_001, 5_000), (5_100, 9_100)]);
+        let places: Vec<_> = axis.fold_labels().iter().map(|label| label.left).collect();
+        assert_eq!(places, [15.0, 85.0]);
     }
 
     #[test]

@@ -17,18 +17,20 @@ pub(crate) enum State {
     Running,
     Waiting,
     Late,
+    Unfinished,
     Unseen,
     Cancelled,
     Done,
 }
 
 impl State {
-    pub(crate) const ALL: [State; 8] = [
+    pub(crate) const ALL: [State; 9] = [
         State::Failed,
         State::Err,
         State::Running,
         State::Waiting,
         State::Late,
+        State::Unfinished,
         State::Unseen,
         State::Cancelled,
         State::Done,
@@ -41,7 +43,7 @@ impl State {
             State::Err => "err",
             State::Running => "running",
             State::Waiting => "waiting",
-            State::Late => "late",
+            State::Late | State::Unfinished => "late",
             State::Unseen => "unseen",
             State::Cancelled => "cancelled",
             State::Done => "done",
@@ -57,6 +59,7 @@ impl State {
             State::Waiting => "waits",
             State::Late => "open, not waited for",
             State::Unseen => "not seen",
+            State::Unfinished => "unfinished",
             State::Cancelled => "cancelled",
             State::Done => "done",
         }
@@ -117,13 +120,16 @@ impl<'r> Calls<'r> {
                 InstanceState::Committed { at, on, took_ms, .. } => (cloud(on), *at, Some(*took_ms)),
                 InstanceState::Failed { at, on, .. } => (cloud(on), *at, None),
                 InstanceState::Cancelled { at } => (None, *at, None),
-                _ => (None, now, None),
+                _ => (None, report.ended_at.unwrap_or(now), None),
             };
             let until = until.max(one.since);
             Some(Call {
                 node: index.into(),
                 report: one,
-                state: State::of(&one.state),
+                state: match State::of(&one.state) {
+                    State::Running | State::Waiting if report.ended_at.is_some() => State::Unfinished,
+                    state => state,
+                },
                 cloud: decided_on.or(placed),
                 began: took_ms.map(|took_ms| until.saturating_sub(took_ms).max(one.since)),
                 until,
@@ -138,6 +144,11 @@ impl<'r> Calls<'r> {
 
     pub(crate) fn at(&self, node: NodeIndex) -> impl Iterator<Item = &Call<'r>> {
         self.all.iter().filter(move |call| call.node == node)
+    }
+
+    /// The name of a node for people.
+    pub(crate) fn name(&self, definition: &Definition, node: usize) -> &str {
+        self.at(node.into()).next().map_or(definition.nodes[node].name, |call| call.report.name())
     }
 
     /// Summarises the instances of a node.

@@ -18,7 +18,7 @@ use crate::{
 pub(crate) fn table(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Markup {
     let nodes: Vec<_> = (0..run.definition.nodes.len())
         .filter(|node| calls.at((*node).into()).next().is_some())
-        .map(|node| (node, run.definition.nodes[node].name))
+        .map(|node| (node, calls.name(run.definition, node)))
         .collect();
     let states: Vec<_> =
         State::ALL.into_iter().filter(|state| calls.all.iter().any(|call| call.state == *state)).collect();
@@ -73,10 +73,10 @@ fn embedded(data: &Value) -> String {
 
 /// The data for the script. Times are in milliseconds after the start.
 fn data(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Value {
-    let nodes = run.definition.nodes.iter().map(|node| {
+    let nodes = run.definition.nodes.iter().enumerate().map(|(index, node)| {
         let function = run.definition.function_of(node);
         json!({
-            "name": node.name,
+            "name": calls.name(run.definition, index),
             "at": source.place(node),
             "code": source.line(node),
             "doc": function.map(|function| one_line(function.doc)),

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use jointlambda_runtime::{InstanceState, backend::Timestamp, client::Status};
+use jointlambda_runtime::{Activity, InstanceState, backend::Timestamp, client::Status};
 use jointlambda_text::figures;
+pub(crate) use jointlambda_text::typable as key;
 use maud::{Markup, html};
 
 use crate::{
@@ -26,8 +27,9 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
     html! {
         header.card.run {
             div.title {
-                h1 dir="auto" { (report.key) }
-                (badge(&report.status))
+                h1 dir="auto" { (key(&report.key)) }
+                (state_badge(&report.status, report.activity))
+                @for tag in &report.tags { span.tag dir="auto" { (tag) } }
                 (actions)
             }
             dl.facts {
@@ -50,13 +52,13 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
                 p.trouble dir="auto" { (cut(&failure.to_string())) }
             }
             @if let Some(error) = run.error { p.trouble dir="auto" { (cut(error)) } }
-            @if let Some(value) = run.value { details open { summary { "result" } pre { (value) } } }
+            @if report.has_no_worker { p.trouble { "No worker runs the version of this run." } }
             @if report.is_of_another_version {
                 p.note { "The run belongs to another version of the workflow, whose page shows its steps." }
             }
             (progress(calls))
             @if !has_ended { (now(run, calls)) }
-            @if let Some(still) = stands_still(run.definition, report, run.now) {
+            @if let Some(still) = stands_still(run.definition, report, run.now).filter(|_| report.activity.is_none_or(|it| it == Activity::Stalled)) {
                 p.note {
                     "Nothing has happened for " (figures::duration(still)) ". On deployed clouds the next sweep continues the run, and on embedded ones "
                     code { "resume" } " does."
@@ -98,6 +100,18 @@ pub fn badge(status: &Status) -> Markup {
         _ => ("late", "unknown"),
     };
     html! { span.badge.(class) { (text) } }
+}
+
+/// What an open run is doing, or else its status.
+pub(crate) fn state_badge(status: &Status, activity: Option<Activity>) -> Markup {
+    let Some(activity) = activity else { return badge(status) };
+    let class = match activity {
+        Activity::Sleeping => "late",
+        Activity::Waiting => "waiting",
+        Activity::Stalled => "failed",
+        _ => "running",
+    };
+    html! { span.badge.(class) { (activity) } }
 }
 
 /// A time. The browser shows it in the user's own format.
@@ -160,14 +174,15 @@ fn now(run: &Run<'_>, calls: &Calls<'_>) -> Markup {
                     @if index > 0 { ", " }
                     @let def = &run.definition.nodes[*node];
                     @match waits {
-                        Some(Some(until)) => { code { (def.name) } " waits until " (time(*until)) }
-                        Some(None) => { code { (def.name) } " waits" }
+                        Some(Some(until)) => { code { (calls.name(run.definition, *node)) } " waits until " (time(*until)) }
+                        Some(None) => { code { (calls.name(run.definition, *node)) } " waits" }
                         None => {
                             @if *all > 1 { (figures::count(*count)) " of " (figures::count(*all)) " " }
                             code { (def.name) }
                             @if let Some(function) = run.definition.function_of(def) {
                                 " on " (run.definition.clouds[usize::from(function.on)].name)
                             }
+                            @if let Some(at) = calls.at((*node).into()).find_map(|call| call.report.retry_at) { ", which has failed and is retried at " (time(at)) }
                         }
                     }
                 }

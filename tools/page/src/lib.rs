@@ -10,13 +10,16 @@ mod calls;
 mod data;
 mod graph;
 mod header;
+mod pictures;
 mod source;
 mod still;
 mod timeline;
 mod tree;
+mod values;
 #[cfg(feature = "web")]
 pub mod web;
 
+use jointlambda_providers::Unit;
 use jointlambda_runtime::{backend::Timestamp, client::RunReport, definition::Definition, id::RunId};
 use maud::{Markup, html};
 
@@ -74,12 +77,16 @@ pub fn file(run: &Run<'_>) -> String {
 pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
     let calls = Calls::of(run.definition, run.report, run.now);
     if run.report.is_of_another_version {
-        return header::header(run, &calls, actions);
+        return html! { (header::header(run, &calls, actions)) (values::cards(run.report, run.value)) };
     }
     let source = Source::of(run.definition, run.source);
-    let estimated = run.bill.is_none().then(|| bill::estimate(run.definition, &calls, None));
+    // Nobody bills a server of your own.
+    let is_billed = run.definition.clouds.iter().any(|def| def.cloud.provider.prices().unit != Unit::Weight);
+    let estimated = (is_billed && run.bill.is_none()).then(|| bill::estimate(run.definition, &calls, None));
     html! {
         (header::header(run, &calls, actions))
+        @if let Some(value) = run.value { (pictures::card(value)) }
+        (values::cards(run.report, run.value))
         div.columns {
             section.card.flow aria-label="Workflow" {
                 h2 { "Workflow" }

@@ -51,7 +51,7 @@ pub(crate) fn timeline(definition: &Definition, calls: &Calls<'_>) -> Markup {
             @for (node, row) in &rows {
                 div.row data-node=(node) {
                     button.name type="button" data-node=(node) {
-                        (definition.nodes[*node].name)
+                        (calls.name(definition, *node))
                         @if row.len() > 1 { span.times { " × " (figures::count(row.len() as u64)) } }
                     }
                     @if row.len() > most { (strip(row, &axis)) } @else { (lanes(row, &axis)) }
@@ -166,16 +166,17 @@ fn folds(axis: &Axis, height: f64) -> Markup {
 }
 
 fn ticks(axis: &Axis) -> Markup {
+    let folds = axis.fold_labels();
     html! {
         div.row.axis {
             span.name { "after the start" }
-            svg.track height="20" aria-hidden="true" {
+            svg.track height=(if folds.is_empty() { 20 } else { 36 }) aria-hidden="true" {
                 @for tick in axis.ticks() {
                     line x1=(percent(tick.left)) x2=(percent(tick.left)) y1="0" y2="5" {}
                     text x=(percent(tick.left)) y="17" { (tick.text) }
                 }
-                @for (left, width, text) in axis.folds() {
-                    text.folded x=(percent(left + width / 2.0)) y="17" { "⋯ " (text) }
+                @for label in folds {
+                    text.folded x=(percent(label.left)) y="33" { "⋯ " (label.text) }
                 }
             }
         }

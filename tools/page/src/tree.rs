@@ -67,8 +67,8 @@ fn steps(run: &RunReport) -> Markup {
             @for step in &run.instances[earlier..] {
                 @let state = State::of(&step.state);
                 span.{ "dot " (state.class()) } {
-                    (step.node) " " (state.name())
-                    @if let InstanceState::Committed { on, .. } = &step.state { " on " (on) }
+                    (step.name()) " " (state.name())
+                    @if let InstanceState::Committed { on, .. } = &step.state { " on " (step.place.as_ref().unwrap_or(on)) }
                 }
             }
         }

@@ -1,5 +1,5 @@
 // The table of calls, the panel for one call, and the links between the parts of a page. It loads nothing, except updates
-// if the server offers them.
+// and values if the server offers them.
 "use strict";
 (() => {
   const MOST = 25;
@@ -93,6 +93,18 @@
     if (node) all(`[data-node="${node}"]`).forEach((one) => one.classList.add("on"));
   };
 
+  // The values of a call. The server is asked only when its panel is open, and has escaped them.
+  const values = ([node, path]) => {
+    const url = `${find("[data-step]").dataset.step}&node=${node}&path=${path}`;
+    if (kept.values?.dataset.url !== url) kept.values = make("div", "Loading…", "step");
+    const part = kept.values;
+    part.dataset.url = url;
+    fetch(url)
+      .then((response) => (response.ok ? response.text() : Promise.reject()))
+      .then((html) => (part.innerHTML = html), () => (part.textContent = "The values cannot be loaded."));
+    return part;
+  };
+
   const panel = () => {
     const aside = find("#panel");
     const row = data?.rows[kept.call];
@@ -130,6 +142,7 @@
         parts.push(text);
       }
       parts.push(facts);
+      if (find("[data-step]")) parts.push(values(row));
       if (of.at) parts.push(make("p", of.at, "place"));
       if (of.code) parts.push(make("pre", of.code));
       aside.replaceChildren(...parts);
@@ -189,6 +202,9 @@
     } else if (at("button[data-node]")) {
       const node = at("button[data-node]").dataset.node;
       filter("node", kept.filters.node === node ? "" : node);
+      // A node leads to its most serious call.
+      kept.call = kept.filters.node ? (chosen().sort(([a], [b]) => a[2] - b[2])[0]?.[1] ?? null) : null;
+      panel();
     }
   });
   document.addEventListener("keydown", ({ key }) => {
@@ -215,7 +231,10 @@
       const name = ["id", "name", "data-node", "data-call", "data-sort", "href"].find((name) => had.getAttribute(name));
       const row = had.closest("tr[data-call]")?.dataset.call;
       const caret = had.type === "search" ? had.selectionStart : null;
+      // Filters that are not sent yet must survive.
+      const form = find("form[method=get]");
       view.innerHTML = JSON.parse(event.data);
+      if (form) find("form[method=get]").replaceWith(form);
       start();
       const same = name && `${had.localName}[${name}="${CSS.escape(had.getAttribute(name))}"]`;
       const next = row ? find(`tr[data-call="${row}"] button`) : same && view.contains(find(same)) && find(same);

@@ -1,17 +1,21 @@
 //! Shows the runs of a workflow in a browser: a list, and a page for each run that updates while the run goes
-//! on. Runs can be cancelled and redriven there. This is for one user on one machine.
+//! on. Runs can be started and changed there. This is for one user on one machine.
 //!
 //! The server listens only on loopback. It answers only browsers that have opened the address from [`serve`],
 //! which contains a token. It refuses requests that another page could have made; `safety.rs` lists the
 //! checks.
 
 mod actions;
+mod bulk;
+mod filter;
+mod forms;
 mod list;
 mod live;
+mod overview;
 mod run;
 mod safety;
 
-use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc};
+use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use crate::{Assets, SCRIPT, STYLE, document};
 use async_trait::async_trait;
@@ -23,7 +27,8 @@ use axum::{
     routing::get,
 };
 use jointlambda_runtime::{
-    client::{RunList, RunReport, RunSummary, Which},
+    Filter, Overview, StepValues, ValuesOf,
+    client::{Bulk, RunList, RunReport, RunSummary, Which},
     definition::Definition,
     id::RunId,
 };
@@ -60,6 +65,60 @@ pub trait Runs: Send + Sync {
     /// Cancels or redrives a run. Returns as soon as that is certain to happen, and does not wait for the end
     /// of the run.
     async fn act(&self, key: &str, action: Action) -> Result<(), Refused>;
+
+    /// Like [`act`](Self::act), for any change.
+    async fn change(&self, key: &str, change: Change) -> Result<(), Refused> {
+        match change {
+            Change::Bulk(Bulk::Cancel, _) => self.act(key, Action::Cancel).await,
+            Change::Bulk(Bulk::Redrive, _) => self.act(key, Action::Redrive).await,
+            _ => Err(Refused::Failed("this server only cancels and redrives runs".to_owned())),
+        }
+    }
+
+    /// A page of runs, as [`Client::find`](jointlambda_runtime::Client::find) returns it. The default knows no tags, and of
+    /// the activities only *stalled*.
+    async fn find(&self, filter: &Filter, most: usize) -> Result<RunList, Refused> {
+        let (which, mut wider) =
+            (if filter.is_of_open_runs() { Which::Open } else { Which::All }, filter.clone());
+        wider.conditions.retain(|one| !one.is_open());
+        let mut list = self.list(which, most, Arc::new(move |run| wider.matches(run))).await?;
+        list.next = list.runs.last().filter(|_| list.truncated).map(RunSummary::position);
+        for one in list.runs.iter_mut().filter(|one| one.ended_at.is_none()) {
+            let still = self
+                .run(&one.key)
+                .await
+                .ok()
+                .and_then(|told| crate::stands_still(self.definition(), &told.report, run::now()));
+            one.activity = still.map(|_| jointlambda_runtime::Activity::Stalled);
+        }
+        list.runs.retain(|run| filter.matches(run));
+        Ok(list)
+    }
+
+    /// How the workflow has been doing.
+    async fn overview(&self, _last: Duration) -> Result<Overview, Refused> {
+        Err(Refused::Failed("this server has no overview".to_owned()))
+    }
+
+    /// The values of a step, again for each redrive that repeated it. `None` if values are not shown.
+    async fn values(&self, _key: &str, _step: ValuesOf) -> Result<Option<Vec<StepValues>>, Refused> {
+        Ok(None)
+    }
+
+    /// The topics that the workflow reads.
+    fn topics(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+}
+
+/// A change of a run. Values are JSON.
+#[derive(Clone, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the fields are those of the commands")]
+pub enum Change {
+    Bulk(Bulk, Filter),
+    Start { input: String, tags: Vec<String> },
+    Signal { ticket: String, value: String },
+    Send { topic: String, id: String, value: String },
 }
 
 /// A filter for runs in a list.
@@ -106,7 +165,7 @@ pub enum Refused {
 pub enum Access {
     /// They only show runs.
     Look,
-    /// They can also cancel and redrive runs.
+    /// They can also start and change runs.
     Change,
 }
 
@@ -136,6 +195,7 @@ struct App {
     session: Arc<Session>,
     /// The names of all workflows, if there are several. Then the pages of each are below its name.
     workflows: Arc<[&'static str]>,
+    jobs: Arc<bulk::Jobs>,
 }
 
 impl App {
@@ -150,8 +210,12 @@ impl App {
 
     /// An address for a run, with its key.
     fn address(&self, path: &str, key: &str) -> String {
-        format!("{}?key={}", self.path(path), utf8_percent_encode(key, NON_ALPHANUMERIC))
+        format!("{}?key={}", self.path(path), encoded(key))
     }
+}
+
+fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 /// The path below which the pages of a workflow are.
@@ -164,8 +228,15 @@ fn router(all: &[Arc<dyn Runs>], access: Access, session: &Arc<Session>) -> Rout
     let names = all.iter().map(|runs| runs.definition().name);
     let workflows: Arc<[_]> = names.filter(|_| all.len() > 1).collect();
     let mut router = Router::new();
-    for runs in all {
-        let app = App { runs: runs.clone(), access, session: session.clone(), workflows: workflows.clone() };
+    let app = |runs: &Arc<dyn Runs>| App {
+        runs: runs.clone(),
+        access,
+        session: session.clone(),
+        workflows: workflows.clone(),
+        jobs: Arc::default(),
+    };
+    let apps: Arc<[App]> = all.iter().map(app).collect();
+    for app in apps.iter().cloned() {
         router = if workflows.is_empty() { pages(app) } else { router.nest(&app.path(""), pages(app)) };
     }
     if let Some(first) = workflows.first().map(|name| base(name)) {
@@ -175,6 +246,7 @@ fn router(all: &[Arc<dyn Runs>], access: Access, session: &Arc<Session>) -> Rout
         get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
     };
     router
+        .route(overview::PATH, get(overview::page).with_state(apps))
         .route("/style.css", asset("text/css; charset=utf-8", STYLE))
         .route("/view.js", asset("text/javascript; charset=utf-8", SCRIPT))
         .fallback(|| async { Refusal(StatusCode::NOT_FOUND, "There is no such page.".to_owned()) })
@@ -187,10 +259,18 @@ fn pages(app: App) -> Router {
         .route("/", get(list::page))
         .route("/live", get(list::live))
         .route("/run", get(run::page))
+        .route("/run/step", get(run::step))
         .route("/run/live", get(run::live));
     if app.access == Access::Change {
         pages = pages.route("/cancel", get(actions::confirm_cancel).post(actions::cancel));
-        pages = pages.route("/redrive", get(actions::confirm_redrive).post(actions::redrive));
+        pages = pages
+            .route("/redrive", get(actions::confirm_redrive).post(actions::redrive))
+            .route("/start", forms::route(forms::Kind::Start))
+            .route("/signal", forms::route(forms::Kind::Signal))
+            .route("/send", forms::route(forms::Kind::Send))
+            .route("/bulk", get(bulk::count))
+            .route("/job", get(bulk::show).post(bulk::advance))
+            .route("/job/live", get(bulk::live));
     }
     pages.with_state(app)
 }
@@ -200,18 +280,26 @@ fn page(title: &str, body: &Markup) -> Html<String> {
     Html(document(title, Assets::Beside, body).into_string())
 }
 
-/// The link back to the list.
+/// The navigation of a workflow's pages.
 fn home(app: &App) -> Markup {
+    nav(app, Some(app.runs.definition().name))
+}
+
+/// The links to the overview and to each list. `current` is a workflow, or else the overview is.
+fn nav(app: &App, current: Option<&str>) -> Markup {
+    let link = |url: &str, text, of| html! { a href=(url) aria-current=[(of == current).then_some("page")] { (text) } };
     html! {
-        nav.home {
-            a href=(app.path("")) { "‹ runs of " (app.runs.definition().name) }
-            span { (app.runs.place()) }
+        nav.workflows aria-label="Workflows" {
+            (link(overview::PATH, "Overview", None))
+            @if app.workflows.is_empty() { (link("/", "Runs", Some(app.runs.definition().name))) }
+            @for &name in &*app.workflows { (link(&base(name), name, Some(name))) }
+            span.place { (app.runs.place()) @if app.access == Access::Look { " --read-only" } }
         }
     }
 }
 
 /// An error page with a reason.
-struct Refusal(StatusCode, String);
+pub(crate) struct Refusal(StatusCode, String);
 
 impl From<Refused> for Refusal {
     fn from(refused: Refused) -> Self {

@@ -2,7 +2,6 @@
 
 use axum::{
     extract::{Form, Query, State},
-    http::StatusCode,
     response::{Html, Redirect},
 };
 use jointlambda_runtime::{InstanceState, client::RunReport, definition::Definition};
@@ -16,6 +15,8 @@ use crate::web::{Action, App, Refusal, home, page, run::Of};
 #[derive(Deserialize)]
 pub(crate) struct Sent {
     key: String,
+    /// The key, encoded. A browser changes line ends in the other.
+    exact: Option<String>,
     form: String,
 }
 
@@ -52,6 +53,7 @@ async fn confirm(
             ul { @for line in consequences(app.runs.definition(), &told.report, action) { li { (line) } } }
             form method="post" action=(app.path(path)) {
                 input type="hidden" name="key" value=(key);
+                input type="hidden" name="exact" value=(super::encoded(&key));
                 input type="hidden" name="form" value=(app.session.form);
                 button.button.act type="submit" { (verb) " the run" }
                 a.button href=(app.address("/run", &key)) { "Back" }
@@ -63,13 +65,12 @@ async fn confirm(
 
 async fn act(
     State(app): State<App>,
-    Form(Sent { key, form }): Form<Sent>,
+    Form(Sent { key, exact, form }): Form<Sent>,
     action: Action,
 ) -> Result<Redirect, Refusal> {
-    if !app.session.has_made(&form) {
-        let why = "The form is not one of this server: go back, and load the page again.";
-        return Err(Refusal(StatusCode::FORBIDDEN, why.to_owned()));
-    }
+    app.session.check_form(&form)?;
+    let key = exact
+        .map_or(key, |exact| percent_encoding::percent_decode_str(&exact).decode_utf8_lossy().into_owned());
     app.runs.act(&key, action).await?;
     Ok(Redirect::to(&app.address("/run", &key)))
 }
@@ -96,6 +97,9 @@ fn consequences(definition: &Definition, report: &RunReport, action: Action) -> 
     let lines = match action {
         Action::Cancel if report.is_of_another_version => {
             vec!["Nothing more of the run is started. Only its own version can redrive it.".to_owned()]
+        }
+        Action::Redrive if report.is_of_another_version => {
+            vec!["The run continues on this version, from where it ended.".to_owned()]
         }
         Action::Cancel => vec![
             format!(

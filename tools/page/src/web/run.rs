@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use crate::{
     Run, body,
     web::{
-        Access, App, Refusal, Told, home,
+        Access, App, Refusal, Told, base, encoded, home,
         live::{Now, news, state},
         page as framed,
     },
@@ -14,7 +14,7 @@ use axum::{
     extract::{Query, State},
     response::{Html, IntoResponse},
 };
-use jointlambda_runtime::{backend::Timestamp, client::Status};
+use jointlambda_runtime::{ValuesOf, backend::Timestamp, client::Status};
 use maud::{Markup, html};
 
 use serde::Deserialize;
@@ -66,6 +66,7 @@ fn view(app: &App, told: &Told) -> Markup {
     let is_open = told.report.ended_at.is_none();
     html! {
         @if is_open { span data-live={ (app.address("/run/live", &told.report.key)) "&shown=" (state(&told.report)) } hidden {} }
+        span data-step=(app.address("/run/step", &told.report.key)) hidden {}
         (home(app))
         (body(&run, &actions(app, told)))
     }
@@ -73,15 +74,68 @@ fn view(app: &App, told: &Told) -> Markup {
 
 /// Links to the actions that are possible for the run.
 fn actions(app: &App, told: &Told) -> Markup {
-    let key = &told.report.key;
-    let action = match told.report.status {
-        _ if app.access == Access::Look => None,
-        Status::Running => Some(("/cancel", "Cancel…")),
-        _ if told.report.is_of_another_version || told.report.parent.is_some() => None,
-        Status::Failed(_) | Status::Err | Status::Cancelled => Some(("/redrive", "Redrive…")),
-        _ => None,
+    let report = &told.report;
+    let is_running = report.status == Status::Running;
+    let can_continue =
+        report.parent.is_none() && (!report.is_of_another_version || app.runs.definition().lock.is_some());
+    let all = [
+        ("/signal", "Answer…", is_running && report.instances.iter().any(|step| step.signals.is_some())),
+        ("/send", "Send a message…", is_running && !app.runs.topics().is_empty()),
+        ("/cancel", "Cancel…", is_running),
+        (
+            "/redrive",
+            "Redrive…",
+            can_continue && matches!(report.status, Status::Failed(_) | Status::Err | Status::Cancelled),
+        ),
+    ];
+    // A failure of a child is the cause of its parent's, and is redriven there.
+    let children = report.children.iter().filter(|child| child.run.status != Status::Returned).take(3);
+    let relatives = report
+        .parent
+        .iter()
+        .map(|parent| ("Parent", &parent.workflow, &parent.key))
+        .chain(children.map(|child| ("Child", &child.workflow, &child.run.key)));
+    html! {
+        div.actions {
+            @for (relation, workflow, key) in relatives.filter(|(_, workflow, _)| app.workflows.contains(&workflow.as_str())) {
+                a.button href={ (base(workflow)) "/run?key=" (encoded(key)) } { (relation) ": " (workflow) }
+            }
+            @for (path, text, _) in all.into_iter().filter(|(.., is_possible)| *is_possible && app.access == Access::Change) {
+                a.button href=(app.address(path, &report.key)) { (text) }
+            }
+        }
+    }
+}
+
+/// A step: the index of its node, and its path with dots.
+#[derive(Deserialize)]
+pub(crate) struct Step {
+    key: String,
+    node: usize,
+    path: String,
+}
+
+/// The values of a step, as a part for its panel.
+pub(crate) async fn step(
+    State(app): State<App>,
+    Query(Step { key, node, path }): Query<Step>,
+) -> Html<String> {
+    let node = app.runs.definition().nodes.get(node).map_or("", |node| node.name).to_owned();
+    let values = app
+        .runs
+        .values(&key, ValuesOf::Step(node, path.split('.').filter_map(|index| index.parse().ok()).collect()))
+        .await;
+    let part = html! {
+        @match values {
+            Err(why) => p.trouble { (why) },
+            Ok(None) => p.note { "To see arguments, attempts and results, start " code { "ui" } " with " code { "--show-values" } "." },
+            Ok(Some(all)) => @for (at, values) in all.iter().enumerate() {
+                @if at > 0 { p { strong { "After a redrive" } } }
+                @for (label, kept) in values.labelled() { h3 { (label) } (crate::values::value(kept)) }
+            },
+        }
     };
-    html! { @if let Some((path, text)) = action { a.button href=(app.address(path, key)) { (text) } } }
+    Html(part.into_string())
 }
 
 pub(crate) fn now() -> Timestamp {

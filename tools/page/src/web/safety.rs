@@ -65,9 +65,10 @@ impl Session {
         pairs.any(|(of, token)| of == name && is_same(token, &self.token))
     }
 
-    /// Whether a form of this server has sent this token.
-    pub(crate) fn has_made(&self, form: &str) -> bool {
-        is_same(form, &self.form)
+    /// Checks that a form of this server has sent this token.
+    pub(crate) fn check_form(&self, form: &str) -> Result<(), Refusal> {
+        let why = "The form is not one of this server: go back, and load the page again.";
+        if is_same(form, &self.form) { Ok(()) } else { Err(Refusal(StatusCode::FORBIDDEN, why.to_owned())) }
     }
 }
 

@@ -79,7 +79,10 @@ impl Server {
     fn new(access: Access) -> Self {
         let runs = Arc::new(Sample::default());
         let session = Arc::new(Session::new(PORT).unwrap());
-        Server { runs: runs.clone(), app: App { runs, access, session, workflows: Arc::default() } }
+        Server {
+            runs: runs.clone(),
+            app: App { runs, access, session, workflows: Arc::default(), jobs: Arc::default() },
+        }
     }
 
     fn cookie(&self) -> String {

@@ -1,0 +1,147 @@
+//! The filters of the list, as its URL and its form have them.
+
+use std::time::UNIX_EPOCH;
+
+use axum::http::StatusCode;
+use jointlambda_runtime::{Condition, Filter, backend::Timestamp};
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use crate::web::{App, Refusal, encoded, run::now};
+
+/// The values of `show`, with their labels.
+const SHOW: [(&str, &str); 12] = [
+    ("all", "all runs"),
+    ("open", "open"),
+    ("working", "working"),
+    ("sleeping", "sleeping"),
+    ("waiting", "waiting for a signal"),
+    ("stuck", "stalled"),
+    ("redriven", "redriven"),
+    ("returned", "returned"),
+    ("failures", "failed, or an Err"),
+    ("err", "returned an Err"),
+    ("failed", "failed"),
+    ("cancelled", "cancelled"),
+];
+const HOURS: [(&str, &str); 4] =
+    [("", "at any time"), ("1", "in the last hour"), ("24", "in the last day"), ("168", "in the last week")];
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Filters {
+    /// The beginning of a key, or a whole run id.
+    pub(crate) prefix: String,
+    text: String,
+    /// Separated by `, `.
+    tag: String,
+    error: String,
+    show: String,
+    hours: String,
+    /// Dates or times in UTC.
+    since: String,
+    until: String,
+    /// The last run of the previous page: its start time and its key.
+    pub(crate) before: Option<String>,
+}
+
+impl Filters {
+    pub(crate) fn filter(&self, app: &App) -> Result<Filter, Refusal> {
+        let mut filter = Filter::default();
+        filter.conditions = match self.show(app) {
+            "all" | "redriven" => Vec::new(),
+            "open" => vec![Condition::Running],
+            "failures" => vec![Condition::Failed, Condition::Err],
+            other => vec![other.replace("stuck", "stalled").parse().map_err(bad)?],
+        };
+        filter.is_redriven = self.show == "redriven";
+        filter.tags = tags(&self.tag).map_err(bad)?;
+        (filter.prefix, filter.text, filter.error) =
+            (self.prefix.clone(), self.text.trim().to_owned(), self.error.clone());
+        let recently =
+            self.hours.parse::<u64>().ok().map(|hours| now().saturating_sub(hours.saturating_mul(3_600_000)));
+        (filter.since, filter.until) = (instant(&self.since)?.max(recently), instant(&self.until)?);
+        let before = self.before.as_ref().and_then(|before| before.split_once('/'));
+        filter.after = before.and_then(|(at, key)| Some((at.parse().ok()?, key.to_owned())));
+        Ok(filter)
+    }
+
+    /// The query string of the first page.
+    pub(crate) fn query(&self) -> String {
+        let Filters { prefix, text, tag, error, show, hours, since, until, .. } = self;
+        let fields = [
+            ("prefix", prefix),
+            ("text", text),
+            ("tag", tag),
+            ("error", error),
+            ("show", show),
+            ("hours", hours),
+            ("since", since),
+            ("until", until),
+        ];
+        let given = fields.into_iter().filter(|(_, value)| !value.is_empty());
+        given.map(|(name, value)| format!("{name}={}", encoded(value))).collect::<Vec<_>>().join("&")
+    }
+
+    pub(crate) fn form(&self, app: &App) -> Markup {
+        let has_more =
+            [&self.text, &self.error, &self.since, &self.until].iter().any(|value| !value.is_empty());
+        html! {
+            form.filters method="get" action=(app.path("")) {
+                input type="search" name="prefix" value=(self.prefix) placeholder="Start of a key, or a run id" aria-label="Key or run id";
+                input type="search" name="tag" value=(self.tag) placeholder="Tag, such as customer=42" aria-label="Tag";
+                select name="show" aria-label="Which runs" {
+                    @for (name, text) in SHOW { option value=(name) selected[name == self.show(app)] { (text) } }
+                }
+                select name="hours" aria-label="Started" {
+                    @for (hours, text) in HOURS { option value=(hours) selected[self.hours == hours] { (text) } }
+                }
+                button.button type="submit" { "Show" }
+                details #more open[has_more] {
+                    summary { "More filters" }
+                    div.filters {
+                        label { "Key contains" input type="text" name="text" value=(self.text); }
+                        label { "Error contains" input type="text" name="error" value=(self.error); }
+                        label { "From (UTC)" input type="datetime-local" name="since" value=(self.since); }
+                        label { "Before (UTC)" input type="datetime-local" name="until" value=(self.until); }
+                    }
+                }
+            }
+        }
+    }
+
+    fn show(&self, app: &App) -> &str {
+        match &*self.show {
+            "" if app.runs.all_is_cheap() => "all",
+            "" => "open",
+            show => show,
+        }
+    }
+}
+
+/// Parses `name=value, name=value`. A part without `=` belongs to the value before it.
+pub(crate) fn tags(text: &str) -> Result<Vec<String>, String> {
+    let mut tags: Vec<String> = Vec::new();
+    for part in text.trim().split_terminator(", ") {
+        match (part.find('='), tags.last_mut()) {
+            (Some(1..), _) => tags.push(part.to_owned()),
+            (_, Some(last)) => last.extend([", ", part]),
+            (_, None) => return Err("A tag has a name and a value, such as customer=42.".to_owned()),
+        }
+    }
+    Ok(tags)
+}
+
+fn instant(text: &str) -> Result<Option<Timestamp>, Refusal> {
+    let time = ["", ":00", "T00:00:00"]
+        .iter()
+        .find_map(|rest| humantime::parse_rfc3339_weak(&format!("{text}{rest}")).ok());
+    match time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()) {
+        None if !text.is_empty() => Err(bad("Write a time like 2027-01-31T08:00.".to_owned())),
+        since => Ok(since.map(|since| since.as_millis() as u64)),
+    }
+}
+
+fn bad(why: String) -> Refusal {
+    Refusal(StatusCode::BAD_REQUEST, why)
+}

@@ -1,0 +1,124 @@
+//! Starts a run, answers a wait, or sends a message. A refused form comes back with its text and the reason.
+
+use axum::{
+    extract::{Form, Query, State},
+    http::StatusCode,
+    response::{IntoResponse as _, Redirect, Response},
+    routing::{MethodRouter, get},
+};
+use maud::html;
+use serde::Deserialize;
+
+use crate::{
+    header::key,
+    web::{App, Change, Refusal, Refused, filter::tags, home, page},
+};
+
+#[derive(Clone, Copy)]
+pub(crate) enum Kind {
+    Start,
+    Signal,
+    Send,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Fields {
+    key: String,
+    value: String,
+    tags: String,
+    /// The ticket or the topic.
+    to: String,
+    /// The id of a message. A form that is sent twice delivers it once.
+    id: String,
+    form: String,
+}
+
+pub(crate) fn route(kind: Kind) -> MethodRouter<App> {
+    let blank = move |State(app), Query(Fields { key, .. })| async move {
+        let id = format!("{:016x}", getrandom::u64().map_err(|error| Refused::Failed(error.to_string()))?);
+        let key = if key.is_empty() { id.clone() } else { key };
+        form(&app, kind, &Fields { key, id, ..Fields::default() }, None).await
+    };
+    get(blank).post(move |State(app), Query(of): Query<Fields>, Form(fields): Form<Fields>| async move {
+        // A browser would change the line ends of a key in a form.
+        submit(&app, kind, if of.key.is_empty() { fields } else { Fields { key: of.key, ..fields } }).await
+    })
+}
+
+async fn submit(app: &App, kind: Kind, fields: Fields) -> Result<Response, Refusal> {
+    app.session.check_form(&fields.form)?;
+    let (value, to) = (fields.value.clone(), fields.to.clone());
+    let changed = async {
+        let change = match kind {
+            Kind::Start => Change::Start { input: value, tags: tags(&fields.tags).map_err(Refused::Failed)? },
+            Kind::Signal => Change::Signal { ticket: to, value },
+            Kind::Send => Change::Send { topic: to, id: fields.id.clone(), value },
+        };
+        app.runs.change(&fields.key, change).await
+    };
+    match changed.await {
+        Ok(()) => Ok(Redirect::to(&app.address("/run", &fields.key)).into_response()),
+        Err(refused) => form(app, kind, &fields, Some(refused)).await,
+    }
+}
+
+async fn form(app: &App, kind: Kind, fields: &Fields, refused: Option<Refused>) -> Result<Response, Refusal> {
+    let (definition, run) = (app.runs.definition(), key(&fields.key));
+    let (title, action, button) = match kind {
+        Kind::Start => (format!("Start a run of {}", definition.name), app.path("/start"), "Start the run"),
+        Kind::Signal => (format!("Answer {run}"), app.address("/signal", &fields.key), "Send the signal"),
+        Kind::Send => {
+            (format!("Send a message to {run}"), app.address("/send", &fields.key), "Send the message")
+        }
+    };
+    let (what, choices) = match kind {
+        Kind::Start => ("", Vec::new()),
+        Kind::Signal => ("Wait", waits(app, &fields.key).await?),
+        Kind::Send => (
+            "Topic",
+            app.runs.topics().into_iter().map(|topic| (topic.to_owned(), topic.to_owned())).collect(),
+        ),
+    };
+    let body = html! {
+        (home(app))
+        section.card.confirm {
+            h1 dir="auto" { (title) }
+            form.fields method="post" action=(action) {
+                input type="hidden" name="form" value=(app.session.form);
+                input type="hidden" name="id" value=(fields.id);
+                @if let Some(refused) = &refused { p.trouble role="alert" dir="auto" { (crate::header::cut(&refused.to_string())) } }
+                @if let Kind::Start = kind {
+                    label { "Key" input name="key" value=(fields.key) required; }
+                    label { "Tags" input name="tags" value=(fields.tags) placeholder="customer=42, region=eu"; }
+                } @else {
+                    label { (what) select name="to" required { @for (value, text) in &choices { option value=(value) selected[*value == fields.to] { (text) } } } }
+                }
+                label {
+                    @if let Kind::Start = kind { "Input as JSON (" (definition.params.join(", ")) ")" } @else { "Value as JSON" }
+                    textarea name="value" rows="8" spellcheck="false" { (fields.value) }
+                }
+                div.actions {
+                    button.button.act type="submit" { (button) }
+                    a.button href=(if let Kind::Start = kind { app.path("") } else { app.address("/run", &fields.key) }) { "Back" }
+                }
+            }
+        }
+    };
+    let status = if refused.is_some() { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::OK };
+    Ok((status, page(&title, &body)).into_response())
+}
+
+/// The open tickets of a run, each with a label.
+async fn waits(app: &App, key: &str) -> Result<Vec<(String, String)>, Refused> {
+    let mut waits = Vec::new();
+    for step in app.runs.run(key).await?.report.instances {
+        let Some(signals) = &step.signals else { continue };
+        for (number, ticket) in (1..).zip(&signals.tickets) {
+            let which =
+                if signals.tickets.len() > 1 { format!(", open ticket {number}") } else { String::new() };
+            waits.push((ticket.to_string(), format!("{}{which}: {}", step.title(), signals.type_name)));
+        }
+    }
+    Ok(waits)
+}
