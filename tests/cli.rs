@@ -11,6 +11,8 @@ mod elsewhere;
 mod input;
 #[path = "cli/operate.rs"]
 mod operate;
+#[path = "cli/operator.rs"]
+mod operator;
 #[path = "cli/output.rs"]
 mod output;
 #[path = "cli/pages.rs"]
@@ -73,6 +75,8 @@ fn check_shape(json: &serde_json::Value) {
         ("usage", "run"),
         ("answered", "signal"),
         ("plans", "plan"),
+        ("matched", "bulk"),
+        ("workflows", "overview"),
         ("findings", "doctor"),
     ];
     let kind = kinds.iter().find(|(key, _)| object.contains_key(*key)).map_or("result", |(_, kind)| *kind);

@@ -15,8 +15,8 @@ fn a_run_is_looked_at_and_cancelled_from_another_process() {
     let mut child = spawn(WORD_COUNT, &stored(&store, "k", &pages(2, 20_000)));
     let stderr = wait_for(&mut child, "clean: started");
     let status = with(&store, &["status", "k"]);
-    assert!(status.stdout.starts_with("run k is running\n\n  clean  open since "), "{status:?}");
-    assert!(with(&store, &["list"]).stdout.starts_with("  k  is running  started "));
+    assert!(status.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{status:?}");
+    assert!(with(&store, &["list"]).stdout.starts_with("  k  is running: working  started "));
     assert!(with(&store, &["result", "k"]).error().starts_with("error: run k has not ended\n"));
     assert_eq!(with(&store, &["trace", "k", "--json"]).json()["status"], "running");
     assert!(with(&store, &["purge", "k"]).error().contains("cancel it first"));

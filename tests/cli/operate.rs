@@ -33,7 +33,7 @@ fn a_failed_run_is_shown_and_redriven_from_where_it_failed() {
     };
     assert!(line("  clean ").contains("committed after") && line("  clean ").ends_with("on AWS"));
     assert!(line("  split  [1]").contains(", 4 attempts: split panicked"));
-    assert!(line("  map ").ends_with("waits: 1 of 2 arrived"));
+    assert!(line("  map ").ends_with("unfinished"));
     let json = run(WORD_COUNT, &[of("status", &store, "k"), vec!["--json"]].concat()).json();
     // Three lines come before the instances, and two after them.
     assert_eq!(json["instances"].as_array().map(Vec::len), Some(lines.len() - 5));
@@ -76,7 +76,7 @@ fn a_run_that_stopped_half_way_is_cancelled() {
     child.wait().unwrap();
     drop(stderr);
     let shown = run(WORD_COUNT, &of("status", directory.path(), "k"));
-    assert!(shown.stdout.starts_with("run k is running\n\n  clean  open since "), "{shown:?}");
+    assert!(shown.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{shown:?}");
     let cancelled = run(WORD_COUNT, &of("cancel", directory.path(), "k"));
     assert_eq!((cancelled.code, &*cancelled.stderr), (Some(0), "run k was cancelled\n"), "{cancelled:?}");
     let resumed = run(WORD_COUNT, &stored(directory.path(), "k", &input));
@@ -94,7 +94,7 @@ fn a_run_that_stopped_half_way_is_cancelled() {
     redriven.kill().unwrap();
     redriven.wait().unwrap();
     let shown = run(WORD_COUNT, &of("status", directory.path(), "k"));
-    assert!(shown.stdout.starts_with("run k is running; it was redriven 1 time"), "{shown:?}");
+    assert!(shown.stdout.starts_with("run k is running: working; it was redriven 1 time"), "{shown:?}");
 }
 
 #[test]
@@ -164,7 +164,10 @@ fn a_run_that_is_not_there_is_named() {
     );
     for command in ["status", "trace", "cancel", "redrive", "resume", "result", "purge"] {
         let unknown = run(WORD_COUNT, &of(command, directory.path(), "a\nb"));
-        assert!(unknown.error().starts_with("error: there is no run `a b` in "), "{unknown:?}");
+        assert!(
+            unknown.error().starts_with(r#"error: there is no run `"$(printf 'a\012b')"` in "#),
+            "{unknown:?}"
+        );
         assert_eq!(unknown.error().lines().count(), 2, "{unknown:?}");
         let missing = run(WORD_COUNT, &[command, "--id", "k"]);
         assert!(missing.error().contains("--store <DIR>"), "{missing:?}");
@@ -212,12 +215,12 @@ fn runs_are_listed_the_open_ones_or_all() {
     child.wait().unwrap();
 
     let open = list(&[]);
-    assert!(open.stdout.starts_with("  stops  is running  started "), "{open:?}");
+    assert!(open.stdout.starts_with("  stops  is running: working  started "), "{open:?}");
     assert_eq!(open.stdout.lines().count(), 1, "{open:?}");
     let all = list(&["--all"]);
     let lines: Vec<_> = all.stdout.lines().map(|line| line.trim().split("  ").next().unwrap()).collect();
     assert_eq!(lines, ["stops", "returns", "fails"], "the newest first: {all:?}");
-    assert!(all.stdout.contains("has returned  started ") && all.stdout.contains(" ago, took "), "{all:?}");
+    assert!(all.stdout.contains("  has returned  ") && all.stdout.contains(" ago, took "), "{all:?}");
 
     // A redriven run is listed as one run.
     assert_eq!(run(WORD_COUNT, &of("redrive", &store, "fails")).code, Some(2));

@@ -27,7 +27,7 @@ impl Drop for Waits {
 impl Waits {
     fn start() -> Self {
         let waits = Waits::start_in(Rc::new(tempfile::tempdir().unwrap()), "k", &[]);
-        waits.wait_for_status("it waits for a signal");
+        waits.wait_for_status("waits for a signal");
         waits
     }
 
@@ -76,8 +76,8 @@ impl Waits {
 fn a_run_is_answered_from_another_process() {
     let mut waits = Waits::start();
     let status = waits.with(&["status", "k"], "").stdout;
-    let how = format!("asking signal TICKET --value JSON --store {}", waits.store().display());
-    assert!(status.contains(&how) && !status.contains(&waits.ticket), "{status}");
+    let how = format!("asking signal {} --value JSON --store {}", waits.ticket, waits.store().display());
+    assert!(status.contains(&how), "{status}");
 
     let unfit = waits.answer("yes");
     assert!(
@@ -133,7 +133,7 @@ fn runs_whose_processes_were_killed_while_they_waited_all_go_on() {
     sleeps.kill();
 
     let open = asks.with(&["list"], "").stdout;
-    assert_eq!(open.matches("  is running  ").count(), 2, "{open}");
+    assert_eq!(open.matches("  is running: ").count(), 2, "{open}");
     assert_eq!(asks.answer(YES).code, Some(0));
     // The sleep ends while no process has the store open.
     thread::sleep(Duration::from_secs(3));

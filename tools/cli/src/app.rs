@@ -8,7 +8,8 @@ use jointlambda_runtime::app::AnyApp;
 use crate::{Cli, Program, args, exit::Trouble};
 
 /// The commands that cover all workflows, unless they are given one.
-pub(crate) const FOR_ALL: [&str; 5] = ["list", "lock", "doctor", "quorum", "ui"];
+pub(crate) const FOR_ALL: [&str; 8] =
+    ["list", "overview", "schedule", "token", "lock", "doctor", "quorum", "ui"];
 
 /// The id of the argument that names that one.
 const WORKFLOW: &str = "workflow";

@@ -2,15 +2,20 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueEnum, builder::ValueParser};
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, builder::ValueParser};
 
 #[cfg(feature = "deployed")]
 use super::place::deployed::Deployed;
 use super::{exit::Trouble, place::At, plan::PlanArgs, spans::SpanArgs};
+use crate::{
+    bulk,
+    filter::{self, FilterArgs},
+};
 use jointlambda_graph::Format;
 use jointlambda_local::Profile;
 use jointlambda_providers::span::{SPAN, milliseconds, text as text_of_span};
 use jointlambda_runtime::{
+    ValuesOf,
     client::MAX_LISTED,
     definition::{Definition, NodeKind},
     runtime::Options,
@@ -52,6 +57,15 @@ pub(super) struct RunArgs {
     /// Also write a page about the run, for a browser: one file that needs nothing else
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
+    /// Put the result on that page, with its pictures
+    #[arg(long = "show-values", id = "run-show-values", requires = "html")]
+    pub(super) show_values: bool,
+    /// Only start the run, and print its key
+    #[arg(long = "detach", id = "run-detach", conflicts_with_all = ["html", "skip_time", "plain", FULL])]
+    pub(super) detach: bool,
+    /// A tag by which `list` finds the run; may be repeated
+    #[arg(long = "tag", id = "run-tag", value_name = "NAME=VALUE", value_parser = filter::tag)]
+    pub(super) tags: Vec<String>,
     /// Run the workflow function as ordinary Rust, without clouds, and print its result
     #[arg(long, hide = true, conflicts_with_all = ["id", "store", "latency", "skip_time", "json", "html", "deadline", "retention"])]
     pub(super) plain: bool,
@@ -109,7 +123,7 @@ impl Times {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct StoredRun {
-    /// The idempotency key that names the run
+    /// The idempotency key that names the run, or its id
     #[arg(
         value_name = "KEY",
         required_unless_present = "id",
@@ -136,28 +150,11 @@ impl StoredRun {
 pub(super) struct ListArgs {
     #[command(flatten)]
     pub(super) at: At,
-    /// Also list runs that have ended; this reads through all rows
+    /// Also list runs that have ended, as `--status`, `--tag` and `--error` do. Except on PostgreSQL, this reads all rows
     #[arg(long)]
     pub(super) all: bool,
-    /// Only runs with this status; for ended ones, this implies `--all`
-    #[arg(long, value_enum, value_name = "STATUS")]
-    pub(super) status: Option<Doing>,
-    /// Only runs whose keys have this prefix
-    #[arg(
-        long,
-        value_name = "TEXT",
-        default_value = "",
-        hide_default_value = true,
-        allow_hyphen_values = true
-    )]
-    pub(super) prefix: String,
-    /// Only runs that were started at this time or later: how long ago, as in `2h`, or in UTC, as in `2027-01-31` or
-    /// `2027-01-31T08:00:00Z`
-    #[arg(long, value_name = "TIME", value_parser = instant)]
-    pub(super) since: Option<u64>,
-    /// Only runs that were started before this time
-    #[arg(long, value_name = "TIME", value_parser = instant)]
-    pub(super) until: Option<u64>,
+    #[command(flatten)]
+    pub(super) filter: FilterArgs,
     /// Continue after the previous page, whose last line has this token
     #[arg(long, value_name = "PAGE", value_parser = page)]
     pub(super) page: Option<(u64, String)>,
@@ -169,37 +166,16 @@ pub(super) struct ListArgs {
     pub(super) json: bool,
 }
 
-/// What a run is doing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Doing {
-    /// It has not ended
-    Running,
-    /// It has returned a value
-    Returned,
-    /// It has returned an `Err`
-    Err,
-    /// It has failed
-    Failed,
-    /// It was cancelled
-    Cancelled,
-}
-
 pub(super) fn span(text: &str) -> Result<Duration, String> {
     milliseconds(text).map(Duration::from_millis).ok_or_else(|| format!("write {SPAN}"))
 }
 
-/// Parses a time, or how long ago it was. Returns milliseconds since the Unix epoch.
-fn instant(text: &str) -> Result<u64, String> {
-    if let Some(ago) = milliseconds(text) {
-        return Ok(super::list::now().saturating_sub(ago));
-    }
-    let completed = ["", ":00", "T00:00:00"]
-        .iter()
-        .find_map(|rest| humantime::parse_rfc3339_weak(&format!("{}{rest}", text.trim())).ok());
-    let since = completed.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
-    since
-        .map(|since| since.as_millis() as u64)
-        .ok_or_else(|| format!("write a date or time in UTC, such as `2027-01-31 08:00`; or {SPAN}"))
+fn step(text: &str) -> Result<ValuesOf, &'static str> {
+    let (node, path) = text.find('[').map_or((text, "[]"), |at| text.split_at(at));
+    Ok(ValuesOf::Step(
+        node.trim().to_owned(),
+        serde_json::from_str(path).map_err(|_| "write it like `charge[3, 0]`")?,
+    ))
 }
 
 /// Parses a page: when the last run of the previous page was started, and its key.
@@ -284,6 +260,12 @@ pub(super) struct ResultArgs {
 pub(super) struct StatusArgs {
     #[command(flatten)]
     pub(super) run: StoredRun,
+    /// Also print the input, the result, and the arguments, failed attempts and results of calls
+    #[arg(long)]
+    pub(super) show_values: bool,
+    /// The same for only this step, such as `charge` or `charge[3, 0]`
+    #[arg(long, value_name = "STEP", value_parser = step)]
+    pub(super) step: Option<ValuesOf>,
     /// Print one JSON object: the run, and the state of every step
     #[arg(long)]
     pub(super) json: bool,
@@ -371,7 +353,11 @@ pub(super) fn command(
         .after_help(format!("Example:\n  {name} signal TICKET --value true --store runs"));
     let cancel = StoredRun::augment_args(Command::new("cancel"))
         .about("Cancel a run: nothing more of it is started")
-        .after_help(format!("Example:\n  {name} cancel monday --store runs"));
+        .arg(Arg::new("json").long("json").action(clap::ArgAction::SetTrue).help("Print one JSON object"))
+        .after_help(format!(
+            "Examples:\n  {name} cancel monday --store runs\n  {name} cancel --tag customer=42 --store runs"
+        ));
+    let cancel = bulk::augment(cancel, &["key", "id"]);
     let purge = StoredRun::augment_args(Command::new("purge"))
         .about("Remove all that is kept of a run that has ended; its key can then be used again")
         .after_help(format!("Example:\n  {name} purge monday --store runs"));
@@ -380,7 +366,8 @@ pub(super) fn command(
         .after_help(format!("Example:\n  {name} resume monday --store runs"));
     let redrive = named(AgainArgs::augment_args(Command::new("redrive")))
         .about("Continue a run that failed, returned an `Err` or was cancelled, keeping what was committed")
-        .after_help(format!("Example:\n  {name} redrive monday --store runs"));
+        .after_help(format!("Examples:\n  {name} redrive monday --store runs\n  {name} redrive --error timeout --since 2h --store runs"));
+    let redrive = bulk::augment(redrive, &["key", "id", "deadline", "retention"]);
     let graph = GraphArgs::augment_args(Command::new("graph"))
         .about("Draw the workflow")
         .after_help(format!("Examples:\n  {name} graph\n  {name} graph --format svg -o workflow.svg"));
@@ -408,11 +395,17 @@ pub(super) fn command(
         ]);
     let command = command.subcommands([
         super::lock::command(&name),
-        super::upgrade::command(&name),
+        bulk::augment(super::upgrade::command(&name), &["keys", "dry_run", "wait"]),
+        super::overview::command(&name),
+        super::schedule::command(&name),
         super::doctor::command(&name),
     ]);
     #[cfg(feature = "deployed")]
-    let command = command.subcommands([super::logs::command(&name), super::quorum::command(&name)]);
+    let command = command.subcommands([
+        super::logs::command(&name),
+        super::quorum::command(&name),
+        super::token::command(&name),
+    ]);
     #[cfg(feature = "ui")]
     let command = command.subcommand(super::ui::command(&name));
     Ok(command)
@@ -420,11 +413,22 @@ pub(super) fn command(
 
 /// The name of the flag for the full report. A program's own `--full` keeps its meaning.
 pub(super) fn full_flag(augment: Option<fn(Command) -> Command>) -> &'static str {
-    let own = augment.map(|augment| augment(Command::new("run")));
-    let is_full = |arg: &Arg| {
-        arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()).any(|name| name == "full")
+    if is_taken(augment, "full") { "full-report" } else { "full" }
+}
+
+fn is_taken(augment: Option<fn(Command) -> Command>, flag: &str) -> bool {
+    let has = |arg: &Arg| {
+        arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()).any(|name| name == flag)
     };
-    if own.is_some_and(|own| own.get_arguments().any(is_full)) { "full-report" } else { "full" }
+    augment.is_some_and(|augment| augment(Command::new("run")).get_arguments().any(has))
+}
+
+/// A flag with an id like `run-NAME` is younger than some programs. If one has its own `--NAME`, ours is `--run-NAME`.
+fn yielding(run: Command, augment: Option<fn(Command) -> Command>) -> Command {
+    let taken = ["run-show-values", "run-detach", "run-tag"]
+        .into_iter()
+        .filter(|id| is_taken(augment, &id["run-".len()..]));
+    taken.fold(run, |run, id| run.mut_arg(id, |flag| flag.long(id)))
 }
 
 fn run_command(
@@ -437,8 +441,8 @@ fn run_command(
     if let Some(augment) = augment {
         own = augment(own);
     }
-    let plain =
-        RunArgs::augment_args(Command::new("run")).mut_arg(FULL, |full| full.long(full_flag(augment)));
+    let plain = yielding(RunArgs::augment_args(Command::new("run")), augment)
+        .mut_arg(FULL, |full| full.long(full_flag(augment)));
     if let Some(taken) = own.get_arguments().find(|arg| plain.get_arguments().any(|other| clash(arg, other)))
     {
         let name = taken.get_long().unwrap_or(taken.get_id().as_str());
@@ -454,7 +458,7 @@ fn run_command(
     if definition.nodes.iter().any(|node| matches!(node.kind, NodeKind::Join { wait: Some(_), .. })) {
         examples.push(format!("{} --skip-time", examples[0]));
     }
-    let run = RunArgs::augment_args(own)
+    let run = yielding(RunArgs::augment_args(own), augment)
         .about("Run the workflow on embedded clouds, in this process")
         .after_help(format!("Examples:\n  {}", examples.join("\n  ")));
     Ok(run.mut_arg("input", |input| {

@@ -9,6 +9,7 @@ use std::{
 
 use clap::error::{ContextKind, ErrorKind};
 pub(super) use jointlambda_runtime::error::chain;
+pub(super) use jointlambda_text::typable;
 
 /// The workflow function returned an `Err`.
 pub(super) const ERR_VALUE: u8 = 1;
@@ -53,6 +54,9 @@ impl Trouble {
         let rest: Vec<_> = lines
             .map(|line| match line.trim_start_matches("tip: ").trim_matches(['[', ']']) {
                 // Do not suggest `--`: then `--store` and other flags after it would not be flags any more.
+                tip if tip.starts_with("to pass '") && usage.split(' ').any(|word| word == "send") => {
+                    "write a key that begins with `-` last, after `--`"
+                }
                 tip if tip.starts_with("to pass '") => "give a key that begins with `-` as `--id`",
                 line => line,
             })

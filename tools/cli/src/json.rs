@@ -1,13 +1,13 @@
 //! The output of commands with `--json`: objects of one format, which `schema.json` in this crate describes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::{exit::Trouble, report::Ended};
 use jointlambda_runtime::{
-    ChildReport, InstanceReport, ParentRun, UnseenCloud,
+    Activity, ChildReport, InstanceReport, Kept, ParentRun, UnseenCloud,
     backend::Timestamp,
     client::{RunReport, RunSummary, Status},
     envelope::Failure,
@@ -48,26 +48,40 @@ pub(super) struct Run<'r> {
     error: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<&'r Failure>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    activity: Option<Activity>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    tags: BTreeSet<String>,
 }
 
 impl<'r> Run<'r> {
     fn new(key: &'r str, run: &RunId, status: &'r Status) -> Self {
-        let (status, failure) = match status {
-            Status::Running => ("running", None),
-            Status::Cancelling => ("cancelling", None),
-            Status::Returned => ("returned", None),
-            Status::Err => ("err", None),
-            Status::Failed(failure) => ("failed", Some(failure)),
-            Status::Cancelled => ("cancelled", None),
-            _ => ("unknown", None),
-        };
+        let (status, failure) =
+            (status.name(), if let Status::Failed(failure) = status { Some(failure) } else { None });
         let (started_at, ended_at, result, error) = (0, None, None, None);
-        Run { key, run: run.to_string(), status, started_at, ended_at, result, error, failure }
+        Run {
+            key,
+            run: run.to_string(),
+            status,
+            started_at,
+            ended_at,
+            result,
+            error,
+            failure,
+            activity: None,
+            tags: BTreeSet::new(),
+        }
     }
 
     pub(super) fn of(summary: &'r RunSummary) -> Self {
         let RunSummary { started_at, ended_at, .. } = *summary;
-        Run { started_at, ended_at, ..Run::new(&summary.key, &summary.run, &summary.status) }
+        Run {
+            started_at,
+            ended_at,
+            activity: summary.activity,
+            tags: summary.tags.clone(),
+            ..Run::new(&summary.key, &summary.run, &summary.status)
+        }
     }
 
     /// Adds what the run returned.
@@ -104,13 +118,23 @@ pub(super) struct Instances<'r> {
     shown: &'r BTreeMap<String, serde_json::Value>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unread: &'r BTreeMap<String, u32>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_no_worker: bool,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    values: BTreeMap<&'static str, &'r Kept>,
 }
 
 impl<'r> Instances<'r> {
     /// `ended` is what the run returned, if that is to be shown.
     pub(super) fn of(run: &RunId, report: &'r RunReport, ended: Option<&Ended>) -> Result<Self, Trouble> {
         let RunReport { started_at, ended_at, deadline, redrives, moves, truncated, .. } = *report;
-        let run = Run { started_at, ended_at, ..Run::new(&report.key, run, &report.status) };
+        let run = Run {
+            started_at,
+            ended_at,
+            activity: report.activity,
+            tags: report.tags.clone(),
+            ..Run::new(&report.key, run, &report.status)
+        };
         let run = match ended {
             Some(ended) => run.ended(ended)?,
             None => run,
@@ -136,6 +160,11 @@ impl<'r> Instances<'r> {
             children: children.collect::<Result<_, _>>()?,
             shown: &report.shown,
             unread: &report.unread,
+            has_no_worker: report.has_no_worker,
+            values: [("input", &report.input), ("result", &report.result)]
+                .into_iter()
+                .filter_map(|(name, kept)| Some((name, kept.as_ref()?)))
+                .collect(),
         })
     }
 }

@@ -6,10 +6,13 @@
 
 mod app;
 mod args;
+mod bulk;
 mod chart;
+mod detach;
 mod detail;
 mod doctor;
 mod exit;
+mod filter;
 mod input;
 mod interrupt;
 mod json;
@@ -18,6 +21,7 @@ mod lock;
 #[cfg(feature = "deployed")]
 mod logs;
 mod operate;
+mod overview;
 mod page;
 mod place;
 mod plan;
@@ -30,17 +34,21 @@ mod report;
 mod run;
 #[cfg(test)]
 mod samples;
+mod schedule;
 mod send;
 pub mod show;
 mod signal;
 mod spans;
 mod summary;
+#[cfg(feature = "deployed")]
+mod token;
 mod trace;
 mod tree;
 #[cfg(feature = "ui")]
 mod ui;
 mod upgrade;
 mod usage;
+mod values;
 #[cfg(feature = "deployed")]
 pub mod workers;
 
@@ -134,6 +142,9 @@ impl Cli {
     /// Runs a command that is for one workflow.
     fn execute(self, verb: &str, matches: &ArgMatches) -> Result<ExitCode, Trouble> {
         let definition = self.definition();
+        if let Some(action) = bulk::action(verb, matches) {
+            return bulk::bulk(action, matches, &self);
+        }
         match verb {
             "run" => {
                 let args: RunArgs = args::parse(matches)?;
@@ -148,7 +159,7 @@ impl Cli {
 
             "signal" => signal::signal(&args::parse::<SignalArgs>(matches)?, &self),
             "send" => send::send(&args::parse(matches)?, &self),
-            "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, &self),
+            "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, matches.get_flag("json"), &self),
             "resume" => {
                 let args = args::parse::<ResumeArgs>(matches)?.into();
                 run::again(args, run::Begin::Resume, &self)
@@ -245,6 +256,10 @@ fn execute(mut all: Vec<Cli>, verb: &str, matches: &ArgMatches) -> Result<ExitCo
         "list" => list::list(&args::parse::<ListArgs>(matches)?, &all),
         #[cfg(feature = "deployed")]
         "quorum" => quorum::quorum(args::parse(matches)?, &all[0]),
+        "overview" => overview::overview(&args::parse(matches)?, &all),
+        "schedule" => schedule::schedule(&args::parse(matches)?, &all),
+        #[cfg(feature = "deployed")]
+        "token" => token::token(&args::parse(matches)?, &all),
         "lock" => lock::lock(&args::parse(matches)?, &all),
         "doctor" => doctor::doctor(&args::parse(matches)?, &all),
         #[cfg(feature = "ui")]

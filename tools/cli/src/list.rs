@@ -7,12 +7,12 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream};
-use jointlambda_text::shell_word;
+use jointlambda_text::{shell_word, typable};
 use serde::Serialize;
 
 use super::{
     Cli,
-    args::{Doing, ListArgs},
+    args::ListArgs,
     exit::{Trouble, one_line},
     figures, json,
     place::Use,
@@ -23,6 +23,7 @@ use super::{
     summary::aligned,
 };
 use jointlambda_runtime::{
+    Condition,
     backend::Timestamp,
     client::{Client, RunList, RunSummary, Status, Which},
     id::RunId,
@@ -46,19 +47,16 @@ struct Details {
 
 /// Lists runs.
 pub(super) fn list(args: &ListArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
-    let has_ended = args.status.is_some_and(|status| status != Doing::Running);
-    let which = if args.all || has_ended { Which::All } else { Which::Open };
-    let started = args.since.unwrap_or(0)..args.until.unwrap_or(Timestamp::MAX);
-    let matches = |run: &RunSummary| {
-        run.key.starts_with(&args.prefix)
-            && started.contains(&run.started_at)
-            && args.status.is_none_or(|status| status == doing(&run.status))
-            && args.page.as_ref().is_none_or(|(started_at, key)| run.is_before(*started_at, key))
-    };
+    let mut filter = args.filter.filter();
+    filter.after.clone_from(&args.page);
+    if !args.all && filter.conditions.is_empty() && filter.tags.is_empty() && filter.error.is_empty() {
+        filter.conditions.push(Condition::Running);
+    }
+    let which = if filter.conditions == [Condition::Running] { Which::Open } else { Which::All };
     let (mut list, mut details, runtime) = (RunList::default(), Details::default(), runtime()?);
     for cli in args.at.with_runs(all) {
         let ask = async |client: &Client| {
-            let list = client.list_matching(which, args.limit, matches).await?;
+            let list = crate::filter::find(client, &filter, args.limit).await?;
             let errors = errors_of(client, &list, cli).await;
             Ok((list, errors))
         };
@@ -108,16 +106,6 @@ async fn errors_of(client: &Client, list: &RunList, cli: &Cli) -> HashMap<RunId,
         })
         .collect();
     stream::iter(read).buffer_unordered(AT_ONCE).filter_map(std::future::ready).collect().await
-}
-
-fn doing(status: &Status) -> Doing {
-    match status {
-        Status::Returned => Doing::Returned,
-        Status::Err => Doing::Err,
-        Status::Failed(_) => Doing::Failed,
-        Status::Cancelled => Doing::Cancelled,
-        _ => Doing::Running,
-    }
 }
 
 /// The value for `--page` that continues after this list, if there are more runs.
@@ -198,7 +186,7 @@ fn table(list: &RunList, details: &Details, which: Which, now: Timestamp, width:
 }
 
 fn cells(run: &RunSummary, details: &Details, now: Timestamp) -> Vec<String> {
-    let key = jointlambda_text::cut(&one_line(&run.key), MAX_KEY).into_owned();
+    let key = jointlambda_text::cut(&typable(&run.key), MAX_KEY).into_owned();
     let between =
         |from: Timestamp, to: Timestamp| figures::duration(Duration::from_millis(to.saturating_sub(from)));
     let mut times = format!("started {} ago", between(run.started_at, now));
@@ -212,11 +200,18 @@ fn cells(run: &RunSummary, details: &Details, now: Timestamp) -> Vec<String> {
         (Status::Failed(failure), _) => failure.to_string(),
         (_, Some(Ended::Error { text, .. })) => text.clone(),
         _ if run.has_no_worker => "no worker runs its version".to_owned(),
-        _ => String::new(),
+        _ => run.error.clone().unwrap_or_default(),
     };
     let why = jointlambda_text::cut(&one_line(&why), MAX_WHY).into_owned();
     let workflow = details.workflows.get(&run.run).map(|name| (*name).to_owned());
-    workflow.into_iter().chain([key, run.status.to_string(), times, why]).collect()
+    let status =
+        run.activity.map_or(run.status.to_string(), |activity| format!("{}: {activity}", run.status));
+    let notes: Vec<_> = [why]
+        .into_iter()
+        .filter(|why| !why.is_empty())
+        .chain(run.tags.iter().map(|tag| typable(tag)))
+        .collect();
+    workflow.into_iter().chain([key, status, times, notes.join("  ")]).collect()
 }
 
 #[cfg(test)]

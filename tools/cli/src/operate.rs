@@ -21,28 +21,41 @@ use super::{
     tree,
 };
 use jointlambda_runtime::{
-    InstanceReport, InstanceState,
+    InstanceReport, InstanceState, ValuesOf,
     backend::Timestamp,
     client::{Client, PurgeError, RunError, RunReport, Status},
+    definition::Definition,
     id::RunId,
 };
+use jointlambda_text::typable;
 
 /// The end of the year 9999: the latest time that RFC 3339 can write.
 const LAST_MS: Timestamp = 253_402_300_799_999;
 
 /// Prints the state of a run.
 pub(super) fn status(args: &StatusArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let told = Told::by(&args.run, cli, async |client, run| client.report_any_version(run).await)?;
+    let values =
+        args.step.clone().unwrap_or(if args.show_values { ValuesOf::Steps } else { ValuesOf::Nothing });
+    let told = Told::by(&args.run, cli, async |client, run| client.inspect(run, values.clone()).await)?;
+    if args.step.is_some() && told.report.instances.iter().all(|step| step.values.is_none()) {
+        return Err(Trouble::new("the run has no such step with values")
+            .hint("`status` without `--step` lists the steps"));
+    }
+    let values = crate::values::text(&told.report);
     let waits = signal::waits(cli, &told.report, &args.run.at).unwrap_or_default()
         + &send::waits(cli, &told.report, &args.run.at).unwrap_or_default();
     let text = if args.json {
         told.json(cli.definition().name)?
     } else if told.report.is_of_another_version {
-        other_version(&told)
+        other_version(&told) + &values
     } else {
         let parent =
             told.report.parent.as_ref().map(|parent| format!("a child of {parent}\n")).unwrap_or_default();
-        format!("{}\n{parent}trace id {}\n{waits}", table(&told.report, told.error()), told.report.trace_id)
+        format!(
+            "{}{values}\n{parent}trace id {}\n{waits}",
+            table(&told.report, told.error()),
+            told.report.trace_id
+        )
     };
     print(&text)?;
     Ok(ExitCode::SUCCESS)
@@ -72,7 +85,7 @@ pub(super) fn result(args: &ResultArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
         })
     })?;
     let Some((summary, result)) = told else {
-        return Err(Trouble::new(format!("run {} has not ended", one_line(args.run.key())))
+        return Err(Trouble::new(format!("run {} has not ended", typable(args.run.key())))
             .hint("`status` says what it waits for; `resume` continues it"));
     };
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
@@ -94,9 +107,13 @@ pub(super) fn result(args: &ResultArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
 }
 
 /// Cancels a run, and prints how it ended.
-pub(super) fn cancel(run: &StoredRun, cli: &Cli) -> Result<ExitCode, Trouble> {
+pub(super) fn cancel(run: &StoredRun, is_json: bool, cli: &Cli) -> Result<ExitCode, Trouble> {
     let status = of_run(run, cli, Use::Change, async |client, run| client.cancel(run).await)?;
-    let key = one_line(run.key());
+    if is_json {
+        let summary = of_run(run, cli, Use::Look, async |client, run| client.summary(run).await)?;
+        print(&json::document(cli.definition().name, json::Run::of(&summary))?)?;
+    }
+    let key = typable(run.key());
     match status {
         Status::Cancelled => {
             say(format!("run {key} was cancelled"));
@@ -121,7 +138,7 @@ pub(super) fn purge(run: &StoredRun, cli: &Cli) -> Result<ExitCode, Trouble> {
             .hint("or as soon as the process that has the store open has ended: its events end with it"),
         error => Trouble::of(&error),
     })?;
-    say(format!("nothing is left of run {}", one_line(run.key())));
+    say(format!("nothing is left of run {}", typable(run.key())));
     Ok(ExitCode::SUCCESS)
 }
 
@@ -132,7 +149,7 @@ pub(super) fn of_run<T>(
     to: Use,
     ask: impl AsyncFn(&Client, &RunId) -> Result<T, RunError>,
 ) -> Result<T, Trouble> {
-    let ask = async |client: &Client| ask(client, &client.run_id(run.key())).await;
+    let ask = async |client: &Client| ask(client, &client.run_id(&client.key_of(run.key()).await?)).await;
     let answer = runtime()?.block_on(run.at.ask(cli, to, ask))?;
     answer.map_err(|error| match error {
         RunError::NoSuchRun(_) => run.at.no_such_run(run.key()),
@@ -149,6 +166,7 @@ fn after(report: &RunReport) -> impl Fn(Timestamp) -> String {
 pub(super) struct Told {
     pub(super) run: RunId,
     pub(super) report: RunReport,
+    pub(super) drawn: &'static Definition,
     /// The `Err` value that it returned.
     ended: Option<Ended>,
 }
@@ -163,17 +181,17 @@ impl Told {
         cli: &Cli,
         report: impl AsyncFn(&Client, &RunId) -> Result<RunReport, RunError>,
     ) -> Result<Self, Trouble> {
-        let (run, report, outcome) = of_run(run, cli, Use::Look, async |client, run| {
+        let (run, report, outcome, drawn) = of_run(run, cli, Use::Look, async |client, run| {
             let report = report(client, run).await?;
             let outcome = if report.status == Status::Err { client.any_result(run).await.ok() } else { None };
-            Ok((run.clone(), report, outcome))
+            Ok((run.clone(), report, outcome, client.drawn()))
         })?;
         let ended = match outcome.map(|outcome| (cli.show)(&outcome, Layout::Compact)) {
             Some(Ok(Shown::Error { text, json })) => Some(Ended::Error { text, json }),
             // A value that cannot be written as JSON is not shown.
             _ => None,
         };
-        Ok(Told { run, report, ended })
+        Ok(Told { run, report, ended, drawn })
     }
 
     /// The text of its `Err` value.
@@ -189,7 +207,11 @@ impl Told {
 /// The state of the run. If it has failed, a second line says why.
 pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     let after = after(report);
-    let mut text = format!("run {} {}", one_line(&report.key), report.status);
+    let mut text = format!("run {} {}", typable(&report.key), report.status);
+    text.extend(report.activity.map(|activity| format!(": {activity}")));
+    if report.has_no_worker {
+        text.push_str("; no worker runs its version");
+    }
     if let Some(ended_at) = report.ended_at {
         text.push_str(&format!(", {} after its start", after(ended_at)));
     }
@@ -207,6 +229,7 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     if let Some(error) = error {
         text.push_str(&format!("{}\n", one_line(error)));
     }
+    text.extend(report.tags.iter().map(|tag| format!("tag {}\n", typable(tag))));
     for unseen in &report.unseen {
         let why = one_line(&unseen.why);
         text.push_str(&format!("{} cannot be read, and what is there is left out: {why}\n", unseen.cloud));
@@ -224,7 +247,7 @@ pub(super) fn table(report: &RunReport, error: Option<&str>) -> String {
     let is_wide = report.instances.len() > MAX_LINES;
     let is_done = |one: &InstanceReport| one.state.is_done();
     let shown = report.instances.iter().filter(|one| !is_wide || !is_done(one)).take(MAX_LINES);
-    let mut rows: Vec<_> = shown.map(|instance| cells(instance, &after)).collect();
+    let mut rows: Vec<_> = shown.map(|instance| cells(instance, report, &after)).collect();
     if rows.iter().all(|row| row[PATH].is_empty()) {
         rows.iter_mut().for_each(|row| drop(row.remove(PATH)));
     }
@@ -267,9 +290,15 @@ pub(super) fn part_of(instance: &InstanceReport) -> Option<String> {
 /// The column with branch indexes and loop counters.
 const PATH: usize = 1;
 
-fn cells(instance: &InstanceReport, after: &impl Fn(Timestamp) -> String) -> Vec<String> {
+fn cells(instance: &InstanceReport, run: &RunReport, after: &impl Fn(Timestamp) -> String) -> Vec<String> {
     let path = if instance.path.is_empty() { String::new() } else { format!("{:?}", instance.path) };
     let state = match &instance.state {
+        InstanceState::Running | InstanceState::Waiting { .. } if run.ended_at.is_some() => {
+            "unfinished".to_owned()
+        }
+        InstanceState::Running if let Some(at) = instance.retry_at => {
+            format!("open since {}, retried {} after the start", after(instance.since), after(at))
+        }
         InstanceState::Waiting { arrived, of, until } => {
             let arrived = format!(
                 ": {} of {} arrived",
@@ -287,20 +316,24 @@ fn cells(instance: &InstanceReport, after: &impl Fn(Timestamp) -> String) -> Vec
         InstanceState::Late => format!("open since {}, nothing waits for it", after(instance.since)),
         InstanceState::Unseen => format!("sent after {}, and not seen since", after(instance.since)),
         InstanceState::Committed { at, on, attempt, ran, is_err, .. } => {
+            let on = instance.place.as_ref().unwrap_or(on);
             let committed = format!("committed after {} on {on}", after(*at));
             let how = how_committed(*attempt, *ran, *is_err);
             [vec![committed], how, part_of(instance).into_iter().collect()].concat().join(", ")
         }
+        InstanceState::Failed { at, failure, .. } if failure.panic_after().is_some() => {
+            format!("returned after {}, but the workflow's code after it panicked", after(*at))
+        }
         InstanceState::Failed { at, on, failure } => {
             let attempts = if failure.attempts == 1 { "attempt" } else { "attempts" };
-            let cause = one_line(&failure.cause);
+            let (on, cause) = (instance.place.as_ref().unwrap_or(on), one_line(&failure.cause));
             format!("failed after {} on {on}, {} {attempts}: {cause}", after(*at), failure.attempts)
         }
         InstanceState::Cancelled { at } => format!("cancelled after {}", after(*at)),
         _ => "in a state that this version does not know".to_owned(),
     };
     let with = instance.with.as_ref().map(|with| format!(", with {with}")).unwrap_or_default();
-    vec![instance.node.clone(), path, state + &with]
+    vec![instance.name().to_owned(), path, state + &with]
 }
 
 #[cfg(test)]
@@ -339,10 +372,10 @@ mod tests {
             instance("callback", &[], 1_012, &waits(0, 1, Some(10_801_000))),
             instance("sleep", &[], 1_012, &waits(0, 0, Some(61_000))),
         ];
-        let mut report = samples::report(&Status::Failed(failure), Some(3_500), &instances);
+        let mut report = samples::report(&Status::Failed(failure), None, &instances);
         (report.redrives, report.truncated) = (1, true);
         let expected = "\
-run k has failed, 2.50 s after its start; it was redriven 1 time
+run k has failed; it was redriven 1 time
 b[1] failed after 3 attempts: no luck
 
   a              committed after 12 ms on AWS
@@ -356,5 +389,7 @@ b[1] failed after 3 attempts: no luck
   … and more than these 8
 ";
         assert_eq!(table(&report, None), expected);
+        report.ended_at = Some(3_500);
+        assert!(table(&report, None).contains("\n  map            unfinished\n"));
     }
 }

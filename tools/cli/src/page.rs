@@ -37,16 +37,17 @@ fn not_written(file: &Path, error: &io::Error) -> Trouble {
     Trouble::new(format!("failed to write {}: {error}", file.display()))
 }
 
-/// Writes the page of a run. `error` is the text of the `Err` value that the run returned.
+/// Writes the page of a run. `error` is the text of the `Err` value that the run returned, and `value` its
+/// result, if that is to be shown.
 pub(super) fn write(
     file: &Path,
     definition: &'static Definition,
     (id, report): (&RunId, &RunReport),
-    error: Option<&str>,
+    (error, value): (Option<&str>, Option<&str>),
     bill: Option<&Bill>,
 ) -> Result<(), Trouble> {
     let source = source(definition);
-    let run = Run { definition, id, report, error, value: None, bill, source: source.as_deref(), now: now() };
+    let run = Run { definition, id, report, error, value, bill, source: source.as_deref(), now: now() };
     fs::write(file, jointlambda_page::file(&run)).map_err(|error| not_written(file, &error))?;
     say(format!("the page of the run is in {}", file.display()));
     Ok(())

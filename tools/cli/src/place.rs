@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{
     Cli,
-    exit::{Trouble, one_line},
+    exit::Trouble,
     run::{check_existing, refused},
 };
 #[cfg(unix)]
@@ -22,6 +22,7 @@ use jointlambda_runtime::{
     runtime::Options,
     untyped::AnyWorkflow,
 };
+use jointlambda_text::typable;
 
 /// Where the run is that a command is about.
 #[derive(Clone, Debug, Args)]
@@ -106,7 +107,12 @@ impl At {
         own.into_iter().chain(ancestors).collect()
     }
 
-    async fn open(&self, cli: &Cli, owner: AnyWorkflow, to: Use) -> Result<Place, Trouble> {
+    /// A client for a command that ends at once. Embedded clouds run functions only in a process that stays.
+    pub(super) fn for_changes(&self, client: &Client) -> Client {
+        if self.store.is_some() { client.clone().passive() } else { client.clone() }
+    }
+
+    pub(super) async fn open(&self, cli: &Cli, owner: AnyWorkflow, to: Use) -> Result<Place, Trouble> {
         #[cfg(feature = "deployed")]
         if let Some(client) = self.deployed.client(cli, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
@@ -193,7 +199,7 @@ impl At {
 
     /// The error for a key without a run at this place.
     pub(super) fn no_such_run(&self, key: &str) -> Trouble {
-        let key = one_line(key);
+        let key = typable(key);
         match &self.store {
             Some(store) => Trouble::new(format!("there is no run `{key}` in {}", store.display()))
                 .hint("give the `--id` and `--store` that `run` was given; rows are kept for 8 days, or as `--retention` says"),

@@ -2,7 +2,7 @@
 //! bars; other outputs get a few lines.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     io,
     sync::{
         Arc, LazyLock, OnceLock,
@@ -14,6 +14,7 @@ use std::{
 };
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use tokio::sync::watch;
 
 use super::{
     exit::{one_line, say},
@@ -26,6 +27,9 @@ use jointlambda_runtime::{definition::Definition, error::Fault};
 const DRAW_EVERY: Duration = Duration::from_millis(80);
 /// How often a line reports the progress if there are no bars.
 const SAY_EVERY: Duration = Duration::from_secs(10);
+
+/// How often Lambda delivers an event.
+const DELIVERIES: u32 = 3;
 
 /// The counters of one function, for all clouds together.
 #[derive(Debug, Default)]
@@ -44,6 +48,18 @@ struct Counts {
 pub(super) struct Progress {
     functions: Vec<(&'static str, Counts)>,
     index: HashMap<&'static str, usize>,
+    startup: watch::Sender<Startup>,
+}
+
+/// Tracks failures of `#[init]`, also in the functions of children.
+#[derive(Debug, Default)]
+struct Startup {
+    /// Whether the command reports the error itself. It stays set, because calls still fail while the command ends.
+    is_awaited: bool,
+    /// The functions for which all deliveries of an event have failed.
+    exhausted: HashSet<Arc<str>>,
+    /// The error of an `#[init]` that one of them needs.
+    error: Option<String>,
 }
 
 impl Progress {
@@ -52,6 +68,18 @@ impl Progress {
         Progress {
             functions: names.clone().map(|name| (name, Counts::default())).collect(),
             index: names.enumerate().map(|(index, name)| (name, index)).collect(),
+            startup: watch::Sender::default(),
+        }
+    }
+
+    /// Waits until an `#[init]` has failed in all deliveries of an event, and returns its error. From this call on,
+    /// such errors are not shown.
+    pub(super) fn cannot_start(&self) -> impl Future<Output = String> + use<> {
+        self.startup.send_modify(|startup| startup.is_awaited = true);
+        let mut startup = self.startup.subscribe();
+        async move {
+            let failed = startup.wait_for(|startup| startup.error.is_some()).await;
+            failed.ok().and_then(|failed| failed.error.clone()).unwrap_or_default()
         }
     }
 
@@ -74,12 +102,21 @@ impl Observer for Progress {
     }
 
     fn failed(&self, function: &Arc<str>, fault: &Fault) {
-        if let Some(counts) = self.counts(function) {
+        if matches!(fault, Fault::Startup { .. }) && self.startup.borrow().is_awaited {
+            self.startup.send_modify(|startup| {
+                if startup.exhausted.contains(function) {
+                    startup.error = Some(fault.to_string());
+                }
+            });
+        } else if let Some(counts) = self.counts(function) {
             counts.why.get_or_init(|| one_line(&fault.to_string()));
         }
     }
 
     fn ended(&self, span: &Span) {
+        if span.outcome == SpanOutcome::Failed && span.attempt >= DELIVERIES {
+            self.startup.send_modify(|startup| _ = startup.exhausted.insert(span.function.clone()));
+        }
         let Some(counts) = self.counts(&span.function) else { return };
         counts.ended.fetch_add(1, Relaxed);
         match span.outcome {
@@ -231,5 +268,57 @@ fn tell(progress: &Progress, stopped: &mpsc::Receiver<()>) {
                 .collect();
             say(format!("after {}: {}", figures::duration(began.elapsed()), all.join("; ")));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use jointlambda_testkit::sample::ALL;
+
+    use super::*;
+
+    fn fail(progress: &Progress, function: &str, attempt: u32, fault: &Fault) {
+        let (function, outcome) = (function.into(), SpanOutcome::Failed);
+        let span = Span { cloud: 0, function, start_us: 0, end_us: 0, cold: false, attempt, outcome };
+        progress.ended(&span);
+        progress.failed(&span.function, fault);
+    }
+
+    fn no_model() -> Fault {
+        Fault::Startup { function: "read".to_owned(), why: "no model".to_owned() }
+    }
+
+    #[test]
+    fn an_init_error_is_shown_only_if_the_command_does_not_end_with_it() {
+        for is_awaited in [true, false] {
+            let progress = Progress::new(&ALL);
+            let error = is_awaited.then(|| progress.cannot_start());
+            fail(&progress, ALL.functions[0].name, DELIVERIES, &no_model());
+            assert_eq!(error.and_then(|error| error.now_or_never()).is_some(), is_awaited);
+            // Other calls fail while the command ends.
+            fail(&progress, ALL.functions[0].name, DELIVERIES, &no_model());
+            assert_eq!(progress.read().any(|now| now.why.is_some()), !is_awaited);
+        }
+    }
+
+    #[test]
+    fn the_last_delivery_of_any_call_ends_the_command() {
+        for function in [ALL.functions[0].name, "of_a_child"] {
+            let progress = Progress::new(&ALL);
+            let error = progress.cannot_start();
+            fail(&progress, function, DELIVERIES, &no_model());
+            fail(&progress, function, 1, &no_model());
+            assert_eq!(error.now_or_never(), Some(no_model().to_string()), "{function}");
+        }
+    }
+
+    #[test]
+    fn faults_of_other_functions_do_not_count_against_an_init() {
+        let progress = Progress::new(&ALL);
+        let error = progress.cannot_start();
+        fail(&progress, ALL.functions[0].name, 1, &no_model());
+        fail(&progress, ALL.functions[1].name, DELIVERIES, &Fault::Poison("damaged".to_owned()));
+        assert_eq!(error.now_or_never(), None);
     }
 }

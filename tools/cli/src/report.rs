@@ -49,6 +49,14 @@ impl Ended {
         }
     }
 
+    /// The value that the run returned.
+    pub(super) fn json(&self) -> Option<&str> {
+        match self {
+            Ended::Value(json) => Some(json),
+            _ => None,
+        }
+    }
+
     /// The value that the run returned, as the start of a report.
     pub(super) fn value(&self, canvas: Canvas, detail: Detail) -> String {
         match self {

@@ -1,8 +1,8 @@
 //! `run`, `resume` and `redrive`: run the workflow on embedded clouds in this process, from its input to its
 //! report.
 
-use futures_util::FutureExt as _;
-use jointlambda_text::shell_word;
+use futures_util::{FutureExt as _, future::OptionFuture};
+use jointlambda_text::{shell_word, typable};
 use std::{
     path::Path,
     process::ExitCode,
@@ -17,7 +17,7 @@ use super::{
     chart::Canvas,
     detail::Detail,
     doctor,
-    exit::{ERR_VALUE, FAILED, Trouble, one_line, say},
+    exit::{ERR_VALUE, FAILED, Trouble, say},
     interrupt, page,
     place::{At, folder_of},
     print,
@@ -28,6 +28,7 @@ use super::{
 };
 #[cfg(feature = "deployed")]
 use super::{json, list, trace, workers};
+use crate::filter::tagged;
 use jointlambda_local::{
     Config, OpenError, STORE_FILE, Storage,
     embedded::{Embedded, EmbeddedError, config_of},
@@ -57,6 +58,8 @@ pub(super) fn run(
     let runtime = runtime()?;
     let code = if args.plain {
         runtime.block_on((cli.plain)(input()?)).and_then(plain)
+    } else if args.detach {
+        runtime.block_on(crate::detach::start(args, input()?, cli))
     } else {
         runtime.block_on(beside_workers(args, || Ok(Begin::Start(input()?)), cli))
     };
@@ -68,7 +71,14 @@ pub(super) fn run(
 /// Continues a run and prints the report, as [`run`] does.
 pub(super) fn again(args: AgainArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {
     let AgainArgs { run, latency, times, json, full, .. } = args;
-    let (id, at) = (run.key().to_owned(), run.at);
+    let mut id = run.key().to_owned();
+    if RunId::parse(&id).is_some() {
+        id = crate::operate::of_run(&run, cli, crate::place::Use::Look, async |client, run| {
+            client.summary(run).await
+        })?
+        .key;
+    }
+    let at = run.at;
     let args = RunArgs {
         input: None,
         id: Some(id),
@@ -81,6 +91,9 @@ pub(super) fn again(args: AgainArgs, begin: Begin, cli: &Cli) -> Result<ExitCode
         json,
         full,
         html: None,
+        show_values: false,
+        detach: false,
+        tags: Vec::new(),
         plain: false,
     };
     jointlambda_log::log_to(cli.workflow, || AboveBars);
@@ -137,7 +150,7 @@ async fn open_with(key: &str, args: &RunArgs, cli: &Cli, store: &Path) -> Result
 }
 
 /// Opens a workflow on embedded clouds, in memory or in a directory.
-async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Result<Embedded, Trouble> {
+pub(super) async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Result<Embedded, Trouble> {
     let mut tries = 1;
     loop {
         let config = Config {
@@ -230,10 +243,12 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     };
     let progress = Arc::new(Progress::new(definition));
     clouds.clouds().observe(progress.clone());
+    // A deployment retries an `#[init]` until the deadline. A run in memory is not kept, and somebody waits for it.
+    let cannot_start = OptionFuture::from(args.store.is_none().then(|| progress.cannot_start()));
     let used_before = clouds.clouds().meter();
 
     let began = Instant::now();
-    let run = begin.with(clouds.client(), &key).await;
+    let run = begin.with(&tagged(clouds.client(), &args.tags), &key).await;
     if let (Ok(_), Some(store), true) = (&run, &args.store, is_start) {
         announce(before, store, &key);
     }
@@ -250,11 +265,17 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     on_ctrl_c(args, cli, &key, &live, clouds.clouds().before_exit());
     let ended = match run {
         Ok(run) => {
-            let ended = clouds.follow_any(&run).await;
-            if ended.is_ok() && cli.workflow.children().next().is_some() {
-                crate::tree::follow_detached(&clouds, cli.workflow, &run).await;
+            let followed = async {
+                let ended = clouds.follow_any(&run).await;
+                if ended.is_ok() && cli.workflow.children().next().is_some() {
+                    crate::tree::follow_detached(&clouds, cli.workflow, &run).await;
+                }
+                ended
+            };
+            tokio::select! {
+                ended = followed => ended,
+                Some(why) = cannot_start => return Err(Trouble::new(why)),
             }
-            ended
         }
         Err(error) => Err(error),
     };
@@ -295,7 +316,13 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         // If the run existed before, the usage of this process is incomplete. Then the page estimates the
         // bill from the run's rows.
         let bill = (before == Before::Nothing).then(|| page::counted(usage.cost()));
-        page::write(file, definition, (&run, report), ended.error(), bill.as_ref())?;
+        page::write(
+            file,
+            definition,
+            (&run, report),
+            (ended.error(), ended.json().filter(|_| args.show_values)),
+            bill.as_ref(),
+        )?;
     }
     let is_drawn = |name: &str| timeline.spans.iter().any(|span| &*span.function == name);
     // A function without an execution of its own may have run in the process of another one.
@@ -327,7 +354,7 @@ fn no_such_run(args: &RunArgs, key: &str) -> Trouble {
     place_of(args).no_such_run(key)
 }
 
-fn place_of(args: &RunArgs) -> At {
+pub(super) fn place_of(args: &RunArgs) -> At {
     At {
         store: args.store.clone(),
         #[cfg(feature = "deployed")]
@@ -344,14 +371,13 @@ async fn deployed(
     begin: Begin,
     cli: &Cli,
 ) -> Result<ExitCode, Trouble> {
-    let definition = cli.definition();
-    let run = client.run_id(key);
-    match begin.with(client, key).await {
+    let (definition, run) = (client.drawn(), client.run_id(key));
+    match begin.with(&tagged(client, &args.tags), key).await {
         Err(error) if is_no_such_run(&error) => return Err(no_such_run(args, key)),
         begun => begun.map_err(|error| not_run(&error))?,
     };
     let again = command_for("resume", args, cli, key).unwrap_or_default();
-    say(format!("run {}: waiting for its end; the same command with this key follows it", one_line(key)));
+    say(format!("run {}: waiting for its end; the same command with this key follows it", typable(key)));
     if let Some(apart) = client.clocks_apart() {
         say(format!("note: {apart}"));
     }
@@ -374,7 +400,13 @@ async fn deployed(
     let report = client.report(&run).await.map_err(|error| Trouble::of(&error))?;
     if let Some(file) = &args.html {
         let bill = page::on_quorum(&place_of(args), cli, &report);
-        page::write(file, definition, (&run, &report), ended.error(), bill.as_ref())?;
+        page::write(
+            file,
+            definition,
+            (&run, &report),
+            (ended.error(), ended.json().filter(|_| args.show_values)),
+            bill.as_ref(),
+        )?;
     }
     let text = if args.json {
         json::document(definition.name, json::Instances::of(&run, &report, Some(&ended))?)?
@@ -424,7 +456,7 @@ fn announce(before: Before, store: &Path, key: &str) {
         Before::Started => "resumed",
         Before::Ended => "has ended before",
     };
-    say(format!("run {} in {}: {verb}", one_line(key), store.display()));
+    say(format!("run {} in {}: {verb}", typable(key), store.display()));
 }
 
 fn on_ctrl_c(args: &RunArgs, cli: &Cli, key: &str, live: &Live, before_exit: impl FnOnce() + Send + 'static) {
@@ -459,7 +491,7 @@ fn detail(args: &RunArgs, cli: &Cli) -> Detail {
 }
 
 /// A random key of 64 bits, which is enough for the runs of one store.
-fn fresh_key() -> String {
+pub(super) fn fresh_key() -> String {
     format!("{:016x}", fastrand::u64(..))
 }
 
@@ -475,7 +507,7 @@ pub(super) fn refused(error: &OpenError) -> Trouble {
     }
 }
 
-fn not_run(error: &EmbeddedError) -> Trouble {
+pub(super) fn not_run(error: &EmbeddedError) -> Trouble {
     let trouble = match error {
         EmbeddedError::Start(StartError::Fault(fault)) => {
             let cause = super::exit::chain(fault);

@@ -53,8 +53,7 @@ pub(super) fn send(args: &SendArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let (SendArgs { key, topic, at, .. }, value) = (args, signal::read(&args.value, io::stdin().lock())?);
     let id = args.message_id.clone().unwrap_or_else(|| format!("{:016x}", fastrand::u64(..)));
     let ask = async |client: &Client| {
-        // Embedded clouds run functions only in the process that sweeps them.
-        let client = if at.store.is_some() { client.clone().leaves_runs_to_sweeps() } else { client.clone() };
+        let client = at.for_changes(client);
         match client.send_json(key, topic, &id, &value).await {
             Err(SendError::Fault(fault)) => Err(RunError::Fault(fault)),
             Err(SendError::NoSuchRun(_)) => Err(RunError::NoSuchRun(client.run_id(key))),

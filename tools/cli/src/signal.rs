@@ -17,7 +17,7 @@ use super::{
     run::runtime,
 };
 use jointlambda_runtime::{
-    InstanceState, SignalError, Ticket,
+    SignalError, Ticket,
     client::{Client, RunError, RunReport},
     definition::{NodeDef, NodeKind, WaitKind},
 };
@@ -51,12 +51,7 @@ fn answer(
     cli: &Cli,
 ) -> Result<Result<(), SignalError>, Trouble> {
     let ask = async |client: &Client| {
-        // With embedded clouds, functions run only in the process that has the store open. This process ends
-        // at once, so it leaves the run to a sweep there.
-        let client = match args.at.store {
-            Some(_) => client.clone().leaves_runs_to_sweeps(),
-            None => client.clone(),
-        };
+        let client = args.at.for_changes(client);
         match client.signal_json(ticket, value).await {
             Err(SignalError::Fault(fault)) => Err(RunError::Fault(fault)),
             Ok(()) => {
@@ -128,7 +123,7 @@ fn refused(error: &SignalError) -> Trouble {
 /// The note of `run` for a workflow that may wait for an answer.
 pub(super) fn note(cli: &Cli, at: &At) -> Option<String> {
     let is_asked = cli.definition().nodes.iter().any(asks);
-    is_asked.then(|| match command(cli, at) {
+    is_asked.then(|| match command(cli, "TICKET", at) {
         Some(command) => format!("note: the workflow waits for signals; to send one: {command}"),
         None => {
             "note: the workflow waits for signals, and no other process can signal a run in memory: use `--store DIR`, \
@@ -140,18 +135,23 @@ pub(super) fn note(cli: &Cli, at: &At) -> Option<String> {
 
 /// The note of `status` for a run that waits for an answer.
 pub(super) fn waits(cli: &Cli, report: &RunReport, at: &At) -> Option<String> {
-    let is_asked = report.instances.iter().any(|one| {
-        matches!(one.state, InstanceState::Waiting { .. })
-            && cli.definition().nodes.iter().any(|node| node.name == one.node && asks(node))
+    const MAX_TICKETS: usize = 10;
+    let waits = report.instances.iter().filter_map(|step| Some((step, step.signals.as_ref()?)));
+    let tickets = waits.flat_map(|(step, signals)| {
+        signals.tickets.iter().map(move |ticket| (step.title(), signals.type_name, ticket))
     });
-    let command = command(cli, at).filter(|_| is_asked && report.ended_at.is_none())?;
-    Some(format!("\nit waits for a signal; to send one: {command}\n"))
+    let line = |(wait, ty, ticket): (_, _, &Ticket)| {
+        Some(format!(
+            "\n`{wait}` waits for a signal of type `{ty}`; to send one: {}\n",
+            command(cli, ticket.as_str(), at)?
+        ))
+    };
+    tickets.take(MAX_TICKETS).map(line).collect()
 }
 
-/// The command that answers runs at this place. The ticket is a placeholder, because only the workflow knows
-/// it.
-fn command(cli: &Cli, at: &At) -> Option<String> {
-    at.words().map(|place| format!("{} TICKET --value JSON{place}", cli.command_line("signal")))
+/// The command that answers a run at this place.
+fn command(cli: &Cli, ticket: &str, at: &At) -> Option<String> {
+    at.words().map(|place| format!("{} {ticket} --value JSON{place}", cli.command_line("signal")))
 }
 
 /// Whether a node waits for answers from outside.

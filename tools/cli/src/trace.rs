@@ -34,12 +34,16 @@ pub(super) fn trace(args: &TraceArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let told = Told::of(&args.run, cli)?;
     if let Some(file) = &args.html {
         let bill = page::on_quorum(&args.run.at, cli, &told.report);
-        page::write(file, cli.definition(), (&told.run, &told.report), told.error(), bill.as_ref())?;
+        page::write(file, told.drawn, (&told.run, &told.report), (told.error(), None), bill.as_ref())?;
         return Ok(ExitCode::SUCCESS);
     }
     print(&match args.json {
         true => told.json(cli.definition().name)?,
-        false => with_children(&told.report, told.error(), cli.workflow),
+        false => {
+            let mut workflow = cli.workflow;
+            workflow.definition = told.drawn;
+            with_children(&told.report, told.error(), workflow)
+        }
     })?;
     Ok(ExitCode::SUCCESS)
 }
@@ -49,7 +53,8 @@ fn with_children(report: &RunReport, error: Option<&str>, workflow: AnyWorkflow)
         let own = workflow.children().find(|own| own.definition.name == child.workflow);
         own.map(|own| with_children(&child.run, None, own)).unwrap_or_default()
     });
-    text(report, error, workflow.definition, Canvas::of_stdout(), list::now()) + &children
+    text(report, error, workflow.definition, Canvas::of_stdout(), report.ended_at.unwrap_or_else(list::now))
+        + &children
 }
 
 /// A call and its time: from its dispatch to its commit, or until now.
@@ -150,7 +155,7 @@ fn waterfall(calls: &[Stretch<'_>], definition: &Definition, canvas: Canvas) -> 
         let begin = column(call.instance.since).min(columns - 1);
         let end = column(call.until).clamp(begin + 1, columns);
         let bar = format!("{}{}{}", " ".repeat(begin), "█".repeat(end - begin), " ".repeat(columns - end));
-        let place = definition.clouds[cloud].name;
+        let place = call.instance.place.as_deref().unwrap_or(definition.clouds[cloud].name);
         let line = format!(
             "  {}  {}  {}  {}  {}",
             left(&cut(&call.name(), names), names),

@@ -1,14 +1,13 @@
 //! `ui`: shows runs in a browser. This module answers the pages' requests from the place where the runs are.
 //!
 //! Only one process at a time can open a store of embedded clouds. So the pages read runs from a copy, or ask
-//! the process that has the store open. This process opens the store only while it cancels or redrives a run.
+//! the process that has the store open. This process opens the store only while a run that it has changed is open.
 
 use std::{
     path::Path,
     process::ExitCode,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use async_trait::async_trait;
@@ -18,26 +17,27 @@ use tokio::{runtime::Handle, task::block_in_place};
 use super::{
     Cli,
     exit::{Trouble, chain, one_line},
-    figures, interrupt, page,
-    place::{At, Place, Use, store_of},
+    interrupt, page,
+    place::{At, Place, Use, folder_of, store_of},
     print,
-    run::{SETTLE, refused, runtime},
+    run::{SETTLE, runtime},
     show::{Layout, Shown},
 };
 use jointlambda_local::{
     Config, STORE_FILE, Storage,
     embedded::{Embedded, config_of},
 };
-use jointlambda_page::web::{Access, Action, Matches, Refused, Runs, Told};
+use jointlambda_page::web::{Access, Action, Change, Matches, Refused, Runs, Told};
 use jointlambda_runtime::{
-    client::{Client, RunError, RunList, RunSummary, Status, Which},
+    Filter, Overview, StepValues, ValuesOf,
+    client::{Bulk, Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
     id::RunId,
     runtime::Options,
 };
 
-/// Longer results are not shown, in bytes.
-const LONGEST_VALUE: usize = 64 * 1024;
+/// Of longer results only the beginning is shown, in bytes.
+const LONGEST_VALUE: usize = 4 << 20;
 
 /// `ui`.
 #[derive(Debug, Args)]
@@ -47,10 +47,10 @@ pub(super) struct UiArgs {
     /// The port on 127.0.0.1; 0 takes any that is free
     #[arg(long, value_name = "PORT", default_value_t = 8123)]
     port: u16,
-    /// Only show runs: nothing can be cancelled or redriven
+    /// Only show runs: nothing can be changed, and waits show no ticket
     #[arg(long)]
     read_only: bool,
-    /// Also show what runs returned
+    /// Also show inputs, results, and the arguments and failed attempts of calls
     #[arg(long)]
     show_values: bool,
 }
@@ -58,7 +58,7 @@ pub(super) struct UiArgs {
 /// The command, and its help.
 pub(super) fn command(name: &str) -> Command {
     UiArgs::augment_args(Command::new("ui"))
-        .about("View runs in a browser, cancel and redrive them")
+        .about("View runs in a browser, and act on them")
         .after_help(format!("Example:\n  {name} ui --store runs"))
 }
 
@@ -72,13 +72,21 @@ pub(super) fn ui(args: &UiArgs, all: Vec<Cli>) -> Result<ExitCode, Trouble> {
             async { Ok::<_, Trouble>(args.at.open_to_look(cli).await?.client().list(Which::Open, 1).await) };
         runtime.block_on(look)?.map_err(|error| Trouble::of(&error))?;
     }
-    let desk = |cli: Cli| Desk {
-        at: args.at.clone(),
-        shows_values: args.show_values,
-        source: page::source(cli.definition()).map(Arc::from),
-        seen: Mutex::new(None),
-        working: Arc::new(Mutex::new(Working { clouds: None, runs: 0 })),
-        cli,
+    let desk = |cli: Cli| {
+        let (drawn, has_catalog) = runtime.block_on(async {
+            let Ok(place) = args.at.open_to_look(&cli).await else { return (cli.definition(), false) };
+            (place.client().drawn(), place.client().has_catalog().await)
+        });
+        Desk {
+            drawn,
+            has_catalog,
+            at: args.at.clone(),
+            shows_values: args.show_values,
+            source: page::source(cli.definition()).map(Arc::from),
+            seen: Mutex::new(None),
+            working: Arc::new(Mutex::new(Working { clouds: None, runs: 0 })),
+            cli,
+        }
     };
     let desks: Vec<_> = all.into_iter().map(desk).map(Arc::new).collect();
     let working = desks.clone();
@@ -100,13 +108,15 @@ struct Desk {
     at: At,
     cli: Cli,
     shows_values: bool,
+    drawn: &'static Definition,
+    has_catalog: bool,
     source: Option<Arc<str>>,
     /// The place that was last opened for reading, and the state of the store at that time.
     seen: Mutex<Option<(Mark, Arc<Place>)>>,
     working: Arc<Mutex<Working>>,
 }
 
-/// The embedded clouds that continue redriven runs, and how many such runs there are.
+/// The embedded clouds that continue changed runs, and how many such runs there are.
 struct Working {
     clouds: Option<Arc<Embedded>>,
     runs: usize,
@@ -132,8 +142,8 @@ impl Desk {
                     return Ok(ask(clouds.client()).await);
                 }
                 match to {
-                    Use::Look => self.look(ask).await,
-                    Use::Change => self.at.ask(&self.cli, to, ask).await,
+                    Use::Change if self.at.store.is_some() => self.at.ask(&self.cli, to, ask).await,
+                    _ => self.look(ask).await,
                 }
             })
         });
@@ -167,59 +177,84 @@ impl Desk {
         to: Use,
         ask: impl AsyncFn(&Client, &RunId) -> Result<T, RunError>,
     ) -> Result<T, Refused> {
-        let answer = self.ask(to, async |client| match ask(client, &client.run_id(key)).await {
-            Err(RunError::NoSuchRun(_)) => Ok(None),
-            answer => answer.map(Some),
+        let answer = self.ask(to, async |client| {
+            match ask(client, &client.run_id(&client.key_of(key).await?)).await {
+                Err(RunError::NoSuchRun(_)) => Ok(None),
+                answer => answer.map(Some),
+            }
         });
         answer.map_err(Refused::Failed)?.ok_or_else(|| Refused::NoSuchRun(key.to_owned()))
     }
 
-    /// Redrives a run on embedded clouds, which stay open in this process until the run has ended.
-    async fn redrive_here(&self, store: &Path, key: &str) -> Result<(), String> {
-        let opened = self.working();
-        let clouds = match opened {
-            Some(clouds) => clouds,
-            None => {
-                let config = Config {
-                    storage: Storage::Disk(store_of(&self.cli, store)),
-                    ..config_of(self.cli.definition())
-                };
-                let clouds = Embedded::of(self.cli.workflow, config, Options::default());
-                Arc::new(clouds.map_err(|error| one_line(&refused(&error).lines()))?)
+    fn has_no_runs(&self) -> bool {
+        self.cli.app.is_some() && !self.at.has_runs(&self.cli)
+    }
+
+    async fn apply(&self, client: &Client, key: &str, change: &Change) -> Result<(), String> {
+        match change {
+            Change::Bulk(Bulk::Redrive, filter) if self.drawn.lock.is_some() => {
+                Bulk::RedriveUpgraded.apply(client, key, filter).await
             }
-        };
-        let client = clouds.client();
-        let run = client.redrive(&client.run_id(key)).await.map_err(|error| chain(&error))?;
-        {
-            let mut working = locked(&self.working);
-            working.clouds = Some(clouds.clone());
-            working.runs += 1;
+            Change::Bulk(action, filter) => action.apply(client, key, filter).await,
+            Change::Start { input, tags } => {
+                let input = (self.cli.parse)(input.as_bytes(), self.drawn.params)
+                    .map_err(|trouble| trouble.lines())?;
+                crate::filter::tagged(client, tags)
+                    .start_any(key, input)
+                    .await
+                    .map(drop)
+                    .map_err(|error| chain(&error))
+            }
+            Change::Signal { ticket, value } => {
+                let ticket = ticket.parse().map_err(|error| chain(&error))?;
+                client.signal_json(&ticket, value).await.map_err(|error| chain(&error))
+            }
+            Change::Send { topic, id, value } => {
+                client.send_json(key, topic, id, value).await.map_err(|error| chain(&error))
+            }
         }
-        let (working, runtime) = (self.working.clone(), Handle::current());
-        let follow = move || {
-            runtime.block_on(async {
-                // Ignore the result: the page of the run shows it.
+    }
+
+    /// Opens the store for one more run. `None` if that fails, as when another process has it open.
+    fn hold(&self, store: &Path) -> Option<Arc<Embedded>> {
+        let mut working = locked(&self.working);
+        if working.clouds.is_none() {
+            let owner = self.at.owners(&self.cli)[0];
+            let config = Config {
+                storage: Storage::Disk(folder_of(&self.cli, owner, store)),
+                ..config_of(owner.definition)
+            };
+            working.clouds = Some(Arc::new(
+                Embedded::of(owner, config, Options::default()).ok()?.for_workflow(self.drawn.name),
+            ));
+        }
+        working.runs += 1;
+        working.clouds.clone()
+    }
+
+    /// Runs the functions of a run in this process, and then releases the store.
+    fn follow(&self, clouds: Arc<Embedded>, run: Option<RunId>) {
+        let working = self.working.clone();
+        tokio::spawn(async move {
+            // Ignore the result: the page of the run shows it.
+            if let Some(run) = run {
                 let _ = clouds.follow_any(&run).await;
-                let _ = tokio::time::timeout(SETTLE, clouds.clouds().idle()).await;
-            });
+            }
+            let _ = tokio::time::timeout(SETTLE, clouds.clouds().idle()).await;
+            drop(clouds);
             let mut working = locked(&working);
             working.runs -= 1;
             if working.runs == 0 {
                 working.clouds = None;
             }
-        };
-        thread::Builder::new()
-            .name("redriven".to_owned())
-            .spawn(follow)
-            .map_err(|error| error.to_string())?;
-        Ok(())
+        });
     }
 }
 
 #[async_trait]
 impl Runs for Desk {
     fn definition(&self) -> &'static Definition {
-        self.cli.definition()
+        self.drawn
     }
 
     fn place(&self) -> String {
@@ -231,11 +266,11 @@ impl Runs for Desk {
     }
 
     fn all_is_cheap(&self) -> bool {
-        self.at.store.is_some()
+        self.at.store.is_some() || self.has_catalog
     }
 
     async fn list(&self, which: Which, most: usize, matches: Matches) -> Result<RunList, Refused> {
-        if self.cli.app.is_some() && !self.at.has_runs(&self.cli) {
+        if self.has_no_runs() {
             return Ok(RunList::default());
         }
         let ask =
@@ -245,7 +280,9 @@ impl Runs for Desk {
 
     async fn run(&self, key: &str) -> Result<Told, Refused> {
         let (id, report, outcome) = self.of_run(key, Use::Look, async |client, run| {
-            let report = client.report_any_version(run).await?;
+            let report = client
+                .inspect(run, if self.shows_values { ValuesOf::Run } else { ValuesOf::Nothing })
+                .await?;
             let is_read = match report.status {
                 Status::Err => true,
                 Status::Returned => self.shows_values,
@@ -256,31 +293,63 @@ impl Runs for Desk {
         })?;
         let (error, value) = match outcome.map(|outcome| (self.cli.show)(&outcome, Layout::Pretty)) {
             Some(Ok(Shown::Error { text, .. })) => (Some(text), None),
-            Some(Ok(Shown::Value(json))) if json.len() > LONGEST_VALUE => {
-                (None, Some(format!("{} of JSON: `result` prints it", figures::bytes(json.len() as u64))))
-            }
-            Some(Ok(Shown::Value(json))) => (None, Some(json)),
+            Some(Ok(Shown::Value(json))) if json.len() <= LONGEST_VALUE => (None, Some(json)),
             _ => (None, None),
         };
         Ok(Told { id, report, error, value, source: self.source.clone() })
     }
 
     async fn act(&self, key: &str, action: Action) -> Result<(), Refused> {
-        match (action, &self.at.store) {
-            (Action::Cancel, _) => {
-                self.of_run(key, Use::Change, async |client, run| client.cancel(run).await).map(drop)
-            }
-            (Action::Redrive, Some(store)) => {
-                let redrive = || Handle::current().block_on(self.redrive_here(store, key));
-                block_in_place(redrive).map_err(Refused::Failed)
-            }
-            (Action::Redrive, None) => {
-                let redriven = self.of_run(key, Use::Look, async |client, run| {
-                    Ok(client.redrive(run).await.map_err(|error| chain(&error)))
-                });
-                redriven?.map(drop).map_err(Refused::Failed)
-            }
+        self.change(
+            key,
+            Change::Bulk(
+                if action == Action::Cancel { Bulk::Cancel } else { Bulk::Redrive },
+                Filter::default(),
+            ),
+        )
+        .await
+    }
+
+    async fn change(&self, key: &str, change: Change) -> Result<(), Refused> {
+        let held = self.at.store.as_ref().and_then(|store| block_in_place(|| self.hold(store)));
+        let changed = self
+            .ask(Use::Change, async |client| {
+                let client = if held.is_some() { client.clone() } else { self.at.for_changes(client) };
+                Ok(self.apply(&client, key, &change).await)
+            })
+            .flatten();
+        if let Some(clouds) = held {
+            let run = changed.is_ok().then(|| clouds.client().run_id(key));
+            self.follow(clouds, run);
         }
+        changed.map_err(Refused::Failed)
+    }
+
+    async fn find(&self, filter: &Filter, most: usize) -> Result<RunList, Refused> {
+        if self.has_no_runs() {
+            return Ok(RunList::default());
+        }
+        self.ask(Use::Look, async |client| client.find(filter, most).await).map_err(Refused::Failed)
+    }
+
+    async fn overview(&self, last: Duration) -> Result<Overview, Refused> {
+        if self.has_no_runs() {
+            return Ok(Overview::default());
+        }
+        self.ask(Use::Look, async |client| client.overview(last).await).map_err(Refused::Failed)
+    }
+
+    async fn values(&self, key: &str, step: ValuesOf) -> Result<Option<Vec<StepValues>>, Refused> {
+        if !self.shows_values {
+            return Ok(None);
+        }
+        let report =
+            self.of_run(key, Use::Look, async |client, run| client.inspect(run, step.clone()).await)?;
+        Ok(Some(report.instances.into_iter().filter_map(|step| Some(*step.values?)).collect()))
+    }
+
+    fn topics(&self) -> Vec<&'static str> {
+        self.cli.workflow.topics().collect()
     }
 }
 

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, fs, path::PathBuf, process::Ex
 use clap::{Args, Command};
 use indicatif::ProgressBar;
 use jointlambda_runtime::{Client, MAX_UPGRADED, RunUpgrade, UpgradeError, UpgradeMode, Upgraded};
+use jointlambda_text::typable;
 use serde::Serialize;
 
 use crate::{
@@ -70,10 +71,12 @@ pub(super) fn upgrade(args: &UpgradeArgs, cli: &Cli) -> Result<ExitCode, Trouble
     })?;
     let refused = runs.iter().filter(|run| matches!(run.outcome, Upgraded::Refused { .. })).count();
     match (refused, runs.iter().filter(|run| run.outcome == Upgraded::Busy).count()) {
-        (1.., _) => Err(Trouble::new(format!("{} cannot move", count(refused)))
+        (1.., _) => Err(Trouble::new(format!("{} cannot move", figures::runs(refused)))
             .hint("a refused run is unchanged: keep its binary running")),
-        (_, busy @ 1..) if !args.dry_run => Err(Trouble::new(format!("{} did not move yet", count(busy)))
-            .hint("a call ends on its own binary: keep that running, and repeat this, or pass `--wait`")),
+        (_, busy @ 1..) if !args.dry_run => {
+            Err(Trouble::new(format!("{} did not move yet", figures::runs(busy)))
+                .hint("a call ends on its own binary: keep that running, and repeat this, or pass `--wait`"))
+        }
         _ => Ok(ExitCode::SUCCESS),
     }
 }
@@ -93,7 +96,10 @@ async fn all_passes(args: &UpgradeArgs, client: &Client) -> Result<Vec<RunUpgrad
             return Ok(moved.into_values().chain(runs).collect());
         }
         if std::mem::replace(&mut said, busy) != busy {
-            say(format!("waiting for the calls of {}; they need workers of their own version", count(busy)));
+            say(format!(
+                "waiting for the calls of {}; they need workers of their own version",
+                figures::runs(busy)
+            ));
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -146,7 +152,7 @@ fn table(runs: &[RunUpgrade], to: &str, is_dry_run: bool) -> String {
         _ = writeln!(text, "{} → {to}", from.as_deref().unwrap_or("without a lock file"));
         for ((outcome, sites), keys) in groups {
             let place = if sites.is_empty() { String::new() } else { format!(" at {}", sites.join(" and ")) };
-            let example = one_line(keys[0]);
+            let example = typable(keys[0]);
             let outcome = match outcome {
                 Upgraded::Moved if is_dry_run => "can move".to_owned(),
                 Upgraded::Moved => "moved".to_owned(),
@@ -156,12 +162,8 @@ fn table(runs: &[RunUpgrade], to: &str, is_dry_run: bool) -> String {
                 }
                 _ => "ended, or on this definition".to_owned(),
             };
-            _ = writeln!(text, "  {}{place}: {outcome}", count(keys.len()));
+            _ = writeln!(text, "  {}{place}: {outcome}", figures::runs(keys.len()));
         }
     }
     text
-}
-
-fn count(runs: usize) -> String {
-    format!("{} {}", figures::count(runs as u64), if runs == 1 { "run" } else { "runs" })
 }

@@ -1,0 +1,166 @@
+//! `cancel`, `redrive` and `upgrade` for all runs of a filter: the count first, then the progress.
+
+use std::{
+    io::{IsTerminal as _, stdin},
+    process::ExitCode,
+    time::{Duration, Instant},
+};
+
+use clap::{ArgGroup, ArgMatches, Args, Command, builder::Resettable};
+use futures_util::{StreamExt as _, stream};
+use indicatif::ProgressBar;
+use jointlambda_runtime::{Client, Filter, client::Bulk};
+use serde::Serialize;
+
+use crate::{
+    Cli, args,
+    exit::{Trouble, one_line, say, typable},
+    figures,
+    filter::{self, FilterArgs},
+    interrupt, json,
+    place::{At, Use},
+    print,
+    run::runtime,
+};
+
+/// How often a line reports the progress if there is no bar.
+const SAY_EVERY: Duration = Duration::from_secs(5);
+/// How many refusals the text names.
+const MAX_NAMED: usize = 10;
+/// The flags that select many runs.
+const MANY: &str = "many";
+
+#[derive(Debug, Args)]
+#[group(skip)]
+struct BulkArgs {
+    /// All runs that this applies to
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    filter: FilterArgs,
+    /// Do not ask. Without this and without a terminal, the runs are only counted
+    #[arg(long, requires = MANY)]
+    yes: bool,
+}
+
+/// The output with `--json`.
+#[derive(Default, Serialize)]
+struct Outcome {
+    action: &'static str,
+    matched: usize,
+    truncated: bool,
+    changed: usize,
+    refused: Vec<Refusal>,
+}
+
+#[derive(Serialize)]
+struct Refusal {
+    key: String,
+    why: String,
+}
+
+/// Lets a command take a filter instead of the arguments in `one`.
+pub(super) fn augment(command: Command, one: &[&'static str]) -> Command {
+    let (about, flags) =
+        (command.get_about().cloned(), ["all", "status", "tag", "prefix", "error", "since", "until"]);
+    let command = BulkArgs::augment_args(command.next_help_heading("Many runs"))
+        .about(about.map_or(Resettable::Reset, Resettable::Value))
+        .group(ArgGroup::new(MANY).args(flags).multiple(true).conflicts_with_all(one));
+    if one.contains(&"key") {
+        command.mut_arg("key", |key| key.required_unless_present(MANY))
+    } else {
+        command
+    }
+}
+
+/// The action of a command line that has a filter.
+pub(super) fn action(verb: &str, matches: &ArgMatches) -> Option<Bulk> {
+    let action = match verb {
+        "cancel" => Bulk::Cancel,
+        "redrive" if matches.get_flag("upgrade") => Bulk::RedriveUpgraded,
+        "redrive" => Bulk::Redrive,
+        "upgrade" => Bulk::Upgrade,
+        _ => return None,
+    };
+    matches.contains_id(MANY).then_some(action)
+}
+
+pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let (args, at, [verb, done]) =
+        (args::parse::<BulkArgs>(matches)?, args::parse::<At>(matches)?, action.words());
+    // An unset variable of the shell must not select all runs.
+    if let Some(flag) = ["prefix", "error"]
+        .into_iter()
+        .find(|flag| matches.get_one::<String>(flag).is_some_and(String::is_empty))
+    {
+        return Err(Trouble::new(format!("`--{flag}` is empty")).hint("for all runs, write `--all`"));
+    }
+    let filter = action
+        .restrict(args.filter.filter())
+        .ok_or_else(|| Trouble::new(format!("no run with this status can be {done}")))?;
+    let (runtime, find) =
+        (runtime()?, async |client: &Client| filter::find(client, &filter, Bulk::MAX_RUNS).await);
+    let found = runtime.block_on(at.ask(cli, Use::Look, find))?.map_err(|error| Trouble::of(&error))?;
+    let keys: Vec<_> = found.runs.into_iter().map(|run| run.key).collect();
+    let example = keys.first().map(|key| format!(", such as {}", typable(key))).unwrap_or_default();
+    say(format!("{} to {verb}{example}", figures::runs(keys.len())));
+
+    if found.unreadable > 0 {
+        say(format!("note: this version cannot read {} more", figures::count(found.unreadable as u64)));
+    }
+    let mut outcome =
+        Outcome { action: verb, matched: keys.len(), truncated: found.truncated, ..Outcome::default() };
+    let is_confirmed = keys.is_empty() || args.yes || confirms(verb);
+    if is_confirmed {
+        interrupt::on_interrupt(|| say("interrupted; the same command continues with the other runs"));
+        let apply = async |client: &Client| Ok(apply(action, &at.for_changes(client), &keys, &filter).await);
+        outcome.refused =
+            runtime.block_on(at.ask(cli, Use::Change, apply))?.map_err(|error| Trouble::of(&error))?;
+        outcome.changed = keys.len() - outcome.refused.len();
+        say(format!(
+            "{} {done}{}",
+            figures::runs(outcome.changed),
+            if found.truncated { "; repeat this for more" } else { "" }
+        ));
+        if at.store.is_some() && outcome.changed > 0 && action != Bulk::Cancel {
+            say("note: if no process has the store open, `resume KEY` continues a run");
+        }
+    }
+    if matches.get_flag("json") {
+        print(&json::document(cli.definition().name, &outcome)?)?;
+    }
+    for Refusal { key, why } in outcome.refused.iter().take(MAX_NAMED) {
+        say(format!("  {}: {}", typable(key), one_line(why)));
+    }
+    match outcome.refused.len() {
+        _ if !is_confirmed => Err(Trouble::new(format!("no run was {done}")).hint("confirm with `--yes`")),
+        0 => Ok(ExitCode::SUCCESS),
+        refused => Err(Trouble::new(format!("{} could not be {done}", figures::runs(refused)))),
+    }
+}
+
+fn confirms(verb: &str) -> bool {
+    stdin().is_terminal() && {
+        say(format!("{verb}? [y/N]"));
+        stdin()
+            .lines()
+            .next()
+            .is_some_and(|line| line.is_ok_and(|line| matches!(line.trim(), "y" | "Y" | "yes")))
+    }
+}
+
+async fn apply(action: Bulk, client: &Client, keys: &[String], filter: &Filter) -> Vec<Refusal> {
+    let (bar, mut said, mut refused) = (ProgressBar::new(keys.len() as u64), Instant::now(), Vec::new());
+    let mut each = stream::iter(keys)
+        .map(async |key| (key, action.apply(client, key, filter).await))
+        .buffer_unordered(Bulk::AT_ONCE);
+    while let Some((key, applied)) = each.next().await {
+        refused.extend(applied.err().map(|why| Refusal { key: key.clone(), why }));
+        bar.inc(1);
+        if bar.is_hidden() && said.elapsed() > SAY_EVERY {
+            said = Instant::now();
+            say(format!("{} of {}", figures::count(bar.position()), figures::runs(keys.len())));
+        }
+    }
+    refused
+}

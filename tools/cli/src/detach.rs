@@ -1,0 +1,61 @@
+//! `run --detach`: starts a run, and does not wait for it.
+
+use std::process::ExitCode;
+
+use jointlambda_runtime::{Client, untyped::AnyInput};
+
+use crate::{
+    Cli,
+    args::RunArgs,
+    exit::{Trouble, say, typable},
+    filter::tagged,
+    json,
+    place::{Place, Use},
+    print,
+    run::{fresh_key, not_run, open, place_of},
+};
+
+/// Prints the key of the run.
+pub(super) async fn start(args: &RunArgs, input: AnyInput, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let (at, key) = (place_of(args), args.id.clone().unwrap_or_else(fresh_key));
+    let Some(words) = at.words() else {
+        return Err(Trouble::new("a run in memory ends with this process")
+            .hint("`--detach` needs `--store` or `--target`"));
+    };
+    let place = place(args, cli).await?;
+    let client: Client = tagged(&at.for_changes(place.client()), &args.tags);
+    let run = client.start_any(&key, input).await.map_err(|error| not_run(&error.into()))?;
+    let summary = client.summary(&run).await.map_err(|error| Trouble::of(&error))?;
+    if summary.has_no_worker {
+        say("warning: no worker runs this version: the run continues when one is started");
+    }
+    let next = if at.store.is_some() { "continue" } else { "follow" };
+    let command = cli.command_line(if at.store.is_some() { "resume" } else { "status" });
+    say(format!(
+        "run {} {}; {next} it: {command}{words} --id {}",
+        typable(&key),
+        summary.status,
+        jointlambda_text::shell_word(&key)
+    ));
+    print(&if args.json {
+        json::document(cli.definition().name, json::Run::of(&summary))?
+    } else {
+        key + "\n"
+    })?;
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn place(args: &RunArgs, cli: &Cli) -> Result<Place, Trouble> {
+    #[cfg(feature = "deployed")]
+    if let Some(client) = args.deployed.client(cli, Some(&args.times))? {
+        return Ok(Place::Elsewhere(Box::new(client)));
+    }
+    match open(args, cli, cli.workflow).await {
+        Ok(clouds) => Ok(Place::Embedded(Box::new(clouds))),
+        // Another process may have the store open. Its own times count there.
+        Err(trouble) if args.times.words().is_empty() => {
+            place_of(args).open(cli, cli.workflow, Use::Change).await.map_err(|_| trouble)
+        }
+        Err(trouble) => Err(trouble),
+    }
+}

@@ -1,0 +1,106 @@
+//! `overview`: how each workflow is doing.
+
+use std::{fmt::Write as _, process::ExitCode, time::Duration};
+
+use clap::{Args, Command};
+use jointlambda_runtime::{Client, Overview, Period};
+use serde::Serialize;
+
+use crate::{
+    Cli, args,
+    exit::{Trouble, one_line, typable},
+    figures, json,
+    place::{At, Use},
+    print,
+    run::runtime,
+    summary::aligned,
+};
+
+#[derive(Debug, Args)]
+pub(super) struct OverviewArgs {
+    #[command(flatten)]
+    at: At,
+    /// How far to look back
+    #[arg(long, value_name = "TIME", value_parser = args::span, default_value = "24h")]
+    last: Duration,
+    /// Print one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Serialize)]
+struct Document {
+    workflows: Vec<OfWorkflow>,
+}
+
+#[derive(Serialize)]
+struct OfWorkflow {
+    workflow: &'static str,
+    #[serde(flatten)]
+    overview: Overview,
+}
+
+pub(super) fn command(name: &str) -> Command {
+    OverviewArgs::augment_args(Command::new("overview"))
+        .about("Print runs and failures over time, frequent errors, queues, workers and versions")
+        .after_help(format!("Example:\n  {name} overview --store runs --last 7d"))
+}
+
+pub(super) fn overview(args: &OverviewArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
+    let (runtime, mut workflows) = (runtime()?, Vec::new());
+    for cli in args.at.with_runs(all) {
+        let asked = args.at.ask(cli, Use::Look, async |client: &Client| client.overview(args.last).await);
+        let overview = runtime.block_on(asked)?.map_err(|error| Trouble::of(&error))?;
+        workflows.push(OfWorkflow { workflow: cli.definition().name, overview });
+    }
+    print(&match args.json {
+        true => json::document(crate::name_of(all), Document { workflows })?,
+        false => workflows.iter().map(text).collect::<Vec<_>>().join("\n"),
+    })?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn text(OfWorkflow { workflow, overview }: &OfWorkflow) -> String {
+    let over_time = |name: &str, of: fn(&Period) -> u64| {
+        let counts = || overview.periods.iter().map(of);
+        let highest = counts().max().unwrap_or(0).max(1);
+        let bars: String = counts()
+            .filter_map(|count| "·▁▂▃▄▅▆▇█".chars().nth((8 * count).div_ceil(highest) as usize))
+            .collect();
+        vec![name.to_owned(), figures::count(counts().sum()), bars]
+    };
+    let mut rows =
+        vec![over_time("runs", |period| period.runs), over_time("failures", |period| period.failures)];
+    let mut row = |name: &str, count, about| rows.push(vec![name.to_owned(), figures::count(count), about]);
+    for (at, version) in overview.versions.iter().enumerate() {
+        let workers = version.workers.map(|workers| format!(", workers: {workers}")).unwrap_or_default();
+        row(
+            "open",
+            version.open_runs,
+            format!("{} version, {}{workers}", if at == 0 { "this" } else { "another" }, version.deployment),
+        );
+    }
+    for queue in overview.queues.iter().flatten().filter(|queue| queue.depth > 0) {
+        row(
+            "queued",
+            queue.depth,
+            format!(
+                "{}, for up to {}",
+                queue.function,
+                figures::duration(Duration::from_millis(queue.oldest_ms))
+            ),
+        );
+    }
+    for group in &overview.errors {
+        row("error", group.runs, format!("{} (last in {})", one_line(&group.pattern), typable(&group.key)));
+    }
+    let mut text = format!("{workflow}\n");
+    aligned(&mut text, &rows);
+    text.extend(
+        overview.schedule.iter().map(|schedule| format!("  schedule: {}\n", crate::schedule::line(schedule))),
+    );
+    if overview.truncated {
+        _ = writeln!(text, "  only the newest runs were read; a shorter `--last` covers all");
+    }
+    text
+}

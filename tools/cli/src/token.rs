@@ -1,0 +1,55 @@
+//! `token`: signs a token for the HTTP API.
+
+use std::{
+    process::ExitCode,
+    time::{Duration, SystemTime},
+};
+
+use clap::{Args, Command};
+use jointlambda_runtime::token::{Scope, Verb};
+
+use crate::{Cli, args, exit::Trouble, print};
+
+#[derive(Debug, Args)]
+pub(super) struct TokenArgs {
+    /// The requests that it allows, with commas between them
+    #[arg(long, value_name = "VERBS", required = true, value_delimiter = ',', value_parser = Verb::ALL.map(|(_, name)| name))]
+    allow: Vec<String>,
+    /// Only for the run with this key
+    #[arg(long, allow_hyphen_values = true)]
+    key: Option<String>,
+    /// How long it is valid
+    #[arg(long, value_name = "TIME", value_parser = args::span, default_value = "24h")]
+    expires: Duration,
+}
+
+pub(super) fn command(name: &str) -> Command {
+    TokenArgs::augment_args(Command::new("token"))
+        .about("Print a token for the HTTP API")
+        .after_help(format!("Example:\n  {name} token --allow start,result --expires 30d"))
+}
+
+pub(super) fn token(args: &TokenArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
+    let workflows: Vec<_> =
+        all.iter().filter_map(|cli| cli.workflow.http().and(Some(cli.definition().name))).collect();
+    if workflows.is_empty() {
+        return Err(Trouble::new("the workflow is not served over HTTP").hint("write `#[workflow(http)]`"));
+    }
+    if args.key.is_some() && workflows.len() > 1 {
+        return Err(Trouble::new("a key names a run in each workflow")
+            .hint(format!("name one of {}", workflows.join(", "))));
+    }
+    let allowed = Verb::ALL.into_iter().filter(|(_, name)| args.allow.iter().any(|given| given == name));
+    let scope = Scope::new(
+        &workflows,
+        &allowed.map(|(verb, _)| verb).collect::<Vec<_>>(),
+        SystemTime::now() + args.expires,
+    );
+    let keys = jointlambda_deploy::keys_of_environment().map_err(|error| Trouble::of(&error))?;
+    let token = args.key.iter().fold(scope, Scope::only_key).sign(&keys).ok_or_else(|| {
+        Trouble::new("there is no secret to sign a token with")
+            .hint("set JOINTLAMBDA_KEYS as for the workers or functions")
+    })?;
+    print(&(token + "\n"))?;
+    Ok(ExitCode::SUCCESS)
+}
