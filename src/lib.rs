@@ -230,13 +230,15 @@ pub use jointlambda_local::{
 };
 pub use jointlambda_runtime::{
     App, Client, Cloud, Error, ErrorChain, Failed, Fusion, Options, Result, RunError, StartError, Status,
-    Travel, Workflow,
+    Tick, Travel, Workflow,
+    backend::{Transaction, TransactionError},
     child::{Child, child},
     current::{CurrentCall, call},
     envelope::Failure,
     id::RunId,
     select,
     state::state,
+    tags::tag,
     topic::{Messages, Topic},
 };
 /// ```
@@ -299,11 +301,16 @@ pub use jointlambda_testing as testing;
 
 #[cfg(feature = "deployed")]
 pub use self::deployed::{SettingsError, client};
+#[cfg(any(feature = "sqlx", feature = "tokio-postgres"))]
+pub use jointlambda_sql::{Pool, transaction};
 mod app_macro;
 #[cfg(feature = "deployed")]
 mod deployed;
+#[cfg(feature = "deployed")]
+pub mod http;
 #[cfg(feature = "cli")]
 mod main_macro;
+mod schema;
 #[cfg(feature = "server")]
 pub mod server;
 
@@ -323,9 +330,12 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        ChildReport, InstanceReport, InstanceState, MAX_UPGRADED, OpenFanOut, ParentRun, PurgeError,
-        RedriveError, RunList, RunReport, RunSummary, RunUpgrade, SendError, Shown, SignalError, UnseenCloud,
-        UpgradeError, UpgradeMode, Upgraded, Which,
+        Activity, ChildReport, Condition, ErrorGroup, FailedAttempt, Filter, InstanceReport, InstanceState,
+        Kept, MAX_UPGRADED, OpenFanOut, OpenSignals, Overlap, Overview, ParentRun, Period, PurgeError,
+        RedriveError, RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError,
+        ScheduleReport, SendError, Shown, SignalError, StepValues, UnseenCloud, UpgradeError, UpgradeMode,
+        Upgraded, ValuesOf, VersionLoad, Which,
+        backend::Queue,
         child::{ChildRun, Detach},
         topic::Next,
     };

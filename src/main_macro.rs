@@ -79,8 +79,11 @@ fn start_workers(workflow: AnyWorkflow, address: String) -> jointlambda_cli::wor
         // No other workers exist for large functions.
         let grace = std::time::Duration::MAX;
         let workers = std::sync::Arc::new(
-            Workers::start_any(workflow.into(), Settings::database(address).grace(grace).memory_mb(u64::MAX))
-                .await?,
+            Workers::start_any(
+                workflow.into(),
+                Settings::database(address).grace(grace).memory_mb(u64::MAX).without_schedules(),
+            )
+            .await?,
         );
         let same = workers.clone();
         let ended = async move {

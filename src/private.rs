@@ -16,3 +16,12 @@ pub use jointlambda_server as server;
 /// Without a cloud's feature there are only embedded clouds.
 #[cfg(not(feature = "deployed"))]
 pub const PLATFORMS: &[std::convert::Infallible] = &[];
+pub use crate::schema::{AnySchema, SchemaOf};
+#[cfg(feature = "cron")]
+pub use jointlambda_calendar::Calendar;
+
+/// The times of `schedule(cron = …)`.
+#[cfg(feature = "cron")]
+pub fn calendar(expression: &str, zone: &str) -> Calendar {
+    Calendar::new(expression, zone).expect("the macro has checked it")
+}

@@ -1,7 +1,10 @@
-//! Runs that start runs, take messages and show their state, on the embedded clouds.
+//! Children, messages, shown state, schedules and the HTTP API, on the embedded clouds.
 
 mod children;
+mod filters;
+mod http;
 mod messages;
+mod schedules;
 mod shown;
 mod stopping;
 
