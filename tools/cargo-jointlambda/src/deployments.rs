@@ -166,6 +166,7 @@ mod tests {
             definition: "0".repeat(16),
             home: None,
             homes: Default::default(),
+            scheduled: Vec::new(),
             regions: [(REGION.1.to_owned(), region)].into(),
         }
     }

@@ -6,7 +6,8 @@
 pub(crate) use jointlambda_providers::deployed::DESCRIBE;
 use jointlambda_providers::{
     Range, Storage,
-    deployed::{CALLBACKS, ON_LAMBDA, QUORUM, SWEEPER, WORKFLOW, objects_kept},
+    bounds::CELL_DAYS,
+    deployed::{CALLBACKS, HTTP, ON_LAMBDA, QUORUM, SWEEPER, WORKFLOW, objects_kept},
 };
 use std::{
     collections::BTreeMap,
@@ -198,6 +199,7 @@ impl Described {
         }
         let mut own = vec![(SWEEPER, &self.sweeper)];
         own.extend(self.callbacks.iter().map(|callbacks| (CALLBACKS, callbacks)));
+        own.extend(self.http.iter().map(|http| (HTTP, http)));
         let mut functions: BTreeMap<&str, &str> =
             own.iter().map(|(function, deployed)| (deployed.name.as_str(), *function)).collect();
         for Function { function, name, .. } in &self.functions {
@@ -317,6 +319,11 @@ impl Described {
         self.callbacks.as_ref().filter(|_| self.is_home(cloud))
     }
 
+    /// The function that serves the HTTP API, if it is on this cloud.
+    pub(crate) fn http_on(&self, cloud: &str) -> Option<&OwnFunction> {
+        self.http.as_ref().filter(|_| self.is_home(cloud))
+    }
+
     /// Whether the sweeper on this cloud gets delayed events.
     pub(crate) fn delays_events_on(&self, cloud: &str) -> bool {
         self.has_precise_waits && self.is_home(cloud)
@@ -338,6 +345,11 @@ impl Described {
         self.app.as_ref().map_or(&self.definition.name, |app| &app.name)
     }
 
+    /// The name of the workflow, if it has a schedule.
+    pub(crate) fn scheduled(&self) -> Option<String> {
+        self.has_schedule.then(|| self.definition.name.clone())
+    }
+
     /// The definition's hash in full.
     pub(crate) fn hash(&self) -> String {
         format!("{:016x}", self.definition.hash)
@@ -357,7 +369,8 @@ impl Described {
     pub(crate) fn object_days(&self) -> u64 {
         let retention = Duration::from_secs(self.retention_s);
         // `Settings::retention_s` keeps rows until a day after the deadline, or for longer.
-        objects_kept(retention.saturating_sub(DAY), retention).as_secs().div_ceil(DAY.as_secs())
+        let days = objects_kept(retention.saturating_sub(DAY), retention).as_secs().div_ceil(DAY.as_secs());
+        if self.has_schedule { days.max(CELL_DAYS.into()) } else { days }
     }
 }
 

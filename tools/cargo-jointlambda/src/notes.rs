@@ -1,7 +1,7 @@
 //! The notes of `build`: about runs that may be in flight, and about the limits of an account. `build` connects to no
 //! cloud, so it knows neither.
 
-use std::{fs, io, path::Path};
+use std::{collections::BTreeSet, fs, io, path::Path};
 
 use jointlambda_providers::Storage;
 use serde_json::Value;
@@ -10,6 +10,7 @@ use crate::{
     deployments::Earlier,
     described::{Described, Function},
     platform::Provider,
+    program::Part,
     settings::{self, HomeTable, Settings},
     terraform::root::Entry,
     trouble::Trouble,
@@ -41,6 +42,20 @@ pub(crate) fn moved(
             settings::FILE
         )
     }))
+}
+
+/// Notes about schedules that are gone from the source, but not from the deployments that are `kept`.
+pub(crate) fn schedules_left(kept: &[Entry], parts: &[Part<'_>]) -> Vec<String> {
+    let current: Vec<_> = parts.iter().filter_map(|part| part.described.scheduled()).collect();
+    let left: BTreeSet<_> =
+        kept.iter().flat_map(|entry| &entry.scheduled).filter(|name| !current.contains(name)).collect();
+    let note = |name| {
+        format!(
+            "`{name}` has no schedule any more, but earlier deployments keep theirs: to stop its runs, write \
+             `schedule(off)` until those are pruned"
+        )
+    };
+    left.into_iter().map(note).collect()
 }
 
 /// A note about tables that clients still read for their keys, but that no deployment keeps.

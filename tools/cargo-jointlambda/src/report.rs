@@ -1,6 +1,7 @@
 //! The output after a success: tables for people, one JSON object for programs.
 
-use jointlambda_providers::deployed::CALLBACKS;
+use jointlambda_providers::deployed::{CALLBACKS, HTTP};
+use jointlambda_settings::description::OwnFunction;
 use serde_json::{Value, json};
 
 use crate::{
@@ -24,7 +25,7 @@ pub(crate) fn deployed(programs: &Programs, cloud: Option<&str>) -> Value {
 
 fn of_workflow(Workflow { settings, described }: &Workflow, cloud: Option<&str>) -> Value {
     let (mut functions, mut stores, mut sweepers) = (Vec::new(), Vec::new(), Vec::new());
-    let mut callbacks = Vec::new();
+    let (mut callbacks, mut http) = (Vec::new(), Vec::new());
     for described in described {
         for (name, region) in described.clouds().filter(|(name, _)| cloud.is_none_or(|cloud| cloud == *name))
         {
@@ -54,15 +55,17 @@ fn of_workflow(Workflow { settings, described }: &Workflow, cloud: Option<&str>)
                 "memory_mb": described.sweeper.memory_mb,
                 "timeout_s": described.sweeper.timeout_s,
             }));
-            callbacks.extend(described.callbacks_on(name).map(|own| {
+            let public = |function: &str, own: &OwnFunction| {
                 json!({
-                    "function": CALLBACKS,
+                    "function": function,
                     "cloud": name,
                     "name": own.name,
                     "memory_mb": own.memory_mb,
                     "timeout_s": own.timeout_s,
                 })
-            }));
+            };
+            callbacks.extend(described.callbacks_on(name).map(|own| public(CALLBACKS, own)));
+            http.extend(described.http_on(name).map(|own| public(HTTP, own)));
         }
     }
     let described = described.first();
@@ -77,6 +80,7 @@ fn of_workflow(Workflow { settings, described }: &Workflow, cloud: Option<&str>)
         "stores": stores,
         "sweepers": sweepers,
         "callbacks": callbacks,
+        "http": http,
 
     })
 }
@@ -96,7 +100,8 @@ pub(crate) fn deployed_text(report: &Value, programs: &Programs) -> String {
         ];
         let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let functions = report["functions"].as_array().into_iter().flatten();
-        let own = ["sweepers", "callbacks"].into_iter().filter_map(|key| report[key].as_array()).flatten();
+        let own =
+            ["sweepers", "callbacks", "http"].into_iter().filter_map(|key| report[key].as_array()).flatten();
         for function in functions.chain(own) {
             let failover =
                 function["failover"].as_array().into_iter().flatten().map(word).collect::<Vec<_>>();

@@ -78,12 +78,14 @@ pub(crate) fn add(
         }
     } else {
         notes.extend(notes::kept(&earlier.others));
+        notes.extend(notes::schedules_left(&earlier.others, parts));
     }
     let entry = Entry {
         deployment: Some(id.clone()),
         definition: described.hash(),
         home: settings.home(described),
         homes: parts.iter().filter_map(|part| part.settings.named_home(part.described)).collect(),
+        scheduled: parts.iter().filter_map(|part| part.described.scheduled()).collect(),
         regions: Default::default(),
     };
     let (name, workers) = (name_of(described.owner(), deployment), workers(parts));

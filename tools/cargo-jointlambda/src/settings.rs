@@ -204,6 +204,7 @@ impl Settings {
         let said = all.into_iter().filter_map(|(key, value)| Some((key, value?.as_str())));
         let logs = (*logs == LogFormat::Json).then_some(("LOG_FORMAT", "json"));
         said.chain(retention)
+            .chain(self.deadline.as_ref().map(|span| ("DEADLINE", span.as_str())))
             .chain(fusion)
             .chain(traces)
             .chain(errors)

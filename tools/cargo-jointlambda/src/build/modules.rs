@@ -74,14 +74,16 @@ pub(super) fn add(
         entries.drain(..).for_each(|entry| remove(files, top, &entry));
     }
     notes.extend(notes::kept(&entries));
+    notes.extend(notes::schedules_left(&entries, parts));
     if entries.len() >= DEPLOYMENTS * parts.len() {
         return Err(Trouble::new(format!("{} deployments are there already", entries.len()))
             .hint("when no runs of the earlier ones are open any more, pass `--prune`"));
     }
     entries.extend(built.iter().cloned());
-    let document = writer.root.root(&with_hyphens(parts[0].described.owner()), &entries, left);
+    let mut document = writer.root.root(&with_hyphens(parts[0].described.owner()), &entries, left);
     let mut used = Vec::new();
     for (entry, part) in built.iter().zip(parts) {
+        terraform::http::call(&mut document, part.described, entry);
         for (region, calls) in &entry.regions {
             let module = calls.store_module(region);
             // Another workflow may need the longer time.
@@ -126,6 +128,7 @@ fn add_deployment(
         definition: described.hash(),
         home: settings.home(described),
         homes: settings.named_home(described).into_iter().collect(),
+        scheduled: described.scheduled().into_iter().collect(),
         regions: Default::default(),
     };
     for (cloud, region) in described.clouds() {
@@ -149,6 +152,18 @@ fn add_deployment(
         terraform::keep_attachments(&mut module, &module_in(&out.join(top).join(&folder)));
         let functions = (writer.function_arguments)(&store.module, &modules);
         files.add(format!("{top}/{folder}/{MODULE_FILE}"), terraform::text(&module));
+        if let Some(function) = described.http_on(cloud) {
+            settings.check_http(described)?;
+            let place = Place { zip: &format!("../{deployment}/{ZIP_FILE}"), ..place };
+            let http = terraform::http::with_variables(
+                (writer.http)(described, settings, &place, function),
+                &module,
+            );
+            files.add(
+                format!("{top}/{}/{MODULE_FILE}", terraform::http::name(described, region)),
+                terraform::text(&http),
+            );
+        }
         if let Some((name, document)) = writer.beside {
             files.add(format!("{top}/{folder}/{name}"), document(described, settings, &place));
         }

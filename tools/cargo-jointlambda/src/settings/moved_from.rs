@@ -12,6 +12,15 @@ use crate::{described::Described, trouble::Trouble};
 const MOVED_FROM: &str = "moved_from";
 
 impl Settings {
+    /// Functions may not read earlier tables, so the one for HTTP would start their keys again.
+    pub(crate) fn check_http(&self, described: &Described) -> Result<(), Trouble> {
+        if self.moved_from.iter().all(|old| Some(old) == self.home(described).as_ref()) {
+            return Ok(());
+        }
+        Err(Trouble::new("the function for `http` cannot see the runs in an earlier home table")
+            .hint("remove `http` until those runs have expired, and `moved_from` is removed"))
+    }
+
     /// The table that has the run rows.
     pub(crate) fn home(&self, described: &Described) -> Option<HomeTable> {
         let home = described.definition.clouds.get(described.definition.home)?;

@@ -9,7 +9,7 @@ pub(crate) mod store;
 
 use jointlambda_providers::{
     Provider,
-    deployed::{CALLBACKS, EVENTS_AT_ONCE as AT_ONCE, SWEEPER},
+    deployed::{CALLBACKS, EVENTS_AT_ONCE as AT_ONCE, HTTP, SWEEPER},
 };
 use serde_json::{Value, json};
 
@@ -171,7 +171,14 @@ fn cpu(memory_mb: u32, cpu_milli: u32) -> f64 {
 
 /// The functions and the sweeper of a cloud, as they are deployed.
 fn deployed(described: &crate::described::Described, cloud: &str) -> Vec<Function> {
-    let own = |function: &str, own: &OwnFunction| Function {
+    let mut functions: Vec<_> = described.functions_on(cloud).cloned().collect();
+    functions.push(own(SWEEPER, &described.sweeper, cloud));
+    functions.extend(described.callbacks_on(cloud).map(|callbacks| own(CALLBACKS, callbacks, cloud)));
+    functions
+}
+
+fn own(function: &str, own: &OwnFunction, cloud: &str) -> Function {
+    Function {
         function: function.to_owned(),
         name: own.name.clone(),
         memory_mb: own.memory_mb,
@@ -180,17 +187,13 @@ fn deployed(described: &crate::described::Described, cloud: &str) -> Vec<Functio
         cpu_milli: 0,
         clouds: vec![cloud.to_owned()],
         fused: None,
-    };
-    let mut functions: Vec<_> = described.functions_on(cloud).cloned().collect();
-    functions.push(own(SWEEPER, &described.sweeper));
-    functions.extend(described.callbacks_on(cloud).map(|callbacks| own(CALLBACKS, callbacks)));
-    functions
+    }
 }
 
 /// Whether failed events of a function go to the sweeper. That is so for the workflow's functions. No run
 /// depends on events of the others.
 fn has_destination(function: &str) -> bool {
-    ![SWEEPER, CALLBACKS].contains(&function)
+    ![SWEEPER, CALLBACKS, HTTP].contains(&function)
 }
 
 /// The configuration of the sweeper's timer. Terraform's provider compares it with the service's as a whole, and its

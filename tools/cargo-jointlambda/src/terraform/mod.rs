@@ -2,6 +2,7 @@
 
 pub(crate) mod alicloud;
 pub(crate) mod aws;
+pub(crate) mod http;
 pub(crate) mod root;
 pub(crate) mod yaml;
 
@@ -10,7 +11,7 @@ use serde_json::{Map, Value};
 
 use self::root::Spec;
 use crate::{
-    described::Described,
+    described::{Described, OwnFunction},
     platform::Provider,
     settings::{FILE, Settings},
     trouble::Trouble,
@@ -73,6 +74,8 @@ pub(crate) struct Writer {
     pub(crate) functions: fn(&Described, &Settings, &Place<'_>) -> Value,
     /// The arguments of that module: for the store in its region, and for all stores.
     pub(crate) function_arguments: fn(&str, &[&str]) -> Value,
+    /// The module of the function that serves the HTTP API.
+    pub(crate) http: fn(&Described, &Settings, &Place<'_>, &OwnFunction) -> Value,
     /// The same functions for another tool, and the name of that file.
     pub(crate) beside: Option<(&'static str, Write)>,
 }
@@ -89,6 +92,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             store_arguments: aws::store::arguments,
             functions: aws::functions::module,
             function_arguments: |_, all| aws::functions::arguments(all.iter().copied()),
+            http: aws::functions::http,
             beside: None,
         }),
         Provider::ALIYUN => Ok(&Writer {
@@ -97,6 +101,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             store_arguments: alicloud::store::arguments,
             functions: alicloud::functions::module,
             function_arguments: |own, _| alicloud::functions::arguments(own),
+            http: alicloud::functions::http,
             beside: Some((SERVERLESS_DEVS_FILE, alicloud::serverless_devs::document)),
         }),
         other => Err(Trouble::new(format!("nothing is written for {} yet", other.name()))
@@ -183,11 +188,14 @@ pub(crate) fn names(described: &Described, cloud: &str, naming: Naming) -> Vec<S
     .concat()
 }
 
-/// Like [`names`], with the function that accepts answers from outside, if there is one.
+/// Like [`names`], with the functions that have a public URL.
 pub(crate) fn all_names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());
     let callbacks = described.callbacks_on(cloud).map(|callbacks| callbacks.name.as_str());
-    named(functions.chain([described.sweeper.name.as_str()]).chain(callbacks).collect(), naming)
+    let mut all =
+        named(functions.chain([described.sweeper.name.as_str()]).chain(callbacks).collect(), naming);
+    all.extend(described.http_on(cloud).map(|http| http.name.clone()));
+    all
 }
 
 fn named(names: Vec<&str>, naming: Naming) -> Vec<String> {

@@ -48,6 +48,9 @@ pub(crate) struct Entry {
     /// In an application: the table with the run rows of each workflow that it serves.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) homes: BTreeMap<String, HomeTable>,
+    /// Its workflows that have a schedule.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) scheduled: Vec<String>,
     /// The calls of its modules, by region.
     pub(crate) regions: BTreeMap<String, Region>,
 }
@@ -346,6 +349,7 @@ mod tests {
             definition: "9999999900000000".into(),
             home: None,
             homes: Default::default(),
+            scheduled: Vec::new(),
             regions: regions.iter().map(calls).collect(),
         }
     }

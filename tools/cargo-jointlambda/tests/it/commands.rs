@@ -122,6 +122,20 @@ fn a_dry_run_tells_all_and_does_nothing() {
 }
 
 #[test]
+fn a_schedule_that_only_earlier_deployments_have_gets_a_note() {
+    const SCHEDULED: &str = r#""has_schedule": true, "retention_s""#;
+    let project = Project::new();
+    let has_note = |flags: &[&str]| project.build(flags)["notes"].to_string().contains("schedule(off)");
+    project.replace("src/aws.json", r#""retention_s""#, SCHEDULED);
+    assert!(!has_note(&[]));
+    project.redefine();
+    assert!(!has_note(&[]));
+    project.replace("src/aws.json", SCHEDULED, r#""retention_s""#);
+    assert!(has_note(&[]));
+    assert!(!has_note(&["--prune"]));
+}
+
+#[test]
 fn deployments_stay_until_they_are_pruned() {
     let project = Project::new();
     project.build(&[]);

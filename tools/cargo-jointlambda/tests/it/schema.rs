@@ -137,7 +137,8 @@ pub(crate) fn check_all(folder: &Path, provider: &str) -> Vec<(String, Value)> {
         let mut wanted: BTreeSet<_> =
             module["variable"].as_object().expect("variables").keys().cloned().collect();
         wanted.extend(["source".to_owned(), "providers".to_owned()]);
-        let given: BTreeSet<_> = call.as_object().expect("a call").keys().cloned().collect();
+        let given: BTreeSet<_> =
+            call.as_object().expect("a call").keys().filter(|key| *key != "depends_on").cloned().collect();
         assert_eq!(given, wanted, "module.{name} is called with what it has variables for");
         for reference in references(&root).iter().filter(|it| it.starts_with(&format!("module.{name}."))) {
             let output = reference.rsplit('.').next().expect("a name");
@@ -277,6 +278,27 @@ fn a_workflow_that_waits_has_what_that_takes_on_its_home_cloud() {
     assert_eq!(triggers[0]["triggerConfig"]["authType"], "anonymous");
     let aws = check_all(&out.join("aws"), "aws");
     assert!(!aws.iter().any(|(_, document)| document.to_string().contains("aws_sqs_queue")));
+}
+
+#[test]
+fn the_http_api_has_a_module_without_a_version_on_the_home_cloud() {
+    const NEEDS: &str =
+        r#""http": { "name": "two-seas-public-http", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
+    for (home, folder, provider, region) in
+        [(0, "aws", "aws", "ap-northeast-1"), (1, "aliyun", "alicloud", "cn-hongkong")]
+    {
+        let project = Project::with_aliyun();
+        for program in ["src/aws.json", "src/aliyun.json"] {
+            project.replace(program, "\"retention_s\"", NEEDS);
+            project.replace(program, "\"home\": 0", &format!("\"home\": {home}"));
+        }
+        project.build(&[]);
+        let root = check_all(&project.path("target/jointlambda/two-seas").join(folder), provider).remove(0).1;
+        assert_eq!(
+            root["output"]["http"]["value"],
+            json!({ "two_seas": format!("${{module.http-two-seas-{region}.url}}") })
+        );
+    }
 }
 
 #[test]

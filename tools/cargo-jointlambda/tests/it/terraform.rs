@@ -140,17 +140,19 @@ struct Ministack {
 }
 
 impl Ministack {
-    /// Starts the stand-in from the PATH, or from where `tests/cloud/install` puts it.
+    /// Starts the stand-in from where `tests/cloud/install` puts it.
     fn start(state: &Path) -> Result<Self, String> {
-        let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/cloud/python/bin");
-        let program = find([target], "ministack").or_else(|| on_path("ministack"));
-        let program = program.ok_or("ministack is not installed (pip install ministack)")?;
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
+        let python = find([target], "cloud/python/bin/python");
+        let python = python.ok_or("ministack is not installed: run tests/cloud/install")?;
         let listener = TcpListener::bind("127.0.0.1:0").map_err(|error| error.to_string())?;
         let address = listener.local_addr().map_err(|error| error.to_string())?;
         drop(listener);
         let endpoint = format!("http://{address}");
         let log = fs::File::create(state.join("ministack.log")).map_err(|error| error.to_string())?;
-        let mut command = Command::new(program);
+        let mut command = Command::new(python);
+        command.arg(root.join("tests/cloud/launch-ministack.py"));
         command.env("GATEWAY_PORT", address.port().to_string()).env("BIND_HOST", "127.0.0.1");
         command.env("MINISTACK_HOST", "127.0.0.1").env("AWS_ENDPOINT_URL", &endpoint);
         command.env("STATE_DIR", state.join("state")).env("S3_DATA_DIR", state.join("s3"));
@@ -278,6 +280,26 @@ fn terraform_applies_all_options_and_a_public_url_with_version_6() {
     assert!(terraform.ok(&["output", "-json", "callbacks"]).contains("http"));
     let policies = terraform.ok(&["output", "-json", "command_policies"]);
     assert!(policies.contains("dynamodb:UpdateItem") && policies.contains("dynamodb:Scan"), "{policies}");
+}
+
+#[test]
+fn terraform_keeps_the_url_of_the_http_api_through_a_release() {
+    let project = Project::new();
+    let http =
+        r#""http": { "name": "two-seas-public-http", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
+    project.replace("src/aws.json", "\"retention_s\"", http);
+    let (terraform, _ministack) = applies(&project, "6.");
+    let url = terraform.ok(&["output", "-json", "http"]);
+    project.redefine();
+    project.build(&["--prune"]);
+    terraform.ok(&["get"]);
+    let applied = terraform.ok(&["apply", "-auto-approve", "-input=false", "-var=keep_data=false"]);
+    assert!(applied.contains("aws_lambda_function.public-http will be updated in-place"), "{applied}");
+    assert_eq!(terraform.ok(&["output", "-json", "http"]), url);
+
+    let moved = with_all_options();
+    moved.replace("src/aws.json", "\"retention_s\"", http);
+    assert!(moved.run(&["build", "--profile", "dev"]).stderr.contains("earlier home table"));
 }
 
 /// The workflow leaves the region of its second cloud: its functions go with it, and its store when that is asked for.

@@ -5,8 +5,8 @@ use jointlambda_providers::deployed::{KEYS, SECRET};
 use serde_json::{Map, Value, json};
 
 use super::{
-    AT_ONCE, CALLBACKS, COMMAND, DISK_MB, EVENT_AGE_S, HANDLER, PORT, QUALIFIER, REDELIVERIES, SWEEPER, VPCS,
-    address, alarms, cpu, deployed, has_destination,
+    AT_ONCE, CALLBACKS, COMMAND, DISK_MB, EVENT_AGE_S, HANDLER, HTTP, OwnFunction, PORT, QUALIFIER,
+    REDELIVERIES, SWEEPER, VPCS, address, alarms, cpu, deployed, has_destination,
     store::{LOG_STORE, index_of, table_of},
     timer,
 };
@@ -118,12 +118,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
             "alicloud_oss_bucket_object": {
                 "program": {
                     "bucket": "${var.bucket}",
-                    // Only this deployment uses the file, so it is removed together with the deployment.
-                    "key": format!(
-                        "jointlambda/{}-{}.zip",
-                        described.short_deployment(),
-                        hex::encode(place.zip_sha256)
-                    ),
+                    "key": zip_key(described, place),
                     "source": format!("${{path.module}}/{}", place.zip),
                 },
             },
@@ -162,6 +157,49 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         module["output"]["callbacks"] = json!({ "value": url });
     }
     module
+}
+
+/// The resources of [the HTTP API](crate::terraform::http).
+pub(crate) fn http(
+    described: &Described,
+    settings: &Settings,
+    place: &Place<'_>,
+    own: &OwnFunction,
+) -> Value {
+    let (mut told, mut trigger) = (environment(settings, place.cloud, HTTP), address());
+    told[KEYS] = "${var.keys}".into();
+    told[SECRET] = "${var.secret_arn}".into();
+    trigger["methods"] = json!(["GET", "POST", "PUT"]);
+    let mut function = resource(described, settings, place, &super::own(HTTP, own, place.cloud));
+    function["role"] = "${var.role}".into();
+    function.as_object_mut().and_then(|keys| keys.remove("depends_on"));
+    function["code"][0]["oss_bucket_name"] = "${var.bucket}".into();
+    function["code"][0]["oss_object_name"] = zip_key(described, place).into();
+    json!({
+        "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
+        "locals": { "environment": { HTTP: told } },
+        "resource": {
+            "alicloud_fcv3_function": { HTTP: function },
+            "alicloud_fcv3_async_invoke_config": { HTTP: event_config(HTTP) },
+            "alicloud_fcv3_concurrency_config": { HTTP: reserved(HTTP) },
+            "alicloud_fcv3_trigger": {
+                "http": {
+                    "function_name": format!("${{alicloud_fcv3_function.{HTTP}.function_name}}"),
+                    "qualifier": QUALIFIER,
+                    "trigger_name": "http",
+                    "trigger_type": "http",
+                    "trigger_config": trigger.to_string(),
+                    "depends_on": configured(HTTP),
+                },
+            },
+        },
+        "output": { "url": { "value": "${alicloud_fcv3_trigger.http.http_trigger[0].url_internet}" } },
+    })
+}
+
+/// Only one deployment uses the file, so it is removed together with the deployment.
+fn zip_key(described: &Described, place: &Place<'_>) -> String {
+    format!("jointlambda/{}-{}.zip", described.short_deployment(), hex::encode(place.zip_sha256))
 }
 
 fn resource(described: &Described, settings: &Settings, place: &Place<'_>, function: &Function) -> Value {

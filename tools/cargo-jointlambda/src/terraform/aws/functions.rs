@@ -7,13 +7,13 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jointlambda_providers::{
     Provider,
-    deployed::{CALLBACKS, KEYS, LOG_GROUPS, SECRET},
+    deployed::{CALLBACKS, HTTP, KEYS, LOG_GROUPS, SECRET},
 };
 use serde_json::{Map, Value, json};
 
 use super::{alarms, policy, waits};
 use crate::{
-    described::Described,
+    described::{Described, OwnFunction},
     package::ENTRY,
     settings::Settings,
     terraform::{Place, environment, role_name, root::of_stores},
@@ -198,6 +198,40 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         waits::add_address(&mut module);
     }
     module
+}
+
+/// The resources of [the HTTP API](crate::terraform::http).
+pub(crate) fn http(
+    described: &Described,
+    settings: &Settings,
+    place: &Place<'_>,
+    own: &OwnFunction,
+) -> Value {
+    let (mut parts, &OwnFunction { ref name, memory_mb, timeout_s }) = (Functions::default(), own);
+    parts.add(
+        described,
+        settings,
+        place,
+        &Deployed { label: HTTP, name, memory_mb, timeout_s, on_failure: None },
+    );
+    parts.functions[HTTP]["role"] = "${var.role}".into();
+    parts.functions[HTTP]["depends_on"] = json!([format!("aws_cloudwatch_log_group.{HTTP}")]);
+    json!({
+        "terraform": { "required_providers": { "aws": { "source": super::ROOT.source, "version": waits::WITH_ADDRESSES } } },
+        "locals": { "environment": parts.environment },
+        "resource": {
+            "aws_cloudwatch_log_group": parts.logs,
+            "aws_lambda_function": parts.functions,
+            "aws_lambda_function_url": {
+                "http": {
+                    "function_name": format!("${{aws_lambda_function.{HTTP}.function_name}}"),
+                    "authorization_type": "NONE",
+                    "depends_on": [format!("aws_lambda_function.{HTTP}")],
+                },
+            },
+        },
+        "output": { "url": { "value": "${aws_lambda_function_url.http.function_url}" } },
+    })
 }
 
 /// The last resource that configures every function. Further changes of a function must wait for it.

@@ -12,7 +12,7 @@ use crate::described::OwnFunction;
 const MESSAGE_AGE_S: u32 = 3600;
 /// The first version of Terraform's provider that grants both permissions that a public function URL needs
 /// since October 2025. Earlier versions grant one of them.
-const WITH_ADDRESSES: &str = ">= 6.29.0";
+pub(super) const WITH_ADDRESSES: &str = ">= 6.29.0";
 
 /// Adds the queue. Lambda passes its messages to the sweeper.
 pub(super) fn add_queue(module: &mut Value, sweeper: &OwnFunction, sweeper_arn: &str) {
