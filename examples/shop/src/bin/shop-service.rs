@@ -1,4 +1,4 @@
-//! The web service, with the workers of all three workflows in its process.
+//! The web service, with the workers of all workflows in its process.
 
 #[path = "../service.rs"]
 mod service;
