@@ -1,5 +1,7 @@
 //! Helpers for the tests of servers: a PostgreSQL for each test, workflows, and programs that run them.
 
+pub mod bank;
+pub mod basket;
 pub mod certificates;
 pub mod deployment;
 #[path = "../../cloud/src/gate.rs"]

@@ -9,7 +9,7 @@ use shop::{Mailing, Reminder};
 jointlambda::workflow! {
     const HOME: Cloud = Cloud::server("home");
 
-    #[workflow]
+    #[workflow(http)]
     async fn order(id: u64) -> Result<String> {
         let (ticket, payment) = callback::<u64>();
         send(format!("order-{id}"), ticket.to_string()).await?;

@@ -16,6 +16,7 @@ use crate::{held::eventually, started::request};
 const FIRST: &str = env!("CARGO_BIN_EXE_shop-first");
 const NEXT: &str = env!("CARGO_BIN_EXE_shop-next");
 
+const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 /// How many customers a mailing has.
 const CUSTOMERS: u64 = 30;
 
@@ -37,6 +38,7 @@ impl Service {
             ("SHOP_LISTEN", &listen),
             ("SHOP_OUTBOX", &outbox),
             ("SHOP_RELEASE", release),
+            ("JOINTLAMBDA_KEYS", SECRET),
         ];
         let program = Program::with(program, &[], &variables);
         eventually("it listens", || std::net::TcpStream::connect(address).is_ok()).await;
@@ -63,6 +65,7 @@ impl Service {
 /// Runs the shop's command. Returns whether it succeeded, and its output.
 fn command(database: &str, words: &[&str]) -> (bool, Value) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shop-command"));
+    command.env("JOINTLAMBDA_KEYS", SECRET);
     let done = command.args(words).args(["--json", "--target", "server", "--database", database]).output();
     let done = done.expect("it was built");
     (done.status.success(), serde_json::from_slice(&done.stdout).unwrap_or_else(|_| panic!("{done:?}")))
@@ -79,6 +82,7 @@ async fn no_run_is_lost_or_hidden_by_a_crash_a_release_or_a_restore() {
     let (database, outbox) = (server.address(), outbox.path());
 
     let mut first = Service::start(FIRST, &database, outbox).await;
+    assert!(command(&database, &["schedule", "pause"]).0);
     first.load(0..20);
     first.program.kill();
     let first = Service::start(FIRST, &database, outbox).await;
@@ -113,4 +117,73 @@ async fn no_run_is_lost_or_hidden_by_a_crash_a_release_or_a_restore() {
     assert_eq!(result("19"), "order 19 shipped for 100 cents");
     assert_eq!(result("20"), "order 20 sent by express for 100 cents");
     assert!(command(&database, &["doctor"]).0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn curl_drives_the_service_across_a_release_and_the_report_counts_each_order_once() {
+    let (server, outbox) = (Postgres::start(Disk::IsQuick), tempfile::tempdir().expect("there is room"));
+    let (database, outbox) = (server.address(), outbox.path());
+    let output = |command: &mut Command| {
+        let done = command.env("JOINTLAMBDA_KEYS", SECRET).output().expect("it is installed");
+        String::from_utf8([done.stdout, done.stderr].concat()).expect("it is text")
+    };
+    let shop = |words: &[&str]| output(Command::new(env!("CARGO_BIN_EXE_shop-command")).args(words));
+    let token = shop(&["token", "--allow", "start,result,cancel"]);
+    let curl = |service: &Service, method: &str, path: &str, body: &str| {
+        let flags = [
+            "-sS",
+            "--noproxy",
+            "*",
+            "--oauth2-bearer",
+            token.trim(),
+            "-H",
+            "content-type: application/json",
+            "-X",
+            method,
+            "-d",
+            body,
+        ];
+        let said = output(Command::new("curl").args(flags).arg(format!("http://{}{path}", service.address)));
+        serde_json::from_str(&said).unwrap_or(Value::String(said))
+    };
+    let first = Service::start(FIRST, &database, outbox).await;
+    assert_eq!(command(&database, &["schedule", "pause", "report"]).1["schedules"][0]["is_paused"], true);
+    let runs = ["/orders/1", "/orders/2", "/orders/1"].map(|path| curl(&first, "PUT", path, ""));
+    curl(&first, "PUT", "/api/v1/mailing/runs/sale", r#"{"id": 7, "customers": 3}"#);
+    assert_eq!(curl(&first, "GET", "/api/v1/mailing/runs/sale/result?wait=25s", "")["result"], 3);
+
+    let next = Service::start(NEXT, &database, outbox).await;
+    assert_eq!(curl(&next, "PUT", "/api/v1/order/runs/1", "1")["run"], runs[0]);
+    let ticket = || fs::read_to_string(outbox.join("order-1")).unwrap_or_default();
+    eventually("the order asks for its payment", || !ticket().is_empty()).await;
+    assert_eq!(curl(&next, "POST", &format!("/payments/{}/5", ticket()), ""), "paid");
+    curl(&next, "POST", "/api/v1/order/runs/2/cancel", "");
+    let result = |id| curl(&next, "GET", &format!("/api/v1/order/runs/{id}/result?wait=25s"), "");
+    eventually("both end", || {
+        result(1)["result"] == "order 1 shipped for 5 cents" && result(2)["status"] == "cancelled"
+    })
+    .await;
+
+    let backfill = [
+        "schedule",
+        "backfill",
+        "--target",
+        "server",
+        "--database",
+        &database,
+        "--since",
+        "2026-03-01",
+        "--until",
+        "2026-03-03",
+    ];
+    assert!(shop(&backfill).contains("--again"));
+    assert!(
+        shop(&[&backfill[..], &["--again"]].concat()).contains("2 of 2: report@2026-03-02T18:00:00Z started")
+    );
+    let report =
+        |day| fs::read_to_string(outbox.join(format!("report-2026-03-0{day}T18:00:00Z"))).unwrap_or_default();
+    eventually("both nights are reported", || [report(1), report(2)] == ["new orders: 2", "new orders: 0"])
+        .await;
+    let overview = command(&database, &["overview", "report"]).1;
+    assert_eq!(overview["workflows"][0]["schedule"]["times"], "0 3 * * * (Asia/Tokyo)");
 }

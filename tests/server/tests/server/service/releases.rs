@@ -126,6 +126,7 @@ impl Shop {
 
 fn command(release: &str) -> Command {
     let mut command = Command::new(RELEASES);
+    command.env("JOINTLAMBDA_KEYS", super::SECRET);
     command.env("SHOP_RELEASE", release);
     command
 }
