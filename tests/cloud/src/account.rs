@@ -26,7 +26,7 @@ use aws_sdk_lambda::{
 use futures_util::future::join_all;
 use jointlambda::Workflow;
 use jointlambda_aws::{self as aws, backend_with};
-use jointlambda_deploy::{CALLBACKS, CloudSettings, Names, SWEEPER, from_toml};
+use jointlambda_deploy::{CALLBACKS, CloudSettings, HTTP, Names, SWEEPER, from_toml};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{backend::Backend, definition::CloudDef};
 use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
@@ -231,7 +231,7 @@ impl Account {
             created.send().await.expect("the function can be made");
             let active = lambda.wait_until_function_active_v2().function_name(&name);
             active.wait(READY).await.expect("it becomes active");
-            if ![SWEEPER, CALLBACKS].contains(&function) {
+            if ![SWEEPER, CALLBACKS, HTTP].contains(&function) {
                 let sweeper = format!("arn:aws:lambda:{region}:{ACCOUNT}:function:{}", names.of(SWEEPER));
                 let failures = OnFailure::builder().destination(sweeper).build();
                 let to_sweeper = DestinationConfig::builder().on_failure(failures).build();
@@ -424,7 +424,10 @@ pub(crate) fn own_functions<W: Workflow>(provider: Provider) -> impl Iterator<It
     let definition = W::definition();
     let is_home = definition.clouds[usize::from(definition.home)].cloud.provider == provider;
     let callbacks = (is_home && definition.public_callbacks).then_some(CALLBACKS);
-    [SWEEPER].into_iter().chain(callbacks)
+    [SWEEPER]
+        .into_iter()
+        .chain(callbacks)
+        .chain(jointlambda::private::AnyWorkflow::of::<W>().http().filter(|_| is_home).map(|_| HTTP))
 }
 
 /// The package of a function. The stand-in runs functions on this machine. So `bootstrap` only starts the

@@ -24,7 +24,7 @@ use bytes::Bytes;
 use jointlambda::Workflow;
 use jointlambda::private::PLATFORMS;
 use jointlambda_aliyun::{Endpoints, backend_with};
-use jointlambda_deploy::{CALLBACKS, CloudSettings, Names, SWEEPER, describe, from_toml};
+use jointlambda_deploy::{CALLBACKS, CloudSettings, HTTP, Names, SWEEPER, describe, from_toml};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::Backend;
 use prost::Message as _;
@@ -303,7 +303,7 @@ impl AliyunAccount {
                 made[key] = value.clone();
             }
             self.control("POST", "CreateFunction", "functions", &made).await;
-            if ![SWEEPER, CALLBACKS].contains(&function) {
+            if ![SWEEPER, CALLBACKS, HTTP].contains(&function) {
                 let sweeper = format!("acs:fc:{}:{ACCOUNT}:functions/{}", self.region, names.of(SWEEPER));
                 let redeliveries =
                     if deploy.loses_events { 0 } else { Provider::ALIYUN.limits().redeliveries };

@@ -31,6 +31,7 @@ pub mod proxy;
 pub mod receiver;
 pub mod rights;
 pub mod rotation;
+pub mod served;
 pub mod shapes;
 pub mod steps;
 pub mod terraform;

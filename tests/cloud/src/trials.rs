@@ -129,7 +129,10 @@ impl RealServices {
     }
 
     fn made(&self, key: &RowKey) {
-        lock(&self.made).rows.insert(key.as_str().to_owned());
+        // Such a row only records why a delivery failed.
+        if !key.as_str().ends_with("/f") {
+            lock(&self.made).rows.insert(key.as_str().to_owned());
+        }
     }
 }
 

@@ -46,6 +46,8 @@ pub struct TwoClouds {
     pub executions: Executions,
     /// The gates between the clouds.
     pub gates: Gates,
+    /// More variables for the functions of both clouds.
+    pub environment: Vec<(String, String)>,
     /// The stores of the quorum and the URL of its spare, if there is one.
     quorum: Option<([&'static str; 3], String)>,
 }
@@ -91,7 +93,15 @@ impl TwoClouds {
             own_functions: Gate::before(emulator.function_compute()),
         };
         ali.invoke_at(&gates.own_functions.url);
-        TwoClouds { standin, aws, ali, executions: Executions::default(), gates, quorum: None }
+        TwoClouds {
+            standin,
+            aws,
+            ali,
+            executions: Executions::default(),
+            gates,
+            environment: Vec::new(),
+            quorum: None,
+        }
     }
 
     /// Starts two clouds, and initialises a quorum of `stores` for `W`. `SPARE` is the database at `spare`.
@@ -186,6 +196,7 @@ impl TwoClouds {
         variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
         variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
         variables.extend(self.variable_of_quorum());
+        variables.extend(self.environment.clone());
         variables.push(owned((LOG_FORMAT, "json")));
         variables
     }
@@ -200,6 +211,7 @@ impl TwoClouds {
         variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
         variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
         variables.extend(self.variable_of_quorum());
+        variables.extend(self.environment.clone());
         variables
     }
 

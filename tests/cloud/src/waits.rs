@@ -98,14 +98,18 @@ pub struct Address {
 }
 
 impl Address {
-    /// Sends a request. Returns the status of the answer.
-    async fn ask(&self, method: &str, ticket: &str, body: &str) -> u16 {
+    pub(crate) fn request(&self, method: &str, path: &str, body: &str) -> reqwest::RequestBuilder {
         let method = method.parse().expect("it is a method");
-        let mut request = reqwest::Client::new().request(method, format!("{}/{ticket}", self.url));
+        let mut request = reqwest::Client::new().request(method, format!("{}/{path}", self.url));
         if let Some(host) = &self.host {
             request = request.header("host", host);
         }
-        let answer = request.header("content-type", "application/json").body(body.to_owned()).send().await;
+        request.header("content-type", "application/json").body(body.to_owned())
+    }
+
+    /// Sends a request. Returns the status of the answer.
+    async fn ask(&self, method: &str, ticket: &str, body: &str) -> u16 {
+        let answer = self.request(method, ticket, body).send().await;
         let answer = answer.expect("it answers");
         let status = answer.status().as_u16();
         let line = answer.text().await.expect("it answers whole");

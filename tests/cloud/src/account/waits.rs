@@ -2,7 +2,7 @@
 
 use aws_sdk_lambda::types::FunctionUrlAuthType;
 use jointlambda::Workflow;
-use jointlambda_deploy::{CALLBACKS, SWEEPER};
+use jointlambda_deploy::SWEEPER;
 
 use super::{ACCOUNT, Account};
 use crate::waits::Address;
@@ -27,8 +27,8 @@ impl Account {
     ///
     /// # Panics
     /// If it has no function for answers.
-    pub async fn open_address<W: Workflow>(&self) -> Address {
-        let function = self.names::<W>().of(CALLBACKS);
+    pub async fn open_address<W: Workflow>(&self, function: &str) -> Address {
+        let function = self.names::<W>().of(function);
         let opened = self.lambda().create_function_url_config().function_name(function);
         let opened = opened.auth_type(FunctionUrlAuthType::None).send().await.expect("it is deployed");
         let host = opened.function_url.trim_start_matches("https://");

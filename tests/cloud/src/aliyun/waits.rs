@@ -1,7 +1,6 @@
 //! A public URL for answers. Function Compute delays events itself, so it needs no queue.
 
 use jointlambda::Workflow;
-use jointlambda_deploy::CALLBACKS;
 use serde_json::{Value as Json, json};
 
 use super::AliyunAccount;
@@ -12,13 +11,13 @@ impl AliyunAccount {
     ///
     /// # Panics
     /// If it has no function for answers.
-    pub async fn open_address<W: Workflow>(&self) -> Address {
-        let path = format!("functions/{}/triggers", self.names::<W>().of(CALLBACKS));
+    pub async fn open_address<W: Workflow>(&self, function: &str) -> Address {
+        let path = format!("functions/{}/triggers", self.names::<W>().of(function));
         let trigger = json!({
             "triggerName": "callbacks",
             "triggerType": "http",
             "qualifier": "LATEST",
-            "triggerConfig": json!({ "authType": "anonymous", "methods": ["POST"] }).to_string(),
+            "triggerConfig": json!({ "authType": "anonymous", "methods": ["GET", "POST", "PUT"] }).to_string(),
         });
         let made = self.ask("POST", "CreateTrigger", &path, &trigger).await.expect("it is deployed");
         let made: Json = serde_json::from_str(&made).expect("it is JSON");

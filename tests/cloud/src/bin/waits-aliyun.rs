@@ -1,3 +1,6 @@
-//! The functions of `waits` on Alibaba Cloud.
+//! The functions of `waits` and `served` on Alibaba Cloud.
 
-jointlambda::serve!(jointlambda_cloud_tests::waits::aliyun::Waits, aliyun);
+use jointlambda_cloud_tests::{served::aliyun::Served, waits::aliyun::Waits};
+
+jointlambda::app!(Both = [Waits, Served]);
+jointlambda::serve!(Both, aliyun);

@@ -1,3 +1,6 @@
-//! The functions of `waits` on AWS.
+//! The functions of `waits` and `served` on AWS.
 
-jointlambda::serve!(jointlambda_cloud_tests::waits::aws::Waits, aws);
+use jointlambda_cloud_tests::{served::aws::Served, waits::aws::Waits};
+
+jointlambda::app!(Both = [Waits, Served]);
+jointlambda::serve!(Both, aws);
