@@ -1,6 +1,6 @@
 //! Turns the command line into the workflow's input.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use jointlambda::prelude::*;
 
@@ -12,7 +12,7 @@ pub struct QuestionAnsweringFlags {
     /// A question; may be repeated. Four questions are asked if there is none.
     #[arg(long = "question", value_name = "TEXT")]
     pub questions: Vec<String>,
-    /// A directory of `.txt` files to read, instead of the documents that come with the program.
+    /// A directory of `.txt`, `.md` and `.rst` files to read, instead of the documents that come with the program.
     #[arg(long, value_name = "DIR")]
     pub documents: Option<PathBuf>,
 }
@@ -27,9 +27,7 @@ impl TryFrom<QuestionAnsweringFlags> for Request {
         }
         let documents = match flags.documents {
             None => shipped(),
-            Some(directory) => read_all(&directory).map_err(|error| {
-                Error::from(error).context(format!("failed to read {}", directory.display()))
-            })?,
+            Some(folder) => crate::folder::read(&folder)?,
         };
         let request = Request { questions, documents };
         request.check()?;
@@ -44,19 +42,6 @@ const QUESTIONS: [&str; 4] = [
     "How many eggs can a queen bee lay in a day?",
     "Why is a pendulum useless at sea?",
 ];
-
-/// The `.txt` files of a directory, ordered by name.
-fn read_all(directory: &Path) -> std::io::Result<Vec<Document>> {
-    let mut paths: Vec<PathBuf> =
-        std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<_>>()?;
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "txt"));
-    paths.sort();
-    let document = |path: &PathBuf| {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        Ok(Document { name, text: std::fs::read_to_string(path)? })
-    };
-    paths.iter().map(document).collect()
-}
 
 macro_rules! documents {
     ($($name:literal),+ $(,)?) => {

@@ -1,19 +1,30 @@
 //! Answers questions from a set of documents. One cloud selects the documents for each question, and another
-//! cloud reads them.
+//! cloud reads them. This workflow needs no download; the one in `models` reads with DistilBERT.
 
 use jointlambda::prelude::*;
 
 #[cfg(feature = "cli")]
 mod flags;
-mod question;
+#[cfg(feature = "cli")]
+mod folder;
+#[cfg(feature = "models")]
+pub mod models;
 mod rank;
 mod reader;
-mod span;
+
 mod text;
 
 #[cfg(feature = "cli")]
 pub use flags::QuestionAnsweringFlags;
 pub use workflow::*;
+
+/// What the binaries run, which depends on the feature `models`.
+pub mod selected {
+    #[cfg(not(feature = "models"))]
+    pub use crate::QuestionAnswering;
+    #[cfg(feature = "models")]
+    pub use crate::models::QuestionAnswering;
+}
 
 /// The input of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -68,13 +79,13 @@ pub struct Answer {
 /// An answer in a document.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Found {
-    /// The answer: a name, a date or a number, or else the whole sentence.
+    /// The answer. Without the model, it is the whole sentence.
     pub answer: String,
     /// The sentence with the answer.
     pub sentence: String,
     /// The document with the sentence.
     pub document: String,
-    /// How well the question, the sentence and the answer match, from 0 to 1.
+    /// From 0 to 1: the model's probability, or else the share of the question's words in the sentence.
     pub confidence: f64,
 }
 
@@ -127,7 +138,8 @@ impl Request {
         if self.documents.is_empty() {
             return Err(Error::new("no documents: give one or more"));
         }
-        if let Some(document) = self.documents.iter().find(|document| text::words(&document.text).is_empty())
+        if let Some(document) =
+            self.documents.iter().find(|document| !document.text.contains(char::is_alphanumeric))
         {
             return Err(Error::new(format!("document {} has no words", document.name)));
         }
@@ -139,11 +151,12 @@ fn sort(request: Request) -> Sorted {
     let Request { questions, documents } = request;
     let index = rank::Index::new(documents.iter().map(|document| text::content_stems(&document.text)));
     let best = |question: &String| {
-        let asked = text::content_stems(question);
-        let scores = (0..documents.len()).map(|at| (at, index.score(at, &asked)));
-        let mut fitting: Vec<(usize, f64)> = scores.filter(|&(_, score)| score > 0.0).collect();
-        fitting.sort_by(|a, b| b.1.total_cmp(&a.1));
-        fitting.into_iter().take(Ranking::READ).map(|(at, _)| at).collect::<Vec<_>>()
+        index
+            .best(&text::content_stems(question))
+            .into_iter()
+            .take(Ranking::READ)
+            .map(|(at, _)| at)
+            .collect::<Vec<_>>()
     };
     let ranked: Vec<Vec<usize>> = questions.iter().map(best).collect();
 

@@ -1,5 +1,5 @@
 //! Runs the question answering workflow.
 
-use question_answering::{QuestionAnswering, QuestionAnsweringFlags};
+use question_answering::{QuestionAnsweringFlags, selected::QuestionAnswering};
 
 jointlambda::main!(QuestionAnswering, QuestionAnsweringFlags);

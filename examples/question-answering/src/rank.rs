@@ -46,14 +46,22 @@ impl Index {
         Index { texts, holders, mean_length: mean_length.max(1.0) }
     }
 
+    /// The positions and scores of the texts that match a question, the best first.
+    pub(crate) fn best(&self, question: &[String]) -> Vec<(usize, f64)> {
+        let scores = (0..self.texts.len()).map(|at| (at, self.score(at, question)));
+        let mut matching: Vec<_> = scores.filter(|&(_, score)| score > 0.0).collect();
+        matching.sort_by(|a, b| b.1.total_cmp(&a.1));
+        matching
+    }
+
     /// The weight of a stem: rarer stems have more. Never negative.
-    pub(crate) fn weight(&self, stem: &str) -> f64 {
+    fn weight(&self, stem: &str) -> f64 {
         let holders = self.holders.get(stem).copied().unwrap_or(0) as f64;
         (1.0 + (self.texts.len() as f64 - holders + 0.5) / (holders + 0.5)).ln()
     }
 
     /// How well the text at position `at` matches a question. 0 if they have no stem in common.
-    pub(crate) fn score(&self, at: usize, question: &[String]) -> f64 {
+    fn score(&self, at: usize, question: &[String]) -> f64 {
         let text = &self.texts[at];
         let norm = SATURATION * (1.0 - LENGTH + LENGTH * text.length / self.mean_length);
         let part = |stem: &String| {

@@ -1,3 +1,3 @@
 //! The functions of the workflow on Alibaba Cloud.
 
-jointlambda::serve!(question_answering::QuestionAnswering, aliyun);
+jointlambda::serve!(question_answering::selected::QuestionAnswering, aliyun);

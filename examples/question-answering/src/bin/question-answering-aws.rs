@@ -1,3 +1,3 @@
 //! The functions of the workflow on AWS.
 
-jointlambda::serve!(question_answering::QuestionAnswering, aws);
+jointlambda::serve!(question_answering::selected::QuestionAnswering, aws);
