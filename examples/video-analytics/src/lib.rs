@@ -1,5 +1,7 @@
 //! Recognises the shapes in a video clip. One cloud decodes and searches parts of the clip in parallel, and
-//! another cloud classifies the objects.
+//! another cloud classifies the objects. This workflow needs no download; the one in `models` labels any video.
+
+use std::ops::Range;
 
 use jointlambda::prelude::*;
 
@@ -8,10 +10,24 @@ pub mod avi;
 mod flags;
 pub mod image;
 pub mod model;
+#[cfg(feature = "models")]
+pub mod models;
 
 #[cfg(feature = "cli")]
 pub use flags::VideoAnalyticsFlags;
 pub use workflow::*;
+
+/// What the binaries run, which depends on the feature `models`.
+pub mod selected {
+    #[cfg(not(feature = "models"))]
+    pub use crate::VideoAnalytics;
+    #[cfg(all(feature = "cli", not(feature = "models")))]
+    pub use crate::flags::VideoAnalyticsFlags as Flags;
+    #[cfg(all(feature = "cli", feature = "models"))]
+    pub use crate::flags::VideoFlags as Flags;
+    #[cfg(feature = "models")]
+    pub use crate::models::VideoAnalytics;
+}
 
 use avi::Movie;
 use image::Gray;
@@ -51,6 +67,27 @@ pub struct Part {
     pub start_ms: u64,
     /// When it ends, in the same unit.
     pub end_ms: u64,
+}
+
+impl Part {
+    /// Cuts `total` frames into chunks of about the same length. Returns the place and the frames of each.
+    fn cut(total: usize, chunks: u32, ms_at: impl Fn(usize) -> u64) -> Result<Vec<(Part, Range<usize>)>> {
+        if !Clip::CHUNKS.contains(&chunks) {
+            let (least, most) = Clip::CHUNKS.into_inner();
+            return Err(Error::new(format!("{chunks} chunks: give {least} to {most}")));
+        }
+        if total < chunks as usize {
+            return Err(Error::new(format!("a clip of {total} frames cannot be cut in {chunks} chunks")));
+        }
+        let part = |chunk: u32| {
+            let [first, end] = [chunk, chunk + 1].map(|at| total * at as usize / chunks as usize);
+            (
+                Part { chunk, first_frame: first as u32, start_ms: ms_at(first), end_ms: ms_at(end) },
+                first..end,
+            )
+        };
+        Ok((0..chunks).map(part).collect())
+    }
 }
 
 /// Decoded frames of a chunk.
@@ -106,7 +143,7 @@ pub struct View {
     pub seen: Vec<Seen>,
 }
 
-/// A recognised shape.
+/// Something that was recognised.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Seen {
     /// Its label.
@@ -118,6 +155,11 @@ pub struct Seen {
 impl Seen {
     /// Less certain shapes are not reported: they were seen in only one of five frames.
     pub const LEAST: f64 = 0.3;
+
+    fn new(label: &str, mean: f64) -> Self {
+        // Keep three digits. Further digits depend on the processor's exponential function.
+        Seen { label: label.to_owned(), confidence: ((mean * 1_000.0).round() / 1_000.0).min(1.0) }
+    }
 }
 
 #[jointlambda::workflow_mod]
@@ -145,25 +187,12 @@ mod workflow {
     /// The clip is no AVI file with Motion JPEG video, or has fewer frames than chunks.
     #[function(on = [AWS, ALI], memory = 2048)]
     pub async fn split(clip: Clip) -> Result<Vec<Chunk>> {
-        let Clip { file, chunks } = clip;
-        if !Clip::CHUNKS.contains(&chunks) {
-            let (least, most) = Clip::CHUNKS.into_inner();
-            return Err(Error::new(format!("{chunks} chunks: give {least} to {most}")));
-        }
-        let movie = Movie::read(&file).map_err(|error| error.context("failed to read the clip"))?;
-        let total = movie.frames.len() as u64;
-        if total < u64::from(chunks) {
-            return Err(Error::new(format!("a clip of {total} frames cannot be cut in {chunks} chunks")));
-        }
-        let frame_at = |chunk: u32| total * u64::from(chunk) / u64::from(chunks);
-        let ms_at = |frame: u64| frame * u64::from(movie.frame_us) / 1_000;
-        let cut = |chunk: u32| {
-            let (first, end) = (frame_at(chunk), frame_at(chunk + 1));
-            let frames = movie.frames[first as usize..end as usize].iter().map(|&frame| frame.to_vec());
-            let part = Part { chunk, first_frame: first as u32, start_ms: ms_at(first), end_ms: ms_at(end) };
-            Chunk { part, frames: frames.collect() }
-        };
-        Ok((0..chunks).map(cut).collect())
+        let movie = Movie::read(&clip.file).map_err(|error| error.context("failed to read the clip"))?;
+        let parts = Part::cut(movie.frames.len(), clip.chunks, |frame| {
+            frame as u64 * u64::from(movie.frame_us) / 1_000
+        })?;
+        let copy = |frames: Range<usize>| movie.frames[frames].iter().map(|&frame| frame.to_vec()).collect();
+        Ok(parts.into_iter().map(|(part, frames)| Chunk { part, frames: copy(frames) }).collect())
     }
 
     /// Decodes some frames of a chunk.
@@ -173,9 +202,7 @@ mod workflow {
     #[function(on = [AWS, ALI], memory = 512)]
     pub async fn extract(chunk: Chunk) -> Result<Frames> {
         let Chunk { part, frames } = chunk;
-        let sampled = frames.len().min(Frames::SAMPLED);
-        // Divide the frames into `sampled` groups, and take the middle frame of each.
-        let picked = (0..sampled).map(|i| (2 * i + 1) * frames.len() / (2 * sampled));
+        let picked = spread(frames.len(), Frames::SAMPLED);
         let decode = |at: usize| {
             let frame = part.first_frame + at as u32;
             let gray = Gray::decode(&frames[at])
@@ -212,17 +239,23 @@ mod workflow {
     }
 }
 
+/// Divides `total` frames into at most `groups` groups, and takes the middle frame of each.
+fn spread(total: usize, groups: usize) -> impl Iterator<Item = usize> {
+    let groups = groups.min(total);
+    (0..groups).map(move |group| (2 * group + 1) * total / (2 * groups))
+}
+
 fn view(model: &Model, features: &Features) -> View {
     let mut sums = vec![0.0; model.labels.len()];
     for shape in &features.shapes {
         let (label, probability) = model.classify(shape);
         sums[label] += f64::from(probability);
     }
-    let seen = model.labels.iter().zip(sums).map(|(label, sum)| {
-        let mean = sum / f64::from(features.frames.max(1));
-        // Keep three digits. Further digits depend on the processor's exponential function.
-        Seen { label: label.clone(), confidence: ((mean * 1_000.0).round() / 1_000.0).min(1.0) }
-    });
+    let seen = model
+        .labels
+        .iter()
+        .zip(sums)
+        .map(|(label, sum)| Seen::new(label, sum / f64::from(features.frames.max(1))));
     let mut seen: Vec<Seen> = seen.filter(|seen| seen.confidence >= Seen::LEAST).collect();
     seen.sort_by(|a, b| b.confidence.total_cmp(&a.confidence));
     View { part: features.part, seen }

@@ -1,5 +1,5 @@
 //! Runs the video analytics workflow.
 
-use video_analytics::{VideoAnalytics, VideoAnalyticsFlags};
+use video_analytics::selected::{Flags, VideoAnalytics};
 
-jointlambda::main!(VideoAnalytics, VideoAnalyticsFlags);
+jointlambda::main!(VideoAnalytics, Flags);

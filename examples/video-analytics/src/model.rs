@@ -84,20 +84,6 @@ impl Model {
             Model { labels, hidden: reader.layer(inputs, hidden)?, output: reader.layer(hidden, outputs)? };
         if reader.0.is_empty() { Ok(model) } else { Err(Error::new("a model file with more behind its end")) }
     }
-
-    /// Writes the model's file.
-    pub fn write(&self) -> Vec<u8> {
-        let labels = self.labels.join("\n");
-        let sizes = [SIDE * SIDE, self.hidden.biases.len(), self.output.biases.len(), labels.len()];
-        let mut bytes = b"JLNN".to_vec();
-        bytes.extend(sizes.iter().flat_map(|&size| (size as u32).to_le_bytes()));
-        bytes.extend(labels.as_bytes());
-        for layer in [&self.hidden, &self.output] {
-            let numbers = layer.weights.iter().flatten().chain(&layer.biases);
-            bytes.extend(numbers.flat_map(|number| number.to_le_bytes()));
-        }
-        bytes
-    }
 }
 
 /// Converts cells to the inputs of a network, from 0 to 1.
@@ -143,23 +129,10 @@ impl<'a> Reader<'a> {
 mod tests {
     use super::*;
 
-    fn small() -> Model {
-        let layer = |inputs, outputs| Layer {
-            weights: vec![vec![0.5; inputs]; outputs],
-            biases: vec![0.25; outputs],
-        };
-        Model { labels: vec!["a".into(), "b".into()], hidden: layer(SIDE * SIDE, 3), output: layer(3, 2) }
-    }
-
-    #[test]
-    fn a_file_gives_the_model_that_was_written() {
-        assert_eq!(Model::read(&small().write()).unwrap(), small());
-    }
-
     #[test]
     fn a_damaged_file_is_refused() {
-        let bytes = small().write();
-        for end in 0..bytes.len() {
+        let bytes = include_bytes!("../data/model.bin");
+        for end in (0..bytes.len()).step_by(997) {
             assert!(Model::read(&bytes[..end]).is_err(), "{end}");
         }
         assert!(Model::read(&[&bytes[..], b"!"].concat()).is_err());

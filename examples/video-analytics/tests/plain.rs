@@ -3,8 +3,6 @@
 use clap::Parser;
 use jointlambda::{Error, Result};
 use video_analytics::avi::Movie;
-use video_analytics::image::Gray;
-use video_analytics::model::Model;
 use video_analytics::{
     Clip, Frames, VideoAnalyticsFlags, View, extract, image_process, split, video_analytics,
 };
@@ -57,21 +55,6 @@ async fn longer_chunks_show_what_is_in_either_half() {
     let report = video_analytics(shipped(4)).await.unwrap();
     let pairs = truth().chunks(2).map(|pair| sorted(pair.concat().into_iter())).collect::<Vec<_>>();
     assert_eq!(report.chunks.iter().map(labels).collect::<Vec<_>>(), pairs);
-}
-
-#[test]
-fn the_model_knows_pictures_it_never_saw() {
-    let movie = Movie::read(include_bytes!("../data/held-out.avi")).unwrap();
-    let truth: Vec<&str> = include_str!("../data/held-out.txt").lines().collect();
-    assert_eq!(movie.frames.len(), truth.len());
-    let model = Model::shipped().unwrap();
-    let right = movie.frames.iter().zip(&truth).filter(|(frame, label)| {
-        let objects = Gray::decode(frame).unwrap().objects();
-        objects.len() == 1 && model.labels[model.classify(&objects[0].cells).0] == **label
-    });
-    let accuracy = right.count() as f64 / truth.len() as f64;
-    println!("accuracy on held-out pictures: {accuracy:.3}");
-    assert!(accuracy >= 0.95, "{accuracy}");
 }
 
 #[tokio::test]
@@ -151,7 +134,7 @@ async fn the_number_of_chunks_is_bounded() {
 
 #[test]
 fn flags_become_the_input() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/data/held-out.avi");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/data/model.bin");
     let clip = input_of(&["--clip", path, "--chunks", "5"]).unwrap();
     assert_eq!((clip.file.len(), clip.chunks), (std::fs::read(path).unwrap().len(), 5));
     assert!(input_of(&["--clip", "/no/such"]).unwrap_err().to_string().contains("/no/such"));

@@ -1,3 +1,3 @@
 //! The functions of the workflow on Alibaba Cloud.
 
-jointlambda::serve!(video_analytics::VideoAnalytics, aliyun);
+jointlambda::serve!(video_analytics::selected::VideoAnalytics, aliyun);

@@ -1,3 +1,3 @@
 //! The functions of the workflow on AWS.
 
-jointlambda::serve!(video_analytics::VideoAnalytics, aws);
+jointlambda::serve!(video_analytics::selected::VideoAnalytics, aws);
