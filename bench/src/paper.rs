@@ -3,9 +3,10 @@
 //! evaluation with ours.
 //!
 //! All runs are on embedded clouds in virtual time, with the paper's latencies: two providers in one city.
-//! The paper does not say how long functions take. The assumed times are the same for all systems.
+//! Functions take the same times on all systems. Those with a model were measured on a CPU, and the others are assumed.
 
 mod figures;
+mod modelled;
 mod plans;
 mod replay;
 mod tables;
@@ -15,11 +16,10 @@ use std::thread;
 use iot_pipeline::{IotPipeline, IotPipelineFlags};
 use jointlambda::Workflow;
 use jointlambda_local::Sample;
+use modelled::{QuestionAnswering, Value, VideoAnalytics};
 use monte_carlo::{MonteCarlo, Simulation};
 use plans::{Ran, Study, Times};
-use question_answering::{QuestionAnswering, QuestionAnsweringFlags};
 use replay::Stage;
-use video_analytics::{VideoAnalytics, VideoAnalyticsFlags};
 
 /// The runs of each system. Workflows with many branches or much computation get fewer.
 const RUNS: usize = 400;
@@ -31,14 +31,6 @@ const PAPER_PRICES: (f64, f64) = (1.4269, 0.285);
 const IOT: &Times = &[("record_aws", 20.0, 20.0), ("record_ali", 20.0, 20.0)];
 const MONTE_CARLO: &Times =
     &[("data_map", 20.0, 20.0), ("data_process", 50.0, 50.0), ("data_aggregation", 10.0, 10.0)];
-/// The last function of each of these has a GPU on Alibaba Cloud, which makes it faster there.
-const QUESTIONS: &Times = &[("document_sort", 100.0, 100.0), ("answer", 3_000.0, 800.0)];
-const VIDEO: &Times = &[
-    ("split", 800.0, 800.0),
-    ("extract", 500.0, 500.0),
-    ("image_process", 300.0, 300.0),
-    ("recognise", 1_500.0, 400.0),
-];
 
 /// One of the paper's workflows, with its parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +88,18 @@ impl Workload {
                 let runs = if branches <= 8 { RUNS } else { FEWER_RUNS };
                 self.measure_as::<MonteCarlo>(simulation(branches), MONTE_CARLO, runs)
             }
-            Workload::Questions => {
-                let flags = QuestionAnsweringFlags { questions: Vec::new(), documents: None };
-                self.measure_as::<QuestionAnswering>(flags.try_into().expect("it is valid"), QUESTIONS, RUNS)
-            }
+            Workload::Questions => self.measure_as::<QuestionAnswering>(
+                Value::input("questions"),
+                modelled::times("questions"),
+                RUNS,
+            ),
             Workload::Video(chunks) => {
-                let input = VideoAnalyticsFlags { clip: None, chunks }.try_into().expect("it is valid");
-                self.measure_as::<VideoAnalytics>(input, VIDEO, FEWER_RUNS)
+                let name = format!("video of {chunks}");
+                self.measure_as::<VideoAnalytics>(
+                    (Value::input(&name), chunks),
+                    modelled::times(&name),
+                    FEWER_RUNS,
+                )
             }
         };
         eprintln!("measured: {}", self.title());
@@ -115,11 +112,17 @@ impl Workload {
         times: &'static Times,
         runs: usize,
     ) -> Measured {
-        let study = Study::<W>::of(input, times, runs);
-        let (plans, stages) = (study.plans(), self.stages());
-        let [written, .., on_aws] = &plans[..] else { panic!("there are several plans") };
-        let (central, central_on_aws) =
-            (study.central(&written.plan, &stages), study.central(&on_aws.plan, &stages));
+        let (mut study, stages) = (Study::<W>::of(input, times, runs), self.stages());
+        let mut plans = study.plans();
+        let central_on_aws = study.central(&plans.last().expect("there are plans").plan, &stages);
+        if matches!(self, Workload::Questions | Workload::Video(_)) {
+            // The paper's placement has a GPU. AWS has none.
+            study = study.with_gpu();
+            let without =
+                [Ran { what: "planned, without a GPU", ..plans[1].clone() }, plans.remove(plans.len() - 1)];
+            plans = study.plans().into_iter().chain(without).collect();
+        }
+        let central = study.central(&plans[0].plan, &stages);
         Measured { workload: self, unfused: study.unfused(), plans, central, central_on_aws }
     }
 

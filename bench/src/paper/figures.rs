@@ -54,14 +54,14 @@ fn stores(measured: &Measured, their_operations: f64, their_usd: f64) {
 }
 
 /// Compares a workflow with a GPU to an orchestrator on one cloud without one. The paper has several figures for
-/// that, each with a name. Ours follow from the assumed times of functions.
+/// that, each with a name. Ours follow from the assumed speed of the GPU.
 fn with_gpu(measured: &Measured, their_p95: &[(&str, f64)], their_usd: &[(&str, f64)]) {
     let (title, ours, central) = (measured.workload.title(), written(measured), &measured.central_on_aws);
     let p95 = ours.quantile_ms(0.95) as f64 / central.quantile_ms(0.95) as f64;
     for (which, theirs) in their_p95 {
-        line(&format!("{title}: p95 ÷ that of one cloud (the paper: {which})"), *theirs, p95);
+        line(&format!("{title}, GPU assumed: p95 ÷ that of one cloud (the paper: {which})"), *theirs, p95);
     }
-    let usd = ours.usd() + measured.plans[0].gpu_usd;
+    let usd = ours.usd();
     for (which, theirs) in their_usd {
         line(&format!("the same for the cost (the paper: {which})"), *theirs, usd / central.usd());
     }

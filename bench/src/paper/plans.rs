@@ -4,7 +4,7 @@
 use jointlambda::{Embedded, Options, Workflow};
 use jointlambda_local::{Config, Profile, Sample, Takes, virtual_time};
 use jointlambda_plan::{Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Took, allowed};
-use jointlambda_providers::{Provider, deployed::Placement};
+use jointlambda_providers::deployed::Placement;
 use jointlambda_runtime::{
     Fusion,
     definition::{CloudIndex, Definition, FunctionDef},
@@ -21,11 +21,12 @@ const DEVIATION: f64 = 0.2;
 /// too.
 const SEEDS: (u64, u64) = (1, 2);
 
-/// The GPU memory of the paper's last functions on Alibaba Cloud, in GB.
-const GPU_GB: f64 = 8.0;
+/// The GPU memory of the paper's last functions, in GB. A whole card is billed for it.
+const GPU_GB: u32 = 8;
+/// Assumed, not measured: how much faster a model is on that GPU than on two cores.
+const GPU_SPEED: f64 = 10.0;
 
-/// A function of the workflow, and how long it takes on AWS and on Alibaba Cloud, in milliseconds. One that is
-/// faster on Alibaba Cloud has a GPU there.
+/// A function of the workflow, and how long it takes on AWS and on Alibaba Cloud, in milliseconds.
 pub(super) type Times = [(&'static str, f64, f64)];
 
 /// A plan, with its runs.
@@ -34,10 +35,8 @@ pub(super) struct Ran {
     pub(super) what: &'static str,
     pub(super) plan: Plan,
     pub(super) sample: Sample,
-    /// What the GPU of a run costs. The examples ask for none, so `sample` lacks it.
-    pub(super) gpu_usd: f64,
     /// Predicted runs, in which functions take the measured times.
-    predicted: Sample,
+    pub(super) predicted: Sample,
 }
 
 /// The relative errors of a prediction.
@@ -91,13 +90,33 @@ pub(super) struct Study<W: Workflow> {
 impl<W: Workflow<Input: Clone>> Study<W> {
     /// Measures `runs` runs of the workflow as written, with functions that take `times`.
     pub(super) fn of(input: W::Input, times: &'static Times, runs: usize) -> Self {
-        let definition = free(W::definition());
+        Self::of_definition(free(W::definition()), input, times, runs)
+    }
+
+    /// The same with a GPU for the last function, which then cannot leave its cloud.
+    pub(super) fn with_gpu(self) -> Self {
+        let mut functions: Vec<_> =
+            self.definition.functions.iter().map(|function| FunctionDef { ..*function }).collect();
+        let last = functions.last_mut().expect("there are functions");
+        (last.gpu_gb, last.choices) = (GPU_GB, Vec::leak(vec![last.on]));
+        let definition =
+            Box::leak(Box::new(Definition { functions: Vec::leak(functions), ..*self.definition }));
+        Self::of_definition(definition, self.input, self.times, self.runs)
+    }
+
+    fn of_definition(
+        definition: &'static Definition,
+        input: W::Input,
+        times: &'static Times,
+        runs: usize,
+    ) -> Self {
         let mut truth = Inputs::assumed(definition, latency);
         for (function, on) in definition.functions.iter().zip(&mut truth.functions) {
             let (_, aws_ms, ali_ms) =
                 times.iter().find(|(name, ..)| *name == function.name).expect("it has times");
             for (took, cloud) in on.iter_mut().zip(definition.clouds) {
-                *took = declared(if cloud.name == "AWS" { *aws_ms } else { *ali_ms });
+                let ms = if cloud.name == "AWS" { *aws_ms } else { *ali_ms };
+                *took = declared(if function.gpu_gb > 0 { ms / GPU_SPEED } else { ms });
             }
         }
         let mut study = Study { definition, input, runs, times, inputs: truth.clone(), truth };
@@ -108,7 +127,7 @@ impl<W: Workflow<Input: Clone>> Study<W> {
         study
     }
 
-    /// Runs the plan as written, the cheapest that is as fast, the fastest, and the one on AWS alone.
+    /// Runs the plan as written, the cheapest that is as fast, the fastest, and the one on AWS alone if there is one.
     pub(super) fn plans(&self) -> Vec<Ran> {
         let planner = self.planner();
         let (present, mut front) = (planner.present(), planner.front());
@@ -116,16 +135,16 @@ impl<W: Workflow<Input: Clone>> Study<W> {
         let (best, fastest) = (best.clone(), front.plans.swap_remove(0));
         let home = Place::from(self.definition.home);
         let at_home: Vec<_> = present.seats.iter().map(|(seat, _)| (*seat, home)).collect();
-        let alone = planner.with(&present, &at_home).expect("any function may be there");
+        let alone = planner.with(&present, &at_home).into_iter().map(|plan| ("on AWS alone", plan));
         let mut all: Vec<Ran> = Vec::new();
         for (what, plan) in
-            [("as written", present), ("planned", best), ("fastest", fastest), ("on AWS alone", alone)]
+            [("as written", present), ("planned", best), ("fastest", fastest)].into_iter().chain(alone)
         {
             let same = all.iter().find(|one| one.plan == plan).cloned();
             all.push(same.map(|same| Ran { what, ..same }).unwrap_or_else(|| {
                 let sample = self.sample(&plan, (SEEDS.0, &self.truth), Fusion::On, 0);
                 let predicted = self.sample(&plan, (SEEDS.1, &self.inputs), Fusion::On, 0);
-                Ran { what, gpu_usd: self.gpu_usd(&plan), plan, sample, predicted }
+                Ran { what, plan, sample, predicted }
             }));
         }
         all
@@ -150,18 +169,6 @@ impl<W: Workflow<Input: Clone>> Study<W> {
         let script =
             Script { input_bytes, calls: calls.collect(), pace: self.pace(plan, (SEEDS.0, &self.truth)) };
         virtual_time(SEEDS.0, replay::sample(config::<W>(placed), script, self.runs))
-    }
-
-    /// Each function with a GPU is called once in a run.
-    fn gpu_usd(&self, plan: &Plan) -> f64 {
-        let placed = self.placed(plan);
-        let is_on_aliyun = |name| {
-            let function = placed.functions.iter().find(|function| function.name == name);
-            function.is_some_and(|function| placed.clouds[usize::from(function.on)].name != "AWS")
-        };
-        let with_gpu =
-            self.times.iter().filter(|(name, aws_ms, ali_ms)| ali_ms < aws_ms && is_on_aliyun(*name));
-        with_gpu.map(|(_, _, ms)| GPU_GB * ms / 1e3 * Provider::ALIYUN.prices().gpu_gb_second).sum()
     }
 
     fn planner(&self) -> Planner<'static> {

@@ -12,10 +12,10 @@ pub(super) fn print(all: &[Measured]) {
          error of the prediction: mean, p95, price |\n|---|---|---|---|---|---|---|---|---|---|"
     );
     for Measured { workload, unfused, plans, central, central_on_aws } in all {
-        line(&workload.title(), "as written, unfused", unfused, plans[0].gpu_usd, None);
-        plans.iter().for_each(|one| line("", one.what, &one.sample, one.gpu_usd, Some(one.off())));
-        line("", "central", central, plans[0].gpu_usd, None);
-        line("", "central, on AWS alone", central_on_aws, 0.0, None);
+        line(&workload.title(), "as written, unfused", unfused, None);
+        plans.iter().for_each(|one| line("", one.what, &one.sample, Some(one.off())));
+        line("", "central", central, None);
+        line("", "central, on AWS alone", central_on_aws, None);
     }
     let errors = all.iter().flat_map(|one| &one.plans).map(|one| one.off());
     let Off { mean_time, p95, price } = errors.fold(Off::default(), Off::or);
@@ -33,17 +33,16 @@ fn gains(all: &[Measured]) {
     );
     for Measured { workload, plans, central, .. } in all {
         let [written, planned, .., on_aws] = &plans[..] else { panic!("there are several plans") };
-        let (mean_ms, usd) = (planned.sample.mean_ms(), planned.sample.usd() + planned.gpu_usd);
-        let others = [(&written.sample, written.gpu_usd), (&on_aws.sample, 0.0), (central, written.gpu_usd)];
-        let [written, on_aws, central] = others.map(|(other, gpu_usd)| {
-            format!("{:.2} time, {:.2} money", mean_ms / other.mean_ms(), usd / (other.usd() + gpu_usd))
-        });
+        let (mean_ms, usd) = (planned.sample.mean_ms(), planned.sample.usd());
+        let others = [&written.sample, &on_aws.sample, central];
+        let [written, on_aws, central] = others
+            .map(|other| format!("{:.2} time, {:.2} money", mean_ms / other.mean_ms(), usd / other.usd()));
         let (title, usd) = (workload.title(), usd * MILLION);
         println!("| {title} | {mean_ms:.0} ms, ${usd:.2} | {written} | {on_aws} | {central} |");
     }
 }
 
-fn line(title: &str, by: &str, sample: &Sample, gpu_usd: f64, off: Option<Off>) {
+fn line(title: &str, by: &str, sample: &Sample, off: Option<Off>) {
     let (writes, reads) = operations(sample);
     let across: u64 = sample.usage.clouds.iter().map(|cloud| cloud.egress_bytes).sum();
     let off = off.map_or(String::new(), |Off { mean_time, p95, price }| {
@@ -54,8 +53,8 @@ fn line(title: &str, by: &str, sample: &Sample, gpu_usd: f64, off: Option<Off>) 
         sample.quantile_ms(0.5),
         sample.quantile_ms(0.95),
         sample.mean_ms(),
-        (sample.usd() + gpu_usd) * MILLION,
-        at_paper_prices(sample, |_| true) + gpu_usd * MILLION,
+        sample.usd() * MILLION,
+        at_paper_prices(sample, |_| true),
         across / sample.times_ms.len() as u64,
     );
 }

@@ -46,6 +46,16 @@ fn maps_run_as_predicted() {
     }
 }
 
+#[test]
+fn a_gpu_costs_what_was_predicted() {
+    use crate::paper::modelled::{QuestionAnswering, Value, times};
+    are_as_predicted(
+        &Study::<QuestionAnswering>::of(Value::input("questions"), times("questions"), 100)
+            .with_gpu()
+            .plans(),
+    );
+}
+
 mod line {
     use jointlambda::prelude::*;
 
