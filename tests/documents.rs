@@ -109,6 +109,12 @@ fn each_message_of_the_macros_is_explained() {
     let text = read("docs/reference/errors.md");
     let messages = text.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
     let explained: BTreeSet<_> = messages.map(shape).collect();
+    // A row that ends in "…" explains each message that begins like it.
+    let is_explained = |message: &str| {
+        explained.iter().any(|row| {
+            row == message || row.strip_suffix(" …").is_some_and(|start| message.starts_with(start))
+        })
+    };
     let mut found = 0;
     for file in files(".stderr") {
         let said = read(&file);
@@ -119,7 +125,7 @@ fn each_message_of_the_macros_is_explained() {
                 && pair[1].trim_start().starts_with("help: ")
             {
                 assert!(
-                    explained.contains(&shape(message)),
+                    is_explained(&shape(message)),
                     "docs/reference/errors.md lacks a row for the message of {file}: {message}"
                 );
                 found += 1;

@@ -2,6 +2,7 @@
 PATH=$PATH:$PWD/target/terraform/bin:$PWD/target/mdbook/bin
 
 has() { type -P "$1" >/dev/null; }
+has_videos() { [[ -f /usr/lib/python3/dist-packages/imageio/resources/images/cockatoo.mp4 ]]; }
 has_pgbouncer() { [[ -x /usr/sbin/pgbouncer ]] || has pgbouncer; }
 has_python() { python3 -c 'import ensurepip' >/dev/null 2>&1; }
 has_rust_analyzer() { rust-analyzer --version >/dev/null 2>&1 && [[ -d $(rustc --print sysroot)/lib/rustlib/src ]]; }

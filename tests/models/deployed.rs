@@ -1,0 +1,99 @@
+//! Both workflows on PostgreSQL workers, and across the emulators of two clouds.
+
+use std::{fmt::Debug, path::Path, time::Duration};
+
+use jointlambda::{Result, Status, Workflow, runs::InstanceState};
+use jointlambda_cloud_tests::{
+    postgres::{Disk, Postgres},
+    two_clouds::TwoClouds,
+};
+use question_answering::models::QuestionAnswering;
+use tokio::process::Command;
+use video_analytics::models::VideoAnalytics;
+
+use crate::{SHORT, asking, video};
+
+/// The last function of both workflows is the one with the model.
+fn with_model<W: Workflow>() -> &'static str {
+    W::definition().functions.last().unwrap().name
+}
+
+async fn on_workers<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq + Debug>(
+    binary: &str,
+    input: W::Input,
+) {
+    let expected = W::plain(input.clone()).await.unwrap();
+    let server = Postgres::start(Disk::IsQuick);
+    let worker = |has_model: bool| {
+        let mut worker = Command::new(binary);
+        worker
+            .args(["--unsafe-database", "--database", &server.address(), "--listen", "127.0.0.1:0"])
+            .kill_on_drop(true);
+        for function in
+            W::definition().functions.iter().filter(|one| (one.name == with_model::<W>()) == has_model)
+        {
+            worker.args(["--only", function.name]);
+        }
+        let lacks: &[_] = if has_model { &["PATH"] } else { &["QA_MODEL", "VIDEO_MODEL"] };
+        worker.envs(lacks.iter().map(|name| (name, "/missing"))).spawn().unwrap()
+    };
+    let _light = worker(false);
+    let settings = format!("clouds.AWS.database = '{}'\nclouds.ALI.same_as = 'AWS'", server.address());
+    let client = jointlambda::client::<W>(&settings).unwrap();
+    // The worker creates the tables.
+    while client.start("one", input.clone()).await.is_err() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let run = client.run_id("one");
+    while !client.report(&run).await.unwrap().instances.iter().any(|step| step.node == with_model::<W>()) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(client.status(&run).await.unwrap(), Status::Running);
+    let _heavy = worker(true);
+    assert_eq!(client.result(&run).await.unwrap().unwrap(), expected);
+}
+
+async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq + Debug>(
+    [aws, ali]: [&str; 2],
+    input: W::Input,
+) {
+    // This also fills the cache, which the functions share.
+    let expected = W::plain(input.clone()).await.unwrap();
+    let mut clouds = TwoClouds::start().await;
+    clouds.environment.extend(
+        std::env::vars().filter(|(name, _)| matches!(&**name, "PATH" | "HOME" | "HF_HOME" | "HF_HUB_CACHE")),
+    );
+    clouds.deploy::<W>(Path::new(aws), Path::new(ali)).await;
+    let client = clouds.client::<W>();
+    for cloud in ["ALI", "AWS"] {
+        assert_eq!(client.run(cloud, input.clone()).await.unwrap().unwrap(), expected);
+        let steps = client.report(&client.run_id(cloud)).await.unwrap().instances;
+        let step = steps.iter().find(|step| step.node == with_model::<W>()).unwrap();
+        assert!(matches!(&step.state, InstanceState::Committed { on, .. } if on == cloud), "{step:?}");
+        clouds.gates.to_functions.shut();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_one_kind_of_worker_needs_the_model() {
+    on_workers::<QuestionAnswering, _>(env!("CARGO_BIN_EXE_qa-server"), asking(&[])).await;
+    on_workers::<VideoAnalytics, _>(env!("CARGO_BIN_EXE_video-server"), video(SHORT, 1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_reader_fails_over_to_aws() {
+    on_clouds::<QuestionAnswering, _>(
+        [env!("CARGO_BIN_EXE_qa-aws"), env!("CARGO_BIN_EXE_qa-aliyun")],
+        asking(&["Who wrote The Classic of Tea?"]),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_classifier_fails_over_to_aws() {
+    on_clouds::<VideoAnalytics, _>(
+        [env!("CARGO_BIN_EXE_video-aws"), env!("CARGO_BIN_EXE_video-aliyun")],
+        video(SHORT, 1),
+    )
+    .await;
+}
