@@ -315,8 +315,12 @@ impl Exporter for Moody {
     }
 }
 
+/// A process exports one run at a time. A test that waited for another one's export would skip its time meanwhile.
+static EXPORTING: Mutex<()> = Mutex::new(());
+
 #[test]
 fn a_sweeper_exports_each_run_once() {
+    let _alone = EXPORTING.lock();
     virtual_time(0, async {
         let options = jointlambda::Options::default().exported();
         let harness =
@@ -354,6 +358,7 @@ fn a_sweeper_exports_each_run_once() {
 #[test]
 fn runs_that_wait_for_a_collector_hold_up_no_others() {
     const ENDED: usize = 200;
+    let _alone = EXPORTING.lock();
     virtual_time(0, async {
         let (outages, options) = (Arc::new(Outages::default()), jointlambda::Options::default().exported());
         let parts = Outside(outages.clone());
