@@ -5,7 +5,7 @@ use std::{future::Future, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::{definition::RetryDef, error::StoreError};
+use crate::{definition::RetryDef, error::StoreError, random};
 
 /// How many requests one function has under way at once.
 pub(crate) const CONCURRENCY: usize = 64;
@@ -35,7 +35,7 @@ impl Backoff {
     /// The pause after this many failed attempts, from 1.
     pub fn after(&self, attempts: u32) -> Duration {
         let part = f64::from(self.jitter_percent.min(100)) / 100.0;
-        self.at_most(attempts).mul_f64(1.0 - part * fastrand::f64())
+        self.at_most(attempts).mul_f64(1.0 - part * random::rng().f64())
     }
 
     /// The longest possible pause after this many failed attempts, without the random part.

@@ -11,6 +11,8 @@ pub mod backoff;
 pub mod definition;
 pub mod error;
 pub mod id;
+#[doc(hidden)]
+pub mod random;
 mod time;
 pub mod timing;
 

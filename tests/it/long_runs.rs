@@ -394,7 +394,6 @@ fn is_final(_: &Error) -> bool {
 /// Runs `retried`. Returns the seconds between its attempts, and how it ended.
 fn retries(kind: u64, seed: u64) -> (Vec<f64>, Result<jointlambda::Result<u64>, EmbeddedError>) {
     ATTEMPTS.take();
-    fastrand::seed(seed);
     let ended = virtual_time(seed, async { unfused::in_memory::<retried::Retried>().run("key", kind).await });
     let attempts = ATTEMPTS.take();
     let waits = attempts.windows(2).map(|pair| (pair[1] - pair[0]).as_secs_f64()).collect();

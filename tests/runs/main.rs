@@ -1,9 +1,10 @@
-//! Children, messages, shown state, schedules and the HTTP API, on the embedded clouds.
+//! Children, messages, shown state, schedules, the HTTP API and what runs share, on the embedded clouds.
 
 mod children;
 mod filters;
 mod http;
 mod messages;
+mod randomness;
 mod schedules;
 mod shown;
 mod stopping;

@@ -109,6 +109,7 @@ impl Handler for Both {
 impl Deployed {
     fn of<Old: Workflow, New: Workflow>() -> Self {
         fastrand::seed(1);
+        jointlambda_runtime::random::seed(1);
         let mut config = Embedded::<Old>::config();
         config.epoch_ms = Some(EPOCH_MS);
         let (clouds, versions) =

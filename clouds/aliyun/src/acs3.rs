@@ -1,15 +1,13 @@
 //! Requests to services with the signature `ACS3-HMAC-SHA256`: Function Compute, KMS, and the questions about an account.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    time::Duration,
-};
+use std::time::Duration;
 
 use aliyun_wire::{AccessKey, acs3, digest, time};
 use reqwest::Method;
 
 use super::client::{Request, host, url};
 use jointlambda_deploy::table_clock::local_ms;
+use jointlambda_runtime::random;
 
 /// A request before it is signed.
 pub(super) struct Call<'c> {
@@ -41,7 +39,7 @@ impl Call<'_> {
             ("x-acs-action", self.action.to_owned()),
             ("x-acs-content-sha256", sha256.clone()),
             ("x-acs-date", time::seconds(local_ms())),
-            ("x-acs-signature-nonce", nonce()),
+            ("x-acs-signature-nonce", format!("{:032x}", random::rng().u128(..))),
             ("x-acs-version", self.version.to_owned()),
         ];
         headers.extend(self.headers);
@@ -56,23 +54,5 @@ impl Call<'_> {
         headers.push(("authorization", authorization));
         let url = url(endpoint, path, query);
         Request { method, url, headers, body, timeout, longest }
-    }
-}
-
-/// `RandomState` has its keys from the OS. `fastrand` seeds from the clock, which processes that start together share.
-fn nonce() -> String {
-    let random = RandomState::new();
-    format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn nonces_differ_where_seeds_are_equal() {
-        let seeded = || {
-            fastrand::seed(7);
-            super::nonce()
-        };
-        assert_ne!(seeded(), seeded());
     }
 }

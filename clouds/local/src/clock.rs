@@ -12,7 +12,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use jointlambda_runtime::backend::Timestamp;
+use jointlambda_runtime::{backend::Timestamp, random};
 
 /// A clock that shows a base timestamp, plus the time that tokio says has passed, plus the time that was
 /// skipped.
@@ -67,7 +67,7 @@ impl Clock {
 }
 
 /// Runs `future` to its end in virtual time, on this thread. Whenever every task waits, the clock jumps to
-/// the next timer. `seed` determines the random choices made through `fastrand`.
+/// the next timer. `seed` determines the random choices of the runtime, and those made through `fastrand`.
 ///
 /// ```
 /// use std::time::Duration;
@@ -82,6 +82,7 @@ impl Clock {
 pub fn virtual_time<F: Future>(seed: u64, future: F) -> F::Output {
     /// Not generic, so that tokio's scheduler is not compiled again for each test.
     fn run(seed: u64, future: Pin<&mut dyn Future<Output = ()>>) {
+        random::seed(seed);
         fastrand::seed(seed);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         runtime.expect("a current-thread runtime without I/O needs nothing from the system").block_on(future);

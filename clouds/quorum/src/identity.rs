@@ -11,6 +11,7 @@ use futures_util::future::{join_all, try_join_all};
 use jointlambda_runtime::{
     backend::{Arrival, Band, Check, Created, IndexPart, Look, NewRow, Row, StoreError, Timestamp},
     id::{DeploymentId, Digest, Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
+    random,
 };
 use thiserror::Error;
 
@@ -155,7 +156,7 @@ async fn examine(store: &Store) -> Result<Examined> {
     }
     verify(store).await?;
     let (table, objects, nonce) =
-        (&store.backend.table, &store.backend.objects, fastrand::u64(..).to_string());
+        (&store.backend.table, &store.backend.objects, random::rng().u64(..).to_string());
     table.ask_time().await?;
     let (of, now) = (Incarnation::of(&RunId::derive("", &nonce), 0), table.now());
     let (digest, bytes, expires_at) =

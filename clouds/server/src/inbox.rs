@@ -13,6 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use jointlambda_runtime::random;
 use tokio::{
     sync::{Notify, mpsc},
     time::Instant,
@@ -25,11 +26,8 @@ use crate::{lock, queue::Event};
 const EMPTY_FOR: Duration = Duration::from_millis(250);
 
 /// The ids of the database are positive. These are consecutive, so that they share the pages of the index.
-static NEXT_ID: LazyLock<AtomicI64> = LazyLock::new(|| {
-    // Unlike `fastrand`, this has a seed from the system.
-    let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), ());
-    AtomicI64::new(i64::MIN + (random >> 2) as i64)
-});
+static NEXT_ID: LazyLock<AtomicI64> =
+    LazyLock::new(|| AtomicI64::new(i64::MIN + (random::unseeded() >> 2) as i64));
 
 #[derive(Default)]
 pub(crate) struct Inbox {

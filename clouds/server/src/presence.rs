@@ -9,7 +9,7 @@ use crate::{
     pool::{Pool, values},
     stage::Stage,
 };
-use jointlambda_runtime::{backend::StoreError, id::DeploymentId};
+use jointlambda_runtime::{backend::StoreError, id::DeploymentId, random};
 
 /// How often workers report. They count as gone after three reports are missing.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
@@ -48,7 +48,7 @@ pub(crate) struct Presence {
 
 impl Presence {
     pub(crate) async fn announce(stage: &Stage, deployment: DeploymentId) -> Result<Self, StoreError> {
-        let key = stage.stored(format!("w/{deployment}/{:016x}", fastrand::u64(..))).await?;
+        let key = stage.stored(format!("w/{deployment}/{:016x}", random::rng().u64(..))).await?;
         let presence = Presence { pool: stage.pool.clone(), key };
         presence.report().await?;
         Ok(presence)

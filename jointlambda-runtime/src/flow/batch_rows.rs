@@ -111,7 +111,7 @@ mod tests {
     /// Simulates processes that each commit this many calls in some epochs, and gathers the calls. Returns
     /// how many rows a call of the last epoch tried, and how many members its batches have.
     fn gather(processes: usize, calls: u32, times: u64) -> (f64, f64) {
-        fastrand::seed(7);
+        crate::random::seed(7);
         let all: Vec<_> =
             (0..processes).map(|_| crate::runtime::batch_loads::BatchLoads::of_one_function()).collect();
         let (mut tries, mut filled) = (0, BTreeMap::<u32, u32>::new());

@@ -9,6 +9,7 @@ use crate::{
     codec,
     definition::FunctionDef,
     error::Fault,
+    random,
     runtime::{Runtime, clocks::APART_MS},
     store::instance::Instance,
     time::Timestamp,
@@ -39,7 +40,7 @@ pub(crate) async fn begin(
     let at = runtime.now();
     let longest_ms = function.timeout_ms.min(remaining.as_millis() as u64);
     let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
-    let ours = Begun { by: fastrand::u64(..), at, until };
+    let ours = Begun { by: random::rng().u64(..), at, until };
     let (key, body) = (instance.row().begun(), codec::pack_row(&ours));
     let there = runtime.rows(function.on)?.create(&key, &instance.actor.term, body).await?;
     let Some(row) = there else { return Ok(()) };

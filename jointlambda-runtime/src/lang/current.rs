@@ -15,6 +15,7 @@ use crate::{
     error::{Error, Fault, Result, chain},
     id::RunId,
     lang::tags::NewTags,
+    random,
     wire::trace_id::{SpanId, TraceId},
 };
 
@@ -41,7 +42,7 @@ const LOOKS: Backoff =
 /// ```
 pub fn call() -> CurrentCall {
     CURRENT.try_with(Clone::clone).unwrap_or_else(|_| {
-        let id = format!("{:032x}", fastrand::u128(..));
+        let id = format!("{:032x}", random::rng().u128(..));
         CurrentCall { about: About::of_none(id), attempt: 1, end: None, startup: Arc::default() }
     })
 }

@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use crate::id::TicketId;
+use crate::{id::TicketId, random};
 
 /// The answers to one wait.
 pub(crate) struct Mailbox {
@@ -20,11 +20,9 @@ static ALL: LazyLock<Mutex<HashMap<TicketId, Arc<Mailbox>>>> = LazyLock::new(Mut
 
 /// Creates a mailbox for this many answers.
 pub(crate) fn open(answers: u32) -> TicketId {
+    // Parallel tests have the same seed, and the late answer of one must not reach another.
+    let id = TicketId(random::unseeded());
     let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut id = TicketId(fastrand::u64(..));
-    while all.contains_key(&id) {
-        id = TicketId(id.0.wrapping_add(1));
-    }
     let answers = Mutex::new(vec![None; answers as usize]);
     all.insert(id, Arc::new(Mailbox { answers, changed: Notify::new() }));
     id

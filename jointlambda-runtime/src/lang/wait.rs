@@ -23,6 +23,7 @@ use crate::{
         answers::shape_of, current::CurrentCall, glue_context::GlueContext, lock::Form, mailbox,
         topic::Requested,
     },
+    random,
     time::Timestamp,
     wire::{
         envelope::{Source, Watch},
@@ -234,7 +235,7 @@ pub fn callbacks<T: Travel>(count: usize) -> (Vec<Ticket>, Answers<T>) {
 fn make<T: Travel>(count: u32) -> (TicketId, Vec<Ticket>) {
     let shape = shape_of::<T>();
     let (id, context) = match GlueContext::with(Clone::clone) {
-        Some(context) => (TicketId(fastrand::u64(..)), Some(context)),
+        Some(context) => (TicketId(random::rng().u64(..)), Some(context)),
         None if CurrentCall::of_this_task().is_some() => {
             panic!("a `#[function]` cannot wait for a signal: call `callback` in the workflow function")
         }

@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use crate::{
     definition::{Definition, FunctionIndex},
     id::batch_rows::SHARED,
+    random,
 };
 
 /// A process chooses among at most 2 to the power of this many rows.
@@ -41,7 +42,7 @@ impl BatchLoads {
     pub(crate) fn next(&self, function: FunctionIndex, epoch: u64, size: u32) -> u32 {
         self.with(function, |load| {
             if load.epoch != epoch {
-                let origin = fastrand::u32(..1 << load.level);
+                let origin = random::rng().u32(..1 << load.level);
                 *load = BatchLoad { epoch, origin, given: 0, ..*load };
             }
             let row = load.origin.saturating_add(load.given / size);
@@ -57,7 +58,7 @@ impl BatchLoads {
             if load.epoch == epoch && !is_first_row {
                 load.level = (load.level + 1).min(LAST_LEVEL);
             // The level falls more rarely than it rises: a row too many costs less than a full row.
-            } else if is_alone && fastrand::u8(..4) == 0 {
+            } else if is_alone && random::rng().u8(..4) == 0 {
                 load.level = load.level.saturating_sub(1);
             }
             0

@@ -11,6 +11,7 @@ use crate::{
     codec,
     error::{Fault, chain},
     id::Digest,
+    random,
     time::Timestamp,
 };
 
@@ -47,7 +48,7 @@ impl Rows<'_> {
         let value =
             if number <= MAX_KEPT { codec::pack_row(&(self.now(), number, why)) } else { Bytes::new() };
         // A random slot: no other caller takes it, and a repeated request fills it only once.
-        let arrival = self.arrival(&call.actor.term, fastrand::u32(SLOTS..), Arrival::NEVER_FULL);
+        let arrival = self.arrival(&call.actor.term, random::rng().u32(SLOTS..), Arrival::NEVER_FULL);
         Ok(self.arrive(&call.row().attempts(), &Arrival { value, ..arrival }).await?.filled)
     }
 

@@ -15,6 +15,7 @@ use crate::{
     codec,
     error::{Fault, StoreError},
     id::{Digest, RowKey},
+    random,
     runtime::Runtime,
     time::Timestamp,
 };
@@ -99,7 +100,7 @@ impl<'r> Cell<'r> {
     /// Returns whether the next version is this one.
     async fn append(&self, sealed_for: Option<u32>, value: Bytes) -> Result<bool, Fault> {
         let (rows, key) = (self.runtime.home_rows(), RowKey::cell(&self.name, self.day, self.length));
-        let body = codec::pack_row(&Version { nonce: fastrand::u64(..), sealed_for, value });
+        let body = codec::pack_row(&Version { nonce: random::rng().u64(..), sealed_for, value });
         let row = NewRow {
             body: body.clone(),
             expires_at: rows.now() + u64::from(CELL_DAYS) * DAY_MS,

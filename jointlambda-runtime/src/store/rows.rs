@@ -11,6 +11,7 @@ use crate::{
     error::Fault,
     id::{DeploymentId, RowKey, RunId},
     lang::transaction::Open,
+    random,
     runtime::{Runtime, clocks::replaced_before},
     time::Timestamp,
     wire::envelope::Term,
@@ -140,7 +141,7 @@ impl<'r> Rows<'r> {
 
     /// Tries to be the one caller that fills a slot. Returns whether this caller is.
     pub(crate) async fn claim(self, key: &RowKey, term: &Term, slot: u32) -> Result<bool, Fault> {
-        let ours = Bytes::copy_from_slice(&fastrand::u64(..).to_be_bytes());
+        let ours = Bytes::copy_from_slice(&random::rng().u64(..).to_be_bytes());
         let arrival = Arrival { value: ours.clone(), ..self.arrival(term, slot, Arrival::NEVER_FULL) };
         if self.arrive(key, &arrival).await?.fresh {
             return Ok(true);

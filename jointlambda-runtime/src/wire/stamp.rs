@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     definition::{CloudIndex, NodeIndex},
     id::Incarnation,
+    random,
     time::Timestamp,
 };
 
@@ -24,13 +25,13 @@ impl EventId {
 
     /// A new random id.
     pub fn fresh() -> Self {
-        EventId(fastrand::u32(..))
+        EventId(random::rng().u32(..))
     }
 
     /// A new id for an event that is sent now. Platforms do not say how long an event has waited, and an envelope
     /// has no other room for that. So the first bits are the time, and the others are random.
     pub(crate) fn sent_at(now: Timestamp) -> Self {
-        EventId(tick(now) << RANDOM_BITS | fastrand::u32(..) >> (u32::BITS - RANDOM_BITS))
+        EventId(tick(now) << RANDOM_BITS | random::rng().u32(..) >> (u32::BITS - RANDOM_BITS))
     }
 
     /// Whether the event was sent over 2 to 4 s ago. The time in an id repeats after 68 minutes, so this misses one

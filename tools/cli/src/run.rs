@@ -38,6 +38,7 @@ use jointlambda_runtime::{
     current::functions_left,
     definition::Definition,
     id::RunId,
+    random,
     untyped::{AnyInput, AnyWorkflow},
 };
 
@@ -161,7 +162,7 @@ pub(super) async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Resul
             profile: args.latency,
             skips_waits: args.skip_time,
             timeline_spans: MAX_TIMELINE,
-            seed: fastrand::u64(..),
+            seed: random::rng().u64(..),
             ..config_of(owner.definition)
         };
         match Embedded::of(owner, config, args.times.options()) {
@@ -492,7 +493,7 @@ fn detail(args: &RunArgs, cli: &Cli) -> Detail {
 
 /// A random key of 64 bits, which is enough for the runs of one store.
 pub(super) fn fresh_key() -> String {
-    format!("{:016x}", fastrand::u64(..))
+    format!("{:016x}", random::rng().u64(..))
 }
 
 pub(super) fn refused(error: &OpenError) -> Trouble {

@@ -3,7 +3,7 @@
 use std::{io, process::ExitCode};
 
 use clap::Args;
-use jointlambda_runtime::{Client, RunError, RunReport, SendError};
+use jointlambda_runtime::{Client, RunError, RunReport, SendError, random};
 use jointlambda_text::shell_word;
 use serde::Serialize;
 
@@ -51,7 +51,7 @@ struct Sent<'a> {
 /// Sends a message, and prints whether it was accepted.
 pub(super) fn send(args: &SendArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let (SendArgs { key, topic, at, .. }, value) = (args, signal::read(&args.value, io::stdin().lock())?);
-    let id = args.message_id.clone().unwrap_or_else(|| format!("{:016x}", fastrand::u64(..)));
+    let id = args.message_id.clone().unwrap_or_else(|| format!("{:016x}", random::rng().u64(..)));
     let ask = async |client: &Client| {
         let client = at.for_changes(client);
         match client.send_json(key, topic, &id, &value).await {

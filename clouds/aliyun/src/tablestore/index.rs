@@ -24,6 +24,7 @@ use jointlambda_runtime::{
     backend::{Check, IndexPart, Look, StoreError, Timestamp},
     error::chain,
     id::{DeploymentId, RowKey},
+    random,
 };
 
 /// How long an entry stays that does not match its row, in milliseconds. That is longer than the difference
@@ -93,7 +94,7 @@ fn earliest(readings: &mut [Reading], most: usize) -> Vec<(usize, Entry)> {
 impl Table {
     /// Writes an entry of the run index, or overwrites it. Returns its new version.
     pub(super) async fn enter(&self, key: &RowKey, check: Check) -> Result<i64, StoreError> {
-        let version = fastrand::i64(..);
+        let version = random::rng().i64(..);
         let request = PutRowRequest {
             table_name: self.index.clone(),
             row: plain_buffer::encode(&[Wire {

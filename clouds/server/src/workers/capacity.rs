@@ -10,6 +10,7 @@ use std::{
     },
 };
 
+use jointlambda_runtime::random;
 use tokio::{
     sync::{self, Notify},
     time::Instant,
@@ -79,7 +80,7 @@ pub(super) struct Share {
 
 impl Share {
     pub(super) fn of(capacity: Arc<Capacity>, limit: Room, siblings: Siblings) -> Self {
-        let id = fastrand::u64(..);
+        let id = random::rng().u64(..);
         lock(&capacity.loads).insert(id, Load { limit, siblings, ..Load::default() });
         Share { capacity, id, limit }
     }

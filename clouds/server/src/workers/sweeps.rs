@@ -7,7 +7,7 @@ use std::{
 
 use crate::{expiry, presence, stage::Stage};
 use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
-use jointlambda_runtime::{Exporter, error::chain, runtime::Runtime};
+use jointlambda_runtime::{Exporter, error::chain, random, runtime::Runtime};
 
 /// How often to warn of open runs that have no worker.
 const WARN_EVERY: Duration = Duration::from_secs(10 * 60);
@@ -76,5 +76,5 @@ async fn expire(every: Duration, stage: &Stage) {
 
 /// A random pause, so that processes that started together do not sweep together.
 async fn pause(mean: Duration) {
-    tokio::time::sleep(mean.mul_f64(0.5 + fastrand::f64())).await;
+    tokio::time::sleep(mean.mul_f64(0.5 + random::rng().f64())).await;
 }

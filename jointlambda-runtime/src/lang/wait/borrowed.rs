@@ -12,6 +12,7 @@ use crate::{
     error::Fault,
     id::TicketId,
     lang::{lock::Form, mailbox},
+    random,
     wire::envelope::Watch,
 };
 
@@ -146,7 +147,7 @@ impl<T: Travel> Awaited for Lent<T> {
 
     fn begin(self) -> Begin {
         // After the answer was read, the arm waits for a ticket that nobody has.
-        let id = self.0.unwrap_or_else(|| TicketId(fastrand::u64(..)));
+        let id = self.0.unwrap_or_else(|| TicketId(random::rng().u64(..)));
         let asked = Asked { id, wanted: 1, of: 1, watch: self.0.map(|_| Watch::Borrowed) };
         Begin { until: None, asked: Some(Wanted::Answers(asked)), precise: false }
     }

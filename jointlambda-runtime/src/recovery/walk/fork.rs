@@ -10,6 +10,7 @@ use crate::{
     definition::NodeDef,
     error::Fault,
     flow::at_most::{self, Started},
+    random,
     recovery::traversal::note,
     store::instance::{Full, Instance},
     time::Timestamp,
@@ -112,7 +113,7 @@ impl RepairVisitor<'_> {
         open.retain(|position| self.may_watch(&position.at.frames));
         // Begin with another branch each time, because the last ones may be more than one look can handle.
         if open.len() > 1 {
-            let first = fastrand::usize(..open.len());
+            let first = random::rng().usize(..open.len());
             open.rotate_left(first);
         }
         found.positions.extend(open);
