@@ -4,6 +4,7 @@ mod children;
 mod filters;
 mod http;
 mod messages;
+mod parallel_tests;
 mod randomness;
 mod schedules;
 mod shown;

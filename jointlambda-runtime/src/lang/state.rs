@@ -1,5 +1,8 @@
 //! Values that a process creates once, on first use: connections, models, clients.
 
+#[cfg(feature = "testing")]
+mod parallel_tests;
+
 use std::{
     any::{Any, TypeId, type_name},
     collections::HashMap,
@@ -53,7 +56,7 @@ pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
     let (cell, call) = (cell_of::<T>(), CurrentCall::of_this_task());
     // Another call may be creating the value at the moment.
     let _making = call.as_ref().filter(|_| !cell.initialized()).map(|call| call.making(type_name::<T>()));
-    let make = || async {
+    let make = async {
         let made = (init_of::<T>().make)();
         if call.is_none() {
             return made.await;
@@ -61,7 +64,11 @@ pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
         let made = AssertUnwindSafe(made).catch_unwind().await;
         made.unwrap_or_else(|panic| Err(Error::new(format!("it panicked: {}", message_of(&*panic)))))
     };
-    match (cell.get_or_try_init(make).await, &call) {
+    #[cfg(feature = "testing")]
+    let made = parallel_tests::get_or_try_init(TypeId::of::<T>(), cell, Box::pin(make)).await;
+    #[cfg(not(feature = "testing"))]
+    let made = cell.get_or_try_init(|| make).await;
+    match (made, &call) {
         (Ok(value), _) => Ok(value.downcast_ref().expect("it was made as one")),
         (Err(error), None) => Err(error),
         (Err(error), Some(call)) => {

@@ -44,7 +44,8 @@
 //! `flavor = "multi_thread"`.
 //!
 //! Without real I/O each run has its own tokio runtime, but the value of an `#[init]` is created once per process. So
-//! it must not depend on tasks that it has spawned. `SystemTime::now()` is the time of day, and never jumps.
+//! it must not depend on tasks that it has spawned. While a run waits for another test to create it, no time is
+//! skipped. `SystemTime::now()` is the time of day, and never jumps.
 
 #[doc(hidden)]
 pub mod answers;
