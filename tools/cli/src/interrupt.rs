@@ -1,7 +1,9 @@
 //! Handles Ctrl-C, a closed terminal and SIGTERM: says what happens to the run, and ends the process.
 //! Acknowledged writes are on disk, so there is nothing to clean up.
 
-use std::thread;
+use std::{sync::mpsc, thread};
+
+use futures_util::future::join;
 
 #[cfg(unix)]
 use super::exit::HUNG_UP;
@@ -10,16 +12,19 @@ use super::exit::{INTERRUPTED, TERMINATED};
 /// From now on, Ctrl-C, SIGHUP and SIGTERM call `say` and end the process. This uses a separate thread,
 /// because user functions may keep all others busy.
 pub(super) fn on_interrupt(say: impl FnOnce() + Send + 'static) {
+    let (registering, registered) = mpsc::channel::<()>();
     let listen = move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
         let Ok(runtime) = runtime else { return };
-        if let Some(code) = runtime.block_on(signal()) {
+        // The first poll of `signal` registers the handlers.
+        if let (Some(code), ()) = runtime.block_on(join(signal(), async { drop(registering) })) {
             say();
             std::process::exit(i32::from(code));
         }
     };
     // Without the thread, Ctrl-C still ends the process, but silently.
     let _ = thread::Builder::new().name("interrupt".to_owned()).spawn(listen);
+    let _ = registered.recv();
 }
 
 /// Waits for a signal. Returns the exit code for it.

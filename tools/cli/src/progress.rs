@@ -152,7 +152,6 @@ impl Progress {
 
 /// The thread that shows progress. Dropping this ends it.
 pub(super) struct Live {
-    bars: MultiProgress,
     stop: Option<mpsc::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -178,24 +177,20 @@ impl io::Write for AboveBars {
 impl Live {
     pub(super) fn start(progress: Arc<Progress>) -> Self {
         let (stop, stopped) = mpsc::channel();
-        let bars = BARS.clone();
-        let thread = thread::Builder::new().name("progress".to_owned()).spawn({
-            let bars = bars.clone();
-            move || {
-                if console::user_attended_stderr() {
-                    draw(&progress, &bars, &stopped);
-                } else {
-                    tell(&progress, &stopped);
-                }
+        let thread = thread::Builder::new().name("progress".to_owned()).spawn(move || {
+            if console::user_attended_stderr() {
+                draw(&progress, &BARS, &stopped);
+            } else {
+                tell(&progress, &stopped);
             }
         });
         // Without the thread there is no progress display, but everything else works.
-        Live { bars, stop: Some(stop), thread: thread.ok() }
+        Live { stop: Some(stop), thread: thread.ok() }
     }
 
-    /// The bars. Clear them before you end the process.
-    pub(super) fn bars(&self) -> MultiProgress {
-        self.bars.clone()
+    /// Removes the bars, before the process exits.
+    pub(super) fn clear() {
+        let _ = BARS.clear();
     }
 }
 

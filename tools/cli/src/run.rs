@@ -250,6 +250,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
 
     let began = Instant::now();
     let run = begin.with(&tagged(clouds.client(), &args.tags), &key).await;
+    on_ctrl_c(args, cli, &key, clouds.clouds().before_exit());
     if let (Ok(_), Some(store), true) = (&run, &args.store, is_start) {
         announce(before, store, &key);
     }
@@ -263,7 +264,6 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         }
     }
     let live = Live::start(progress);
-    on_ctrl_c(args, cli, &key, &live, clouds.clouds().before_exit());
     let ended = match run {
         Ok(run) => {
             let followed = async {
@@ -460,12 +460,11 @@ fn announce(before: Before, store: &Path, key: &str) {
     say(format!("run {} in {}: {verb}", typable(key), store.display()));
 }
 
-fn on_ctrl_c(args: &RunArgs, cli: &Cli, key: &str, live: &Live, before_exit: impl FnOnce() + Send + 'static) {
-    let bars = live.bars();
+fn on_ctrl_c(args: &RunArgs, cli: &Cli, key: &str, before_exit: impl FnOnce() + Send + 'static) {
     let resume = command_for("resume", args, cli, key);
     interrupt::on_interrupt(move || {
         before_exit();
-        let _ = bars.clear();
+        Live::clear();
         match resume {
             Some(resume) => say(format!("interrupted; resume it: {resume}")),
             None => say("interrupted; nothing of the run is kept (use `--store DIR` to keep it)"),
