@@ -116,14 +116,14 @@ fn a_run_goes_on_in_another_process_without_its_input_and_is_purged_by_a_third()
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(4).enable_all().build().unwrap();
     runtime.block_on(async {
         let clouds = open();
-        let run = clouds.client().start("key", vec![1]).await.unwrap();
+        let run = clouds.client().start("key", vec![1; 5]).await.unwrap();
         while clouds.client().report(&run).await.unwrap().instances.last().unwrap().node != "length" {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         drop(clouds);
         let clouds = open();
         assert_eq!(clouds.client().resume(&run).await.unwrap(), Status::Running);
-        assert_eq!(clouds.follow(&run).await.unwrap(), [1024]);
+        assert_eq!(clouds.follow(&run).await.unwrap(), [1024; 5]);
         assert_eq!(clouds.client().resume(&run).await.unwrap(), Status::Returned);
         assert!(matches!(clouds.client().purge(&run).await, Err(PurgeError::TooEarly { .. })));
         drop(clouds);

@@ -12,7 +12,7 @@ use std::{
     io::ErrorKind,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
-    sync::{Arc, Condvar, Mutex, OnceLock, PoisonError, RwLock},
+    sync::{Arc, Condvar, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard},
     thread::JoinHandle,
 };
 
@@ -194,9 +194,11 @@ impl Disk {
         cloud: usize,
         operation: impl FnOnce(&redb::ReadTransaction, &Names) -> Result<T, Refusal>,
     ) -> Result<T, StoreError> {
-        let database = self.shared.database().ok_or_else(closed)?;
+        // `close` waits for this guard, so the file is free when it returns.
+        let open = self.shared.database();
+        let database = open.as_ref().ok_or_else(closed)?;
         let read = undamaged(|| {
-            layout::committed(&database).and_then(|state| operation(&state, &self.shared.clouds[cloud].names))
+            layout::committed(database).and_then(|state| operation(&state, &self.shared.clouds[cloud].names))
         });
         match read {
             Ok(read) => read.map_err(|refusal| match refusal {
@@ -238,8 +240,8 @@ impl Drop for Disk {
 }
 
 impl Shared {
-    fn database(&self) -> Option<Arc<Database>> {
-        self.database.read().unwrap_or_else(PoisonError::into_inner).clone()
+    fn database(&self) -> RwLockReadGuard<'_, Option<Arc<Database>>> {
+        self.database.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn submit(&self, write: Write) -> Result<(), StoreError> {
@@ -259,7 +261,7 @@ impl Shared {
     /// The writer thread.
     fn write_groups(&self) {
         let _guard = CloseInbox(self);
-        let Some(database) = self.database() else { return };
+        let Some(database) = self.database().clone() else { return };
         while let Some(group) = self.next_group() {
             let mut answers = Vec::with_capacity(group.len());
             let committed = undamaged(|| commit_group(&database, &self.clouds, group, &mut answers));
