@@ -96,6 +96,29 @@ def list_changes_by_itself(new_page, store):
         expect(page.get_by_text("There are no such runs.")).to_be_visible()
 
 
+def update_swallows_no_click(new_page, store):
+    """An update that arrives while the mouse button is down waits for its release."""
+    run(store, "first")
+    with Ui(store) as ui:
+        page = new_page()
+        page.add_init_script("""window.EventSource = class extends EventSource {
+            constructor(url) { super(url); this.addEventListener("message", (event) => console.log(event.data)); }
+        }""")
+        page.goto(ui.address)
+
+        def click_during_update(target, key):
+            target.hover()
+            page.mouse.down()
+            with page.expect_console_message(lambda update: key in update.text):
+                run(store, key)
+            page.mouse.up()
+
+        click_during_update(page.get_by_role("heading").first, "monday")
+        expect(page.get_by_role("link", name="monday")).to_be_visible()
+        click_during_update(page.get_by_role("link", name="first"), "tuesday")
+        expect(page).to_have_url(re.compile("key=first"))
+
+
 def failed_run_is_redriven(new_page, store):
     """A button redrives a failed run, after it has said what will happen. The run's page then follows the new run to
     its end."""
@@ -447,6 +470,7 @@ def nothing_overlaps(new_page, store):
 
 SCENARIOS = (
     list_changes_by_itself,
+    update_swallows_no_click,
     failed_run_is_redriven,
     stuck_order_is_found_and_redriven,
     runs_are_started_answered_and_sent_messages,

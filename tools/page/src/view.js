@@ -225,8 +225,15 @@
   const live = find("[data-live]")?.dataset.live;
   if (live) {
     const view = find("#view");
-    let news;
+    let news, pressed, held;
+    // An update between press and release would swallow the click.
+    addEventListener("pointerdown", (event) => { pressed = !event.target.closest("select"); });
+    for (const type of ["pointerup", "pointercancel", "contextmenu"]) {
+      addEventListener(type, () => { pressed = false; setTimeout(() => held && heard(held)); });
+    }
     const heard = (event) => {
+      held = pressed && event;
+      if (held) return;
       const had = document.activeElement;
       const name = ["id", "name", "data-node", "data-call", "data-sort", "href"].find((name) => had.getAttribute(name));
       const row = had.closest("tr[data-call]")?.dataset.call;
