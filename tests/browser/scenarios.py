@@ -5,6 +5,7 @@ Each scenario is a function, and its docstring says what it checks. The screensh
 the Python that runs this.
 """
 
+import fcntl
 import itertools
 import json
 import os
@@ -13,6 +14,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -133,6 +135,10 @@ def failed_run_is_redriven(new_page, store):
         trouble.unlink()
         page.get_by_role("link", name="Redrive…").click()
         expect(page.get_by_text("made again")).to_be_visible()
+        # Another page is copying the store at this moment.
+        reader = open(Path(store) / "store.redb", "rb")
+        fcntl.flock(reader, fcntl.LOCK_SH)
+        threading.Timer(0.3, reader.close).start()
         page.get_by_role("button", name="Redrive the run").click()
         expect(page.locator(".badge")).to_have_text("returned", timeout=60_000)
         expect(page.get_by_text("redriven", exact=True)).to_be_visible()

@@ -232,7 +232,7 @@ fn config(owner: AnyWorkflow, storage: Storage) -> Config {
     Config { storage, ..config_of(owner.definition) }
 }
 
-fn open_store(owner: AnyWorkflow, storage: Storage) -> Result<Embedded, OpenError> {
+pub(super) fn open_store(owner: AnyWorkflow, storage: Storage) -> Result<Embedded, OpenError> {
     Embedded::of(owner, config(owner, storage), Options::default())
 }
 

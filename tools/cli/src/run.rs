@@ -135,7 +135,7 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Trouble> {
 }
 
 /// How often to try a store that another command may have open, and the pause between tries.
-const TRIES: u32 = 10;
+const TRIES: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Opens the store that has a run. That is the store of an ancestor, if one has started the run.

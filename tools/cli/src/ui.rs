@@ -18,22 +18,18 @@ use super::{
     Cli,
     exit::{Trouble, chain, one_line},
     interrupt, page,
-    place::{At, Place, Use, folder_of, store_of},
+    place::{At, Place, Use, folder_of, open_store, store_of},
     print,
     run::{SETTLE, runtime},
     show::{Layout, Shown},
 };
-use jointlambda_local::{
-    Config, STORE_FILE, Storage,
-    embedded::{Embedded, config_of},
-};
+use jointlambda_local::{STORE_FILE, Storage, embedded::Embedded};
 use jointlambda_page::web::{Access, Action, Change, Matches, Refused, Runs, Told};
 use jointlambda_runtime::{
     Filter, Overview, StepValues, ValuesOf,
     client::{Bulk, Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
     id::RunId,
-    runtime::Options,
 };
 
 /// Of longer results only the beginning is shown, in bytes.
@@ -220,13 +216,13 @@ impl Desk {
         let mut working = locked(&self.working);
         if working.clouds.is_none() {
             let owner = self.at.owners(&self.cli)[0];
-            let config = Config {
-                storage: Storage::Disk(folder_of(&self.cli, owner, store)),
-                ..config_of(owner.definition)
+            let opened = open_store(owner, Storage::Disk(folder_of(&self.cli, owner, store)));
+            // A page may be copying the store. `open` waits for that.
+            let awaited = || match Handle::current().block_on(self.at.open(&self.cli, owner, Use::Change)) {
+                Ok(Place::Embedded(clouds)) => Some(*clouds),
+                Ok(Place::Elsewhere(_)) | Err(_) => None,
             };
-            working.clouds = Some(Arc::new(
-                Embedded::of(owner, config, Options::default()).ok()?.for_workflow(self.drawn.name),
-            ));
+            working.clouds = Some(Arc::new(opened.ok().or_else(awaited)?.for_workflow(self.drawn.name)));
         }
         working.runs += 1;
         working.clouds.clone()
