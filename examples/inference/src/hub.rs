@@ -31,13 +31,21 @@ pub(crate) async fn file(model: &str, name: &str) -> Result<PathBuf> {
     let client =
         HFClient::builder().retry_max_attempts(3).retry_base_delay(Duration::from_millis(200)).build()?;
     let repository = client.model(owner, repository);
-    // The cache comes first, so that a cold start needs no network and keeps its revision.
-    if let Ok(path) = repository.download_file().filename(name).local_files_only(true).send().await {
-        return Ok(path);
-    }
-    let download = repository.download_file().filename(name).progress(Bar::new(model, name)).send();
-    // The client logs the errors that it returns.
-    download.with_subscriber(NoSubscriber::new()).await.map_err(|error| match error {
+    let downloaded = loop {
+        // The cache comes first, so that a cold start needs no network and keeps its revision.
+        if let Ok(path) = repository.download_file().filename(name).local_files_only(true).send().await {
+            return Ok(path);
+        }
+        let download = repository.download_file().filename(name).progress(Bar::new(model, name)).send();
+        // The client logs the errors that it returns.
+        match download.with_subscriber(NoSubscriber::new()).await {
+            Err(HFError::CacheLockTimeout { .. }) => {
+                eprintln!("waiting for another download of {model}/{name}")
+            }
+            ended => break ended,
+        }
+    };
+    downloaded.map_err(|error| match error {
         HFError::Request { source, .. } => anyhow!(
             "failed to download {model}: {}; check the network, or load the model from a folder",
             anyhow::Error::from(source).root_cause()
