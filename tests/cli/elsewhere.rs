@@ -43,7 +43,8 @@ fn a_store_that_cannot_be_written_can_be_read() {
     };
     // Root can write everywhere, so another user runs a copy of the program.
     let program = directory.path().join("word_count");
-    std::fs::copy(WORD_COUNT, &program).unwrap();
+    // A file that this process writes may stay open in the child of another test, and then cannot be executed.
+    assert!(Command::new("cp").arg(WORD_COUNT).arg(&program).status().unwrap().success());
     mode(&program, 0o755);
     mode(directory.path(), 0o755);
     for file in ["store.redb", "running"] {

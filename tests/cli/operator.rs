@@ -40,7 +40,9 @@ impl Store {
     fn until(&self, key: &str, text: &str) -> Value {
         let mut resumed = spawn(ORDERS, &["resume", key, "--store", &self.path("runs")]);
         let _stderr = crate::wait_for(&mut resumed, "note:");
-        while !self.ask(&["status", key]).stdout.contains(text) {}
+        while !self.ask(&["status", key]).stdout.contains(text) {
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
         resumed.kill().and_then(|()| resumed.wait()).unwrap();
         self.json(&["status", key])
     }

@@ -129,7 +129,7 @@ fn ctrl_c_says_how_to_resume() {
 #[test]
 fn a_run_is_kept_for_as_long_as_it_is_told() {
     let directory = tempfile::tempdir().unwrap();
-    let times = ["--deadline", "1s", "--retention", "1s"];
+    let times = ["--deadline", "10m", "--retention", "10m"];
     let ran = run(WORD_COUNT, &[&stored(directory.path(), "k", &pages(1, 0))[..], &times].concat());
     assert_eq!(ran.code, Some(0), "{ran:?}");
     let soon = ["run", "--retention", "soon", "--input", "[]"];

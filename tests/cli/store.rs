@@ -18,6 +18,7 @@ fn the_same_key_with_another_input_is_refused_and_nothing_is_lost() {
     assert_eq!(run(WORD_COUNT, &stored(directory.path(), "k", &input)).code, Some(0));
 }
 
+#[cfg(unix)]
 #[test]
 fn a_store_in_use_is_refused_and_nothing_is_lost() {
     let directory = tempfile::tempdir().unwrap();
@@ -25,7 +26,12 @@ fn a_store_in_use_is_refused_and_nothing_is_lost() {
     let args = stored(directory.path(), "k", &input);
     let mut first = spawn(WORD_COUNT, &args);
     let stderr = wait_for(&mut first, "run k in ");
+    let signal = |name| {
+        assert!(Command::new("kill").args([name, &*first.id().to_string()]).status().unwrap().success())
+    };
+    signal("-STOP");
     let ran = run(WORD_COUNT, &args);
+    signal("-CONT");
     assert!(ran.error().contains("store.redb is in use by another process\nhint: "), "{ran:?}");
     let first = first.wait_with_output().unwrap();
     drop(stderr);
