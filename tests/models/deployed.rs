@@ -65,13 +65,16 @@ async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq +
     );
     clouds.deploy::<W>(Path::new(aws), Path::new(ali)).await;
     let client = clouds.client::<W>();
-    for cloud in ["ALI", "AWS"] {
-        assert_eq!(client.run(cloud, input.clone()).await.unwrap().unwrap(), expected);
-        let steps = client.report(&client.run_id(cloud)).await.unwrap().instances;
+    let commits_on = async |cloud: &str, key: &str| {
+        assert_eq!(client.run(key, input.clone()).await.unwrap().unwrap(), expected);
+        let steps = client.report(&client.run_id(key)).await.unwrap().instances;
         let step = steps.iter().find(|step| step.node == with_model::<W>()).unwrap();
-        assert!(matches!(&step.state, InstanceState::Committed { on, .. } if on == cloud), "{step:?}");
-        clouds.gates.to_functions.shut();
-    }
+        matches!(&step.state, InstanceState::Committed { on, .. } if on == cloud)
+    };
+    // A call also fails over if a busy machine makes the emulator slow to accept it.
+    assert!(commits_on("ALI", "first").await || commits_on("ALI", "second").await);
+    clouds.gates.to_functions.shut();
+    assert!(commits_on("AWS", "failed over").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

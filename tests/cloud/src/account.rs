@@ -218,6 +218,7 @@ impl Account {
                 variables = variables.variables(*name, *value);
             }
             let name = names.of(function);
+            let declared = definition.functions.iter().find(|def| def.name == function);
             let created = lambda
                 .create_function()
                 .function_name(&name)
@@ -225,7 +226,7 @@ impl Account {
                 .handler("bootstrap")
                 .role(format!("arn:aws:iam::{ACCOUNT}:role/{role}"))
                 .code(code.clone())
-                .timeout(30)
+                .timeout(declared.map_or(0, |def| (def.timeout_ms / 1000) as i32).max(30))
                 .memory_size(256)
                 .environment(variables.build());
             created.send().await.expect("the function can be made");

@@ -77,5 +77,9 @@ pub async fn is_served<W>(client: Client<W>, secret: &str, address: &Address, sw
         }
     };
     ask(&token, "PUT", &format!("{key}/messages/words/1"), r#""served""#, 200).await;
+    while ask(&token, "GET", &key, "", 200).await["status"] == "running" {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        sweep().await;
+    }
     assert_eq!(ask(&token, "GET", &format!("{key}/result?wait=25s"), "", 200).await["result"], key);
 }

@@ -150,7 +150,10 @@ async fn curl_drives_the_service_across_a_release_and_the_report_counts_each_ord
     assert_eq!(command(&database, &["schedule", "pause", "report"]).1["schedules"][0]["is_paused"], true);
     let runs = ["/orders/1", "/orders/2", "/orders/1"].map(|path| curl(&first, "PUT", path, ""));
     curl(&first, "PUT", "/api/v1/mailing/runs/sale", r#"{"id": 7, "customers": 3}"#);
-    assert_eq!(curl(&first, "GET", "/api/v1/mailing/runs/sale/result?wait=25s", "")["result"], 3);
+    eventually("the mailing ends", || {
+        curl(&first, "GET", "/api/v1/mailing/runs/sale/result?wait=25s", "")["result"] == 3
+    })
+    .await;
 
     let next = Service::start(NEXT, &database, outbox).await;
     assert_eq!(curl(&next, "PUT", "/api/v1/order/runs/1", "1")["run"], runs[0]);

@@ -182,7 +182,10 @@ async fn a_cancelled_call_rolls_back_and_a_redrive_makes_only_that_one() {
         // It waits only when its row has been read.
         let input = (driver, entry("first"), entry("second") + "select pg_sleep(0.5); lock late");
         let run = bank.client.start(&before.to_string(), input).await.unwrap();
-        eventually("the call waits", || bank.count("pg_locks where not granted") == 1).await;
+        eventually("the call waits", || {
+            bank.count("pg_locks where not granted and relation = 'late'::regclass") > 0
+        })
+        .await;
         assert_eq!(bank.client.cancel(&run).await.unwrap(), Status::Cancelled);
         lock.commit().await.unwrap();
         eventually("the call has ended", || bank.count("pg_locks where relation = 'late'::regclass") == 0)
