@@ -19,8 +19,9 @@ use hyper::header::HeaderValue;
 use hyper_util::rt::TokioIo;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::{TcpSocket, TcpStream},
     process::{Child, Command},
+    time::Instant,
 };
 
 use super::{
@@ -81,7 +82,8 @@ impl Instance {
     /// check.
     pub(super) async fn start(world: &World, function: &Function, folder: &Path) -> Result<Self, NotStarted> {
         let code = function.code.as_ref().ok_or_else(|| io::Error::other("the function has no code"))?;
-        let port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?.local_addr()?.port();
+        let reserved = reserve_port()?;
+        let port = reserved.local_addr()?.port();
         let id = format!("c-{:016x}", fastrand::u64(..));
         let config = &function.config;
         let root = code.folder.to_string_lossy().into_owned();
@@ -126,7 +128,7 @@ impl Instance {
             command.env("ALIBABA_CLOUD_ACCESS_KEY_SECRET", key.secret);
             command.env("ALIBABA_CLOUD_SECURITY_TOKEN", key.token.unwrap_or_default());
         }
-        let child = command.spawn()?;
+        let child = spawn(&mut command, Duration::from_millis(options.start_ms)).await?;
         let group = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
         let instance = Instance {
             id,
@@ -268,6 +270,27 @@ impl Instance {
         let mut child = lock(&self.child);
         if let (Some(group), Ok(None)) = (self.group, child.try_wait()) {
             let _ = kill_process_group(group, signal);
+        }
+    }
+}
+
+/// While this socket lives, the OS hands its port to nobody else. It does not listen, so the function still can.
+fn reserve_port() -> io::Result<TcpSocket> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    Ok(socket)
+}
+
+/// A child that another thread forked while the code was unpacked has the file open for writing, until its `exec`.
+async fn spawn(command: &mut Command, within: Duration) -> io::Result<Child> {
+    let began = Instant::now();
+    loop {
+        match command.spawn() {
+            Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy && began.elapsed() < within => {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            spawned => return spawned,
         }
     }
 }

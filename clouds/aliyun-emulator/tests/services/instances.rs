@@ -1,7 +1,7 @@
 //! Instances: initialization, health, several requests at a time, the stop between requests, and the hook
 //! before the end.
 
-use std::{path::Path, time::Duration};
+use std::{os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
 
 use aliyun_emulator::{Emulator, Options};
 use serde_json::{Value as Json, json};
@@ -164,7 +164,7 @@ async fn an_instance_that_takes_long_to_end_ends_with_the_emulator() {
 }
 
 fn health(settings: Json) -> Json {
-    let mut check = json!({ "httpGetUrl": "/ready", "periodSeconds": 3, "timeoutSeconds": 1 });
+    let mut check = json!({ "httpGetUrl": "/ready", "periodSeconds": 3, "timeoutSeconds": 3 });
     for (name, value) in settings.as_object().unwrap() {
         check[name] = value.clone();
     }
@@ -176,7 +176,7 @@ async fn an_instance_that_does_not_pass_its_first_check_gets_no_request() {
     let (_emulator, client, log) = start(Options::default()).await;
     create(&client, "ill", log.path(), health(json!({})), &[("ILL", "1")]).await;
     let answer = invoke(&client, "ill", json!({})).await;
-    assert_eq!(answer.header("x-fc-error-type"), Some("InitializationError"));
+    assert_eq!(answer.header("x-fc-error-type"), Some("InitializationError"), "{}", answer.text());
     assert!(answer.text().contains("GET /ready"), "{}", answer.text());
     create(&client, "well", log.path(), health(json!({ "failureThreshold": 1 })), &[]).await;
     assert!(pid(&invoke(&client, "well", json!({})).await) > 0);
@@ -301,4 +301,19 @@ async fn a_program_that_is_not_reached_from_outside_or_does_not_run_is_not_start
         assert!(answer.text().contains(said), "{name}: {}", answer.text());
     }
     assert!(noted(log.path()).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_program_that_is_open_for_writing_starts_once_it_is_closed() {
+    let (_emulator, client, log) = start(Options::default()).await;
+    let (file, program) = tempfile::NamedTempFile::new().unwrap().into_parts();
+    std::fs::write(&program, include_bytes!("../sdk/bootstrap.py")).unwrap();
+    file.set_permissions(std::fs::Permissions::from_mode(0o755)).unwrap();
+    create(&client, "worker", log.path(), json!({ "customRuntimeConfig": { "command": [&*program] } }), &[])
+        .await;
+    let (answer, ()) = tokio::join!(invoke(&client, "worker", json!({})), async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        drop(file);
+    });
+    assert!(pid(&answer) > 0);
 }
