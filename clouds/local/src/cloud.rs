@@ -17,6 +17,7 @@ use tokio::{
 use super::{
     clock::Clock,
     config::Distances,
+    database::Database,
     function::Catalogue,
     journal::Journal,
     meter::Meter,
@@ -50,6 +51,8 @@ pub(super) struct LocalCloud {
     pub(super) expiry_lag_ms: u64,
     pub(super) functions: Catalogue,
     pub(super) queue: Queue,
+    /// Only with [`QueueMode::Database`](super::QueueMode).
+    pub(super) database: Option<Database>,
     pub(super) store: Store,
     pub(super) watch: Watch,
     pub(super) write_rates: WriteRates,

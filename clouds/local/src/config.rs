@@ -92,6 +92,8 @@ pub struct CloudConfig {
     pub concurrency: usize,
     /// How many accepted events may wait or run before the cloud throttles.
     pub queue_length: usize,
+    /// Whether the queue behaves like a platform's, or like that of PostgreSQL workers.
+    pub queue_mode: QueueMode,
     /// How long an idle instance stays warm.
     pub keep_warm: Duration,
     /// How often a failed event is delivered again; `None` takes the provider's number.
@@ -113,6 +115,19 @@ pub struct CloudConfig {
     pub profile: Option<Profile>,
     /// How far away the callers of this cloud's services are.
     pub distances: Distances,
+}
+
+/// How the queue of a cloud behaves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum QueueMode {
+    /// Like that of a function service: nobody can look into it, and its functions are always there.
+    #[default]
+    Platform,
+    /// Like that of PostgreSQL workers. Events are created with their rows, and handed off while there is no backlog.
+    /// Those of a run can be found and discarded, unless they are leased. The events of a deployment wait until
+    /// [its workers start](super::LocalClouds::start_workers).
+    Database,
 }
 
 /// How much longer each request to a cloud takes than its profile says, in milliseconds for the round trip.
@@ -140,6 +155,7 @@ impl CloudConfig {
             region: "local".to_owned(),
             concurrency: DEFAULT_CONCURRENCY,
             queue_length: DEFAULT_QUEUE_LENGTH,
+            queue_mode: QueueMode::default(),
             keep_warm: DEFAULT_KEEP_WARM,
             row_writes_per_s: None,
             object_lifetime: DEFAULT_OBJECT_LIFETIME,

@@ -9,6 +9,7 @@ mod clock;
 mod cloud;
 mod config;
 mod cost;
+mod database;
 mod disk;
 pub mod embedded;
 mod format;
@@ -26,6 +27,8 @@ mod sample;
 mod store;
 mod table;
 mod takes;
+#[cfg(test)]
+mod tests;
 pub mod timeline;
 mod view;
 mod watch;
@@ -48,7 +51,7 @@ pub use self::{
     clock::{Clock, virtual_time},
     config::{
         CloudConfig, Config, DEFAULT_CONCURRENCY, DEFAULT_KEEP_WARM, DEFAULT_OBJECT_LIFETIME,
-        DEFAULT_QUEUE_LENGTH, Distances, FunctionConfig, OpenError, Storage,
+        DEFAULT_QUEUE_LENGTH, Distances, FunctionConfig, OpenError, QueueMode, Storage,
     },
     cost::{Cost, CostItem},
     disk::{MAX_GROUP, MAX_WAITING_WRITES, STORE_FILE, is_reading_store},
@@ -66,6 +69,7 @@ pub use self::{
 };
 use self::{
     cloud::{Clouds, LocalCloud},
+    database::Database,
     disk::Disk,
     function::Catalogue,
     journal::Journal,
@@ -77,7 +81,10 @@ use self::{
     watch::Watch,
     write_rates::WriteRates,
 };
-use jointlambda_runtime::backend::{Backend, Handler, StoreError};
+use jointlambda_runtime::{
+    backend::{Backend, Handler, StoreError},
+    id::DeploymentId,
+};
 
 /// The embedded clouds of a process. When you drop this, they accept no more events, forget waiting events,
 /// and close their store. Events are kept in memory only. After a restart, a sweep finds their runs and sends
@@ -212,6 +219,17 @@ impl LocalClouds {
     /// When there is no such cloud.
     pub fn serve(&self, cloud: usize, handler: Arc<dyn Handler>) {
         self.clouds.list[cloud].set_handler(Some(handler));
+    }
+
+    /// Lets the handlers take the events of a deployment, on each cloud with [`QueueMode::Database`].
+    pub fn start_workers(&self, deployment: DeploymentId) {
+        (0..self.clouds.list.len()).for_each(|cloud| queue::start_workers(&self.clouds, cloud, deployment));
+    }
+
+    /// Undoes [`start_workers`](Self::start_workers). Deliveries that have begun continue, and other events wait.
+    pub fn stop_workers(&self, deployment: DeploymentId) {
+        let databases = self.clouds.list.iter().filter_map(|cloud| cloud.database.as_ref());
+        databases.for_each(|database| database.stop_workers(deployment));
     }
 
     /// Takes a cloud's function service down, or up again. While it is down, invocations are `Unavailable`;
@@ -458,6 +476,7 @@ fn local_cloud(config: CloudConfig, store: Store, profile: Profile, seed: u64) -
         expiry_lag_ms: config.expiry_lag.as_millis() as u64,
         functions: Catalogue::new(config.functions),
         queue: Queue::new(config.concurrency),
+        database: (config.queue_mode == QueueMode::Database).then(Database::default),
         store,
         watch: Watch::new(),
         write_rates: WriteRates::new(),

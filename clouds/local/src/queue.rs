@@ -6,7 +6,7 @@
 use std::{
     collections::VecDeque,
     panic::AssertUnwindSafe,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
 
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::{
     cloud::{Clouds, LocalCloud},
+    database::LEASE,
     function::Function,
     meter::count,
     table::lock,
@@ -24,13 +25,28 @@ use super::{
 use jointlambda_runtime::{
     backend::{Delivery, Handler, Invoked},
     error::{Cause, Error, Fault, GivenUp},
+    id::DeploymentId,
 };
 
 /// How often the queue tries to report a given-up event to its receiver.
 pub const MAX_ABANDON_ATTEMPTS: u32 = 5;
 
+/// How an event gets to its function. A platform's queue has only the first way.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lane {
+    /// In the order of arrival.
+    Queue,
+    /// After all other waiting events, as a branch of a wide fan-out.
+    Behind,
+    /// Directly from its sender, unless other events wait.
+    HandOff,
+}
+
 /// An accepted event.
-struct Event {
+pub(super) struct Event {
+    /// Its id in the cloud's database, if there is one.
+    pub(super) id: u64,
+    lane: Lane,
     function: Arc<Function>,
     envelope: Bytes,
     /// The number of the next delivery, from 1.
@@ -44,24 +60,26 @@ pub(super) struct Queue(Mutex<Waiting>);
 
 struct Waiting {
     events: VecDeque<Event>,
+    behind: VecDeque<Event>,
     /// How many more executions may run at the same time.
     permits: usize,
 }
 
 impl Queue {
     pub(super) fn new(concurrency: usize) -> Self {
-        Queue(Mutex::new(Waiting { events: VecDeque::new(), permits: concurrency }))
+        Queue(Mutex::new(Waiting { events: VecDeque::new(), behind: VecDeque::new(), permits: concurrency }))
     }
 
     /// Forgets the waiting events, and returns how many there were.
     pub(super) fn clear(&self) -> usize {
-        std::mem::take(&mut lock(&self.0).events).len()
+        let Waiting { events, behind, .. } = &mut *lock(&self.0);
+        std::mem::take(events).len() + std::mem::take(behind).len()
     }
 
     /// The next event for an execution slot that has become free. Without one, returns the slot's permit.
     fn next(&self) -> Option<Event> {
         let mut waiting = lock(&self.0);
-        let next = waiting.events.pop_front();
+        let next = waiting.events.pop_front().or_else(|| waiting.behind.pop_front());
         if next.is_none() {
             waiting.permits += 1;
         }
@@ -70,15 +88,32 @@ impl Queue {
 }
 
 /// Takes events, each for a function, that are to be delivered after a time: all of them, or none, and says why not.
-pub(super) fn invoke(clouds: &Arc<Clouds>, to: usize, events: &[(&str, Bytes)], after: Duration) -> Invoked {
+pub(super) fn invoke(
+    clouds: &Arc<Clouds>,
+    to: usize,
+    events: &[(&str, Bytes)],
+    after: Duration,
+    lane: Lane,
+) -> Invoked {
     let cloud = &clouds.list[to];
-    let invoked = admit(clouds, to, events, after);
+    let lane = if cloud.database.is_some() { lane } else { Lane::Queue };
+    let invoked = admit(clouds, to, events, after, lane);
     let counter = if invoked == Invoked::Accepted { &cloud.meter.invocations } else { &cloud.meter.refusals };
     count(counter, events.len() as u64);
     invoked
 }
 
-fn admit(clouds: &Arc<Clouds>, to: usize, events: &[(&str, Bytes)], after: Duration) -> Invoked {
+/// Offers the events that have waited for workers.
+pub(super) fn start_workers(clouds: &Arc<Clouds>, to: usize, deployment: DeploymentId) {
+    let cloud = &clouds.list[to];
+    for event in cloud.database.iter().flat_map(|database| database.start_workers(deployment)) {
+        cloud.open.fetch_add(1, Ordering::Relaxed);
+        clouds.opened(1);
+        offer(clouds, to, Event { lane: Lane::Queue, ..event });
+    }
+}
+
+fn admit(clouds: &Arc<Clouds>, to: usize, events: &[(&str, Bytes)], after: Duration, lane: Lane) -> Invoked {
     let cloud = &clouds.list[to];
     if clouds.is_closed() || !cloud.is_available() {
         return Invoked::Unavailable(format!("the functions of {} are down", cloud.name));
@@ -108,8 +143,10 @@ fn admit(clouds: &Arc<Clouds>, to: usize, events: &[(&str, Bytes)], after: Durat
     count(&cloud.meter.duplicates, (copies.len() - events.len()) as u64);
     for (function, envelope) in copies {
         clouds.observe_accepted(to, &function.name);
-        let delay = after + cloud.latency(cloud.profile.queue_ms);
-        let event = Event { function, envelope: envelope.clone(), attempt: 1, given_up: None };
+        let delay = if lane == Lane::HandOff { after } else { after + cloud.latency(cloud.profile.queue_ms) };
+        let id =
+            cloud.database.as_ref().map_or(0, |database| database.insert(function.name.clone(), envelope));
+        let event = Event { id, lane, function, envelope: envelope.clone(), attempt: 1, given_up: None };
         schedule(clouds, to, event, delay);
     }
     Invoked::Accepted
@@ -123,6 +160,7 @@ fn schedule(clouds: &Arc<Clouds>, to: usize, event: Event, delay: Duration) {
     let clouds = clouds.clone();
     tokio::spawn(async move {
         clouds.sleep_unless_closed(delay).await;
+        clouds.list[to].database.iter().for_each(|database| database.release(event.id));
         offer(&clouds, to, event);
     });
 }
@@ -134,7 +172,8 @@ fn offer(clouds: &Arc<Clouds>, to: usize, event: Event) {
         drop(waiting);
         clouds.finished(to, 1);
     } else if waiting.permits == 0 {
-        waiting.events.push_back(event);
+        let lane = if event.lane == Lane::Behind { &mut waiting.behind } else { &mut waiting.events };
+        lane.push_back(Event { lane: Lane::Queue, ..event });
     } else {
         waiting.permits -= 1;
         drop(waiting);
@@ -148,8 +187,12 @@ async fn work(clouds: Arc<Clouds>, to: usize, first: Event) {
     let cloud = &clouds.list[to];
     let mut next = Some(first);
     while let Some(event) = next {
-        match cloud.handler() {
-            Some(handler) => deliver(&clouds, to, &*handler, event).await,
+        let leased = match &cloud.database {
+            Some(database) => database.lease(event),
+            None => Some(event),
+        };
+        match cloud.handler().zip(leased) {
+            Some((handler, event)) => deliver(&clouds, to, &*handler, event).await,
             None => clouds.finished(to, 1),
         }
         next = cloud.queue.next();
@@ -205,22 +248,36 @@ async fn deliver(clouds: &Arc<Clouds>, to: usize, handler: &dyn Handler, mut eve
             outcome,
         });
     }
-    match ended {
-        Ended::Well => clouds.finished(to, 1),
-        Ended::Failed(fault) | Ended::Died(fault) => {
-            count(&cloud.meter.failures, 1);
-            clouds.observe_fault(&event.function.name, &fault);
-            let delay = cloud.latency_of(cloud.profile.redelivery(cloud.provider, event.attempt));
-            match after_failure(cloud, &mut event, &fault) {
-                Next::DeliverAgain => schedule(clouds, to, event, delay),
-                Next::Tell => offer_again(clouds, to, event),
-                Next::Lose => {
-                    count(&cloud.meter.lost, 1);
-                    clouds.finished(to, 1);
-                }
-            }
+    let id = event.id;
+    if !queue_again(clouds, to, event, ended) {
+        cloud.database.iter().for_each(|database| database.remove(id));
+        clouds.finished(to, 1);
+    }
+}
+
+/// Queues an event again if its delivery has failed. Returns whether it did.
+fn queue_again(clouds: &Arc<Clouds>, to: usize, mut event: Event, ended: Ended) -> bool {
+    let cloud = &clouds.list[to];
+    let (Ended::Failed(fault) | Ended::Died(fault)) = &ended else { return false };
+    count(&cloud.meter.failures, 1);
+    clouds.observe_fault(&event.function.name, fault);
+    let mut delay = cloud.latency_of(cloud.profile.redelivery(cloud.provider, event.attempt));
+    match (&cloud.database, &ended) {
+        // Nobody ends the lease of a process that has died.
+        (Some(_), Ended::Died(_)) => delay = delay.max(LEASE),
+        (Some(database), _) => database.release(event.id),
+        (None, _) => {}
+    }
+    event.lane = Lane::Queue;
+    match after_failure(cloud, &mut event, fault) {
+        Next::DeliverAgain => schedule(clouds, to, event, delay),
+        Next::Tell => offer_again(clouds, to, event),
+        Next::Lose => {
+            count(&cloud.meter.lost, 1);
+            return false;
         }
     }
+    true
 }
 
 /// Puts an event at the end of the queue without spawning a task. The caller holds a permit and looks for the
@@ -256,7 +313,11 @@ async fn execute(cloud: &LocalCloud, handler: &dyn Handler, event: &Event, lost:
     let longest = Duration::from_secs(u64::from(cloud.provider.limits().timeout_s));
     let attempt = event.attempt.saturating_add(lost);
     let delivery = Delivery { attempt, remaining: timeout.unwrap_or(longest) };
-    let running = catch_panic(name, handler.handle(name, event.envelope.clone(), delivery));
+    let handled = match event.lane {
+        Lane::HandOff => handler.handle_own(name, event.envelope.clone(), delivery),
+        Lane::Queue | Lane::Behind => handler.handle(name, event.envelope.clone(), delivery),
+    };
+    let running = catch_panic(name, handled);
     let Some(timeout) = timeout else { return running.await };
     match tokio::time::timeout(timeout, running).await {
         Ok(ended) => ended,

@@ -8,8 +8,10 @@ use futures_util::future::try_join_all;
 
 use super::{
     cloud::{Clouds, LocalCloud},
+    database::{Database, WAKES_WITHIN},
     meter::count,
-    queue, watch,
+    queue::{self, Lane},
+    watch,
 };
 use jointlambda_providers::Storage;
 use jointlambda_runtime::{
@@ -145,13 +147,22 @@ impl View {
         Ok(rows)
     }
 
+    /// Makes a request about the queue, if it is in a database.
+    async fn ask_database(&self, request: impl FnOnce(&Database) -> bool) -> Option<bool> {
+        let (database, half) = (self.cloud().database.as_ref()?, self.half_table());
+        queue::sleep(half).await;
+        let response = request(database);
+        queue::sleep(half).await;
+        Some(response)
+    }
+
     /// Sends an event for delivery after a time.
-    async fn send(&self, function: &str, envelope: Bytes, after: Duration) -> Invoked {
+    async fn send(&self, function: &str, envelope: Bytes, after: Duration, lane: Lane) -> Invoked {
         let profile = &self.cloud().profile;
         let half = self.half(profile.invoke_ms, profile.invoke_cross_ms);
         self.sent(envelope.len());
         queue::sleep(half).await;
-        let invoked = queue::invoke(&self.clouds, self.to, &[(function, envelope)], after);
+        let invoked = queue::invoke(&self.clouds, self.to, &[(function, envelope)], after, lane);
         queue::sleep(half).await;
         invoked
     }
@@ -160,7 +171,11 @@ impl View {
 #[async_trait]
 impl Functions for View {
     async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
-        self.send(function, envelope, Duration::ZERO).await
+        self.send(function, envelope, Duration::ZERO, Lane::Queue).await
+    }
+
+    async fn invoke_behind(&self, function: &str, envelope: Bytes, _rank: u64) -> Invoked {
+        self.send(function, envelope, Duration::ZERO, Lane::Behind).await
     }
 
     async fn wake_after(&self, envelope: Bytes, delay: Duration) -> Invoked {
@@ -168,7 +183,23 @@ impl Functions for View {
             // Time is skipped, so a sweep starts the function.
             return Invoked::Accepted;
         }
-        self.send(SWEEPER, envelope, delay).await
+        self.send(SWEEPER, envelope, delay, Lane::Queue).await
+    }
+
+    fn wakes_waits_within(&self) -> Option<Duration> {
+        self.has_backlog().then_some(WAKES_WITHIN)
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.cloud().database.is_some()
+    }
+
+    async fn is_queued(&self, function: &str, run: &RunId) -> Result<bool, StoreError> {
+        Ok(self.ask_database(|database| database.is_queued(function, run)).await.unwrap_or(false))
+    }
+
+    async fn discard(&self, deployment: DeploymentId, run: &RunId) -> Result<bool, StoreError> {
+        Ok(self.ask_database(|database| database.discard(deployment, run)).await.unwrap_or(false))
     }
 }
 
@@ -196,8 +227,9 @@ impl Table for View {
         if created.changed {
             cloud.watch.wrote(key);
             let events: Vec<_> = invocations.iter().map(|one| (one.function, one.envelope.clone())).collect();
+            let lane = if self.caller == Caller::Cloud(self.to) { Lane::HandOff } else { Lane::Queue };
             if !events.is_empty()
-                && queue::invoke(&self.clouds, self.to, &events, Duration::ZERO) == Invoked::Accepted
+                && queue::invoke(&self.clouds, self.to, &events, Duration::ZERO, lane) == Invoked::Accepted
             {
                 sent = Sent::Yes;
             }
@@ -209,7 +241,7 @@ impl Table for View {
     }
 
     fn invokes(&self) -> bool {
-        self.cloud().provider.row().storage == Storage::Database
+        self.has_backlog() || self.cloud().provider.row().storage == Storage::Database
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
@@ -266,6 +298,10 @@ impl Table for View {
 
     async fn deployments(&self) -> Result<Vec<DeploymentId>, StoreError> {
         self.cloud().store.deployments()
+    }
+
+    async fn has_workers(&self, deployment: DeploymentId) -> Result<Option<bool>, StoreError> {
+        Ok(self.ask_database(|database| database.has_workers(deployment)).await)
     }
 
     async fn runs(&self, after: Option<&RowKey>, limit: usize) -> Result<Page, StoreError> {

@@ -282,6 +282,7 @@ impl Harness {
         let observer = client(parts.client(outside()));
         let sweeper = Runtime::of(workflow, parts.sweeper(from(0)).into(), options.clone());
         let (sweeper, home) = (Arc::new(sweeper), usize::from(workflow.definition.home));
+        sweeper.family().iter().for_each(|runtime| clouds.start_workers(runtime.deployment()));
         let driver = Driver {
             faults: faults.clone(),
             client: starter.clone(),

@@ -13,6 +13,7 @@
 
 mod functions;
 mod objects;
+mod queue;
 mod table;
 
 use std::{
@@ -30,16 +31,22 @@ use futures_util::future::BoxFuture;
 pub use self::{
     functions::{delays, functions, lost},
     objects::objects,
+    queue::queue,
     table::table,
 };
-use jointlambda_runtime::backend::{Backend, Handler, StoreError, Table, Timestamp};
-use jointlambda_runtime::id::{Incarnation, RunId};
+use jointlambda_runtime::backend::{Backend, Handler, Sql, StoreError, Table, Timestamp};
+use jointlambda_runtime::id::{DeploymentId, Incarnation, RunId};
 
 /// How many callers run at once in the checks of concurrency.
 pub const CALLERS: u32 = 32;
 
 /// How long the rows of the checks live: longer than the shortest expiry that a provider allows.
 const LIFETIME_MS: u64 = 2 * 24 * 60 * 60 * 1000;
+
+/// How long a check waits for what must happen. It only ends a check that would hang.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// How often it looks meanwhile.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Attaches a handler to the functions of a backend under test.
 pub type Serve = Arc<dyn Fn(Arc<dyn Handler>) + Send + Sync>;
@@ -55,6 +62,8 @@ pub struct Subject {
     used: AtomicU32,
     serve: Option<Serve>,
     lose: Option<Lose>,
+    deployment: Option<(String, DeploymentId)>,
+    session: Option<Box<dyn Sql + Send>>,
     slack_bytes: usize,
     limits_rows: bool,
     numbers_deliveries: bool,
@@ -70,6 +79,8 @@ impl Subject {
             used: AtomicU32::new(0),
             serve: None,
             lose: None,
+            deployment: None,
+            session: None,
             slack_bytes: 0,
             limits_rows: true,
             numbers_deliveries: true,
@@ -89,6 +100,21 @@ impl Subject {
     #[must_use]
     pub fn losing(mut self, lose: impl Fn(&str, Bytes) + Send + Sync + 'static) -> Self {
         self.lose = Some(Arc::new(lose));
+        self
+    }
+
+    /// Names the deployment that the functions belong to, for [`queue()`]. If the backend has workers, those of this
+    /// deployment must run.
+    #[must_use]
+    pub fn deployed_as(mut self, workflow: &str, deployment: DeploymentId) -> Self {
+        self.deployment = Some((workflow.to_owned(), deployment));
+        self
+    }
+
+    /// For tables that can create rows in a user's transaction: a connection, on which the checks begin and end some.
+    #[must_use]
+    pub fn with_session(mut self, session: impl Sql + Send + 'static) -> Self {
+        self.session = Some(Box::new(session));
         self
     }
 
@@ -230,19 +256,34 @@ pub async fn run(checks: Vec<Check>, subject: &Subject) -> Report {
 
 /// Runs the checks of tables and objects on a quorum. `backend` must be of its provider with the smallest rows.
 ///
-/// A quorum refuses to purge while a store is down. And if a busy machine makes a store seem down, it may tell no
-/// caller that it was first. So in real time, a check needs two `tries`.
+/// While a store is down, a quorum refuses to purge and may wake no subscriber. And if a store seems down only for a
+/// moment, the quorum may tell no caller that it was first. Where that can happen, give each check several `tries`.
 pub async fn run_on_quorum(backend: Backend, nonce: &str, is_one_down: bool, tries: u32) -> Report {
     let (subject, mut report) = (Subject::new(backend, nonce).with_slack(512), Report::default());
     for _ in 0..tries {
         let mut left: Vec<_> = table().into_iter().chain(objects()).collect();
         left.retain(|check| {
-            !(report.passed.contains(&check.name) || is_one_down && check.name.contains("purged"))
+            let needs_all = ["purged", "subscriber"].iter().any(|word| check.name.contains(word));
+            !(report.passed.contains(&check.name) || is_one_down && needs_all)
         });
         let Report { passed, failed } = run(left, &subject).await;
         report = Report { passed: [report.passed, passed].concat(), failed };
     }
     report
+}
+
+/// Waits until a condition holds.
+async fn until<F, E>(what: &str, holds: impl Fn() -> F) -> Verdict
+where
+    F: Future<Output = Result<bool, E>>,
+    Broken: From<E>,
+{
+    let began = tokio::time::Instant::now();
+    while !holds().await? {
+        ensure!(began.elapsed() < TIMEOUT, "waited in vain for {what}");
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Makes the same call from many tasks at the same time. Returns the answers in the order of the callers.

@@ -22,15 +22,14 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::sync::Notify;
 
 use jointlambda_runtime::{
-    backend::{Backend, Delivery, Handler},
+    backend::{Backend, Handler},
     definition::races::Races,
-    error::{Fault, GivenUp},
+    error::Fault,
     id::DeploymentId,
     testing::{self, Hook},
 };
@@ -40,6 +39,8 @@ pub use outages::{FunctionsState, Outages, TableState};
 use services::Faulty;
 pub use watch::Standing;
 use watch::Watch;
+
+use crate::layer::{self, Received, Route};
 
 /// How long an operation is delayed while a second copy runs.
 const HOLD: Duration = Duration::from_secs(300);
@@ -61,10 +62,8 @@ struct Execution {
 
 #[derive(Clone)]
 struct Copy {
+    event: Received,
     handler: Arc<dyn Handler>,
-    function: String,
-    envelope: Bytes,
-    delivery: Delivery,
 }
 
 /// Numbers operations, injects the faults of a schedule, and checks the protocol's invariants.
@@ -201,18 +200,13 @@ impl Faults {
 
     /// Wraps backends, so that their operations are numbered and may fail.
     pub fn wrap(self: &Arc<Self>, backends: Vec<Backend>) -> Vec<Backend> {
-        backends
-            .into_iter()
-            .map(|inner| {
-                let faulty = Arc::new(Faulty { faults: self.clone(), inner: inner.clone() });
-                Backend { functions: faulty.clone(), table: faulty.clone(), objects: faulty, ..inner }
-            })
-            .collect()
+        layer::over_all(backends, |_| Faulty(self.clone()))
     }
 
     /// Wraps a handler, so that its executions may crash.
     pub fn handler(self: &Arc<Self>, inner: Arc<dyn Handler>) -> Arc<dyn Handler> {
-        Arc::new(FaultyHandler { faults: self.clone(), inner })
+        let faults = self.clone();
+        layer::before(inner, move |event, inner| execute(faults.clone(), event, inner))
     }
 
     /// Runs a client's work, which may crash. `None` if it did.
@@ -299,13 +293,14 @@ async fn crash<T>() -> T {
 
 /// Starts a second copy of the current execution.
 fn second_copy() {
-    let _ = EXECUTION.try_with(|execution| execution.held.notify_one());
-    let copy = EXECUTION.try_with(|execution| execution.copy.clone()).ok().flatten();
-    if let Some(copy) = copy {
-        tokio::spawn(async move {
-            let _ = copy.handler.handle(&copy.function, copy.envelope, copy.delivery).await;
-        });
-    }
+    let _ = EXECUTION.try_with(|execution| {
+        execution.held.notify_one();
+        if let Some(Copy { event, handler }) = execution.copy.clone() {
+            // A second copy comes from the queue, even if the first one was handed off.
+            let route = event.delivery().map_or(event.route.clone(), Route::Queue);
+            tokio::spawn(Received { route, ..event }.pass_to(execution.faults.handler(handler)));
+        }
+    });
 }
 
 /// Receives the steps of user functions from the runtime.
@@ -341,45 +336,21 @@ impl fmt::Debug for Faults {
     }
 }
 
-struct FaultyHandler {
-    faults: Arc<Faults>,
-    inner: Arc<dyn Handler>,
-}
-
-impl FaultyHandler {
-    async fn execute(
-        &self,
-        copy: Option<Copy>,
-        work: impl Future<Output = Result<(), Fault>>,
-    ) -> Result<(), Fault> {
-        let execution =
-            Execution { faults: self.faults.clone(), crash: Arc::default(), held: Arc::default(), copy };
-        let crash = execution.crash.clone();
-        let answered = async {
-            let done = work.await;
-            self.faults.watch.answered(&done);
-            pass(Operation::Answer).await;
-            done
-        };
-        tokio::select! {
-            biased;
-            done = EXECUTION.scope(execution, answered) => done,
-            () = crash.notified() => resume_unwind(Box::new(CRASHED)),
-        }
-    }
-}
-
-#[async_trait]
-impl Handler for FaultyHandler {
-    async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
-        let handler: Arc<dyn Handler> =
-            Arc::new(FaultyHandler { faults: self.faults.clone(), inner: self.inner.clone() });
-        let copy = Copy { handler, function: function.to_owned(), envelope: envelope.clone(), delivery };
-        self.execute(Some(copy), self.inner.handle(function, envelope, delivery)).await
-    }
-
-    async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
-        self.execute(None, self.inner.abandon(function, envelope, given_up)).await
+/// Handles an event in an execution that may crash.
+async fn execute(faults: Arc<Faults>, event: Received, handler: Arc<dyn Handler>) -> Result<(), Fault> {
+    let copy = event.delivery().map(|_| Copy { event: event.clone(), handler: handler.clone() });
+    let execution = Execution { faults: faults.clone(), crash: Arc::default(), held: Arc::default(), copy };
+    let crash = execution.crash.clone();
+    let answered = async {
+        let done = event.pass_to(handler).await;
+        faults.watch.answered(&done);
+        pass(Operation::Answer).await;
+        done
+    };
+    tokio::select! {
+        biased;
+        done = EXECUTION.scope(execution, answered) => done,
+        () = crash.notified() => resume_unwind(Box::new(CRASHED)),
     }
 }
 

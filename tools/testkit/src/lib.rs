@@ -1,7 +1,8 @@
 //! Tools for tests of jointlambda: faults at every operation of a run, the contract of backends as checks,
-//! and a sample definition.
+//! layers over backends, and a sample definition.
 
 pub mod conformance;
 pub mod fault;
+pub mod layer;
 #[doc(hidden)]
 pub mod sample;

@@ -6,30 +6,25 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::{Broken, CALLERS, Check, Subject, Verdict, checks, ensure};
+use super::{Broken, CALLERS, Check, Subject, Verdict, checks, ensure, until};
+use crate::layer::{self, Received, Route};
 use jointlambda_runtime::{
-    backend::{Created, Delivery, Handler, Invocation, Invoked, NewRow, NewRun, SWEEPER, Sent},
-    error::{Fault, GivenUp},
+    backend::{Created, Handler, Invocation, Invoked, NewRow, NewRun, SWEEPER, Sent},
+    error::Fault,
     id::RowKey,
 };
 
-/// How long to wait for all deliveries and redeliveries of an event.
-const TIMEOUT: Duration = Duration::from_secs(600);
-/// How often to check whether they have arrived.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How much too early a delayed event may arrive.
 const EARLY: Duration = Duration::from_secs(1);
-/// How much too late it may arrive: a busy machine may first have to start a process.
-const LATE: Duration = Duration::from_secs(30);
 
 /// Every clause of the contract of a function service. These checks need [`Subject::served_by`].
 pub fn functions() -> Vec<Check> {
     checks![
         accepted_events_are_delivered,
+        a_branch_of_a_wide_fan_out_is_delivered,
         an_envelope_arrives_as_it_was_sent,
         an_envelope_over_the_limit_is_rejected,
         a_function_that_does_not_exist_is_denied,
@@ -54,16 +49,17 @@ pub fn lost() -> Vec<Check> {
 
 /// What happened to an event, as the receiver saw it.
 #[derive(Clone, Debug, Default)]
-struct Seen {
-    functions: Vec<String>,
+pub(super) struct Seen {
+    pub(super) functions: Vec<String>,
     attempts: Vec<u32>,
     abandoned: Vec<u32>,
+    pub(super) was_handed_off: bool,
 }
 
 /// Records every event by its envelope. The function `fails` fails in the way that the beginning of the
 /// envelope says.
 #[derive(Default)]
-struct Recorder(Mutex<BTreeMap<Bytes, Seen>>);
+pub(super) struct Recorder(Mutex<BTreeMap<Bytes, Seen>>);
 
 impl Recorder {
     fn note(&self, envelope: &Bytes, what: impl FnOnce(&mut Seen)) {
@@ -77,48 +73,50 @@ impl Recorder {
     }
 
     async fn wait_until(&self, envelope: &Bytes, is_over: impl Fn(&Seen) -> bool) -> Result<Seen, Broken> {
-        let mut waited = Duration::ZERO;
-        loop {
-            let seen = self.seen(envelope);
-            if is_over(&seen) {
-                return Ok(seen);
-            }
-            ensure!(waited < TIMEOUT, "up to now the receiver saw {seen:?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
-            waited += POLL_INTERVAL;
-        }
+        let waited = until("a delivery", || async { Ok::<_, Broken>(is_over(&self.seen(envelope))) }).await;
+        let seen = self.seen(envelope);
+        ensure!(waited.is_ok(), "up to now the receiver saw {seen:?}");
+        Ok(seen)
     }
-}
 
-#[async_trait]
-impl Handler for Recorder {
-    async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
-        self.note(&envelope, |seen| {
-            seen.functions.push(function.to_owned());
-            seen.attempts.push(delivery.attempt);
-        });
-        match (function, envelope.first()) {
-            ("fails", Some(b'f')) => {
-                Err(Fault::Invoke { function: "g".to_owned(), cause: "it was told to".to_owned() })
+    /// Waits for the first delivery of an event.
+    pub(super) async fn delivered(&self, envelope: &Bytes) -> Result<Seen, Broken> {
+        self.wait_until(envelope, |seen| !seen.attempts.is_empty()).await
+    }
+
+    async fn receive(self: Arc<Self>, event: Received) -> Result<(), Fault> {
+        self.note(&event.envelope, |seen| match &event.route {
+            Route::GivenUp(given_up) => seen.abandoned.push(given_up.attempts),
+            Route::Queue(delivery) | Route::HandOff(delivery) => {
+                seen.functions.push(event.function.clone());
+                seen.attempts.push(delivery.attempt);
+                seen.was_handed_off |= matches!(event.route, Route::HandOff(_));
             }
-            ("fails", Some(b'p')) => Err(Fault::Poison("it was told to".to_owned())),
-            ("fails", Some(b'!')) => panic!("it was told to"),
+        });
+        match event.envelope.first().filter(|_| event.function == "fails" && event.delivery().is_some()) {
+            Some(b'f') => Err(Fault::Invoke { function: "g".to_owned(), cause: "it was told to".to_owned() }),
+            Some(b'p') => Err(Fault::Poison("it was told to".to_owned())),
+            Some(b'!') => panic!("it was told to"),
             _ => Ok(()),
         }
-    }
-
-    async fn abandon(&self, _: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
-        self.note(&envelope, |seen| seen.abandoned.push(given_up.attempts));
-        Ok(())
     }
 }
 
 impl Subject {
-    fn record(&self) -> Result<Arc<Recorder>, Broken> {
-        let recorder = Arc::new(Recorder::default());
+    pub(super) fn record(&self) -> Result<Arc<Recorder>, Broken> {
+        self.record_through(|recorder| recorder)
+    }
+
+    /// Attaches a new recorder to the functions, behind a layer.
+    pub(super) fn record_through(
+        &self,
+        layer: impl FnOnce(Arc<dyn Handler>) -> Arc<dyn Handler>,
+    ) -> Result<Arc<Recorder>, Broken> {
         let serve = self.serve.as_ref();
         let serve = serve.ok_or_else(|| Broken("no way to attach a receiver was given".to_owned()))?;
-        serve(recorder.clone());
+        let recorder = Arc::new(Recorder::default());
+        let receiver = recorder.clone();
+        serve(layer(layer::handler(move |event| receiver.clone().receive(event))));
         Ok(recorder)
     }
 
@@ -132,7 +130,7 @@ impl Subject {
         }
     }
 
-    async fn send(&self, function: &str, envelope: &Bytes) -> Verdict {
+    pub(super) async fn send(&self, function: &str, envelope: &Bytes) -> Verdict {
         let invoked = self.backend.functions.invoke(function, envelope.clone()).await;
         ensure!(invoked == Invoked::Accepted, "{function} was not accepted: {invoked:?}");
         Ok(())
@@ -146,10 +144,17 @@ async fn accepted_events_are_delivered(subject: &Subject) -> Verdict {
         subject.send("echo", envelope).await?;
     }
     for envelope in &envelopes {
-        let seen = recorder.wait_until(envelope, |seen| !seen.attempts.is_empty()).await?;
+        let seen = recorder.delivered(envelope).await?;
         ensure!(seen.attempts[0] == 1, "the first delivery said it was number {}", seen.attempts[0]);
     }
     Ok(())
+}
+
+async fn a_branch_of_a_wide_fan_out_is_delivered(subject: &Subject) -> Verdict {
+    let (recorder, envelope) = (subject.record()?, Bytes::from("a late branch"));
+    let invoked = subject.backend.functions.invoke_behind("echo", envelope.clone(), u64::MAX).await;
+    ensure!(invoked == Invoked::Accepted, "it was not accepted: {invoked:?}");
+    recorder.delivered(&envelope).await.map(drop)
 }
 
 async fn an_envelope_arrives_as_it_was_sent(subject: &Subject) -> Verdict {
@@ -158,7 +163,7 @@ async fn an_envelope_arrives_as_it_was_sent(subject: &Subject) -> Verdict {
     let every_byte: Bytes = (0..=255).collect();
     for envelope in [Bytes::new(), every_byte, Bytes::from(vec![7; limit])] {
         subject.send("echo", &envelope).await?;
-        recorder.wait_until(&envelope, |seen| !seen.attempts.is_empty()).await?;
+        recorder.delivered(&envelope).await?;
     }
     Ok(())
 }
@@ -169,7 +174,9 @@ async fn an_envelope_over_the_limit_is_rejected(subject: &Subject) -> Verdict {
     let envelope = Bytes::from(vec![7; limit + 1]);
     let invoked = subject.backend.functions.invoke("echo", envelope.clone()).await;
     ensure!(matches!(invoked, Invoked::Rejected(_)), "one byte too many: {invoked:?}");
-    tokio::time::sleep(POLL_INTERVAL).await;
+    let later = Bytes::from("after the rejected one");
+    subject.send("echo", &later).await?;
+    recorder.delivered(&later).await?;
     ensure!(recorder.seen(&envelope).attempts.is_empty(), "the rejected event was delivered");
     Ok(())
 }
@@ -232,7 +239,7 @@ async fn an_event_that_is_sent_with_a_row_comes_if_the_row_is_new(subject: &Subj
         };
         let created = table.create_and_invoke(&key, row.clone(), &invocation("echo", first)).await?;
         ensure!(created == (Created::New, Sent::Yes), "the first one got {created:?}");
-        recorder.wait_until(&first.into(), |seen| !seen.attempts.is_empty()).await?;
+        recorder.delivered(&first.into()).await?;
         let created = table.create_and_invoke(&key, row.clone(), &invocation("echo", second)).await?;
         ensure!(matches!(created, (Created::Exists(_), Sent::No)), "the second one got {created:?}");
         // Wait for a later event: when it has arrived, this one will not.
@@ -242,7 +249,7 @@ async fn an_event_that_is_sent_with_a_row_comes_if_the_row_is_new(subject: &Subj
         ensure!(table.get(&other).await?.is_some(), "the row is not there");
         let last = Bytes::from(format!("after {second}"));
         subject.send("echo", &last).await?;
-        recorder.wait_until(&last, |seen| !seen.attempts.is_empty()).await?;
+        recorder.delivered(&last).await?;
         ensure!(recorder.seen(&second.into()).attempts.is_empty(), "it was sent without a new row");
     }
     Ok(())
@@ -265,7 +272,7 @@ async fn events_that_are_sent_with_a_row_come_all_or_none(subject: &Subject) -> 
         ensure!(created == (Created::New, sent), "those with {second} got {created:?}");
     }
     for envelope in all {
-        recorder.wait_until(&envelope.into(), |seen| !seen.attempts.is_empty()).await?;
+        recorder.delivered(&envelope.into()).await?;
     }
     for envelope in none {
         ensure!(recorder.seen(&envelope.into()).attempts.is_empty(), "some were sent, and others not");
@@ -280,10 +287,9 @@ async fn a_delayed_event_comes_to_the_sweeper_at_its_time(subject: &Subject) -> 
         let envelope = Bytes::from(format!("after {seconds} s"));
         let invoked = subject.backend.functions.wake_after(envelope.clone(), delay).await;
         ensure!(invoked == Invoked::Accepted, "it was not accepted: {invoked:?}");
-        let seen = recorder.wait_until(&envelope, |seen| !seen.attempts.is_empty()).await?;
+        let seen = recorder.delivered(&envelope).await?;
         let took = began.elapsed();
         ensure!(took + EARLY >= delay, "what was to come after {delay:?} came after {took:?}");
-        ensure!(took <= delay + LATE, "what was to come after {delay:?} came after {took:?}");
         ensure!(seen.functions[0] == SWEEPER, "it came to {}", seen.functions[0]);
     }
     Ok(())

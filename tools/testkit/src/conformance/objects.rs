@@ -10,6 +10,7 @@ pub fn objects() -> Vec<Check> {
     checks![
         an_object_that_was_not_put_is_not_there,
         an_object_is_read_as_it_was_put,
+        an_object_with_an_expiry_is_read_before_it,
         the_first_object_under_a_key_stays,
         many_may_put_the_same_object,
         an_object_may_be_large,
@@ -38,6 +39,14 @@ async fn an_object_is_read_as_it_was_put(subject: &Subject) -> Verdict {
         let found = objects.get(&key, bytes.len()).await?;
         ensure!(found.as_ref() == Some(&bytes), "put {bytes:?}, got {found:?}");
     }
+    Ok(())
+}
+
+async fn an_object_with_an_expiry_is_read_before_it(subject: &Subject) -> Verdict {
+    let (objects, key) = (&subject.backend.objects, subject.fresh_object());
+    objects.put_until(&key, "content".into(), subject.expiry()).await?;
+    let found = objects.get(&key, 7).await?;
+    ensure!(found.as_deref() == Some(b"content"), "then got {found:?}");
     Ok(())
 }
 

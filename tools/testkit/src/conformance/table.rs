@@ -3,6 +3,7 @@
 mod arrivals;
 mod incarnations;
 mod index;
+mod optional;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -43,6 +44,11 @@ use self::{
         each_part_of_the_run_index_has_its_own_rows, many_rows_of_one_run_are_in_the_run_index,
         one_arrival_takes_a_row_out_of_the_run_index_that_others_left_there,
         only_the_row_of_the_same_incarnation_is_postponed,
+    },
+    optional::{
+        a_catalog_finds_and_counts_the_runs_of_a_deployment, a_deployment_that_never_ran_has_no_workers,
+        a_row_in_a_transaction_exists_only_after_its_commit, a_subscriber_is_woken_by_the_next_arrival,
+        a_warning_has_a_fact_and_a_remedy, the_time_is_known_once_it_was_asked_for,
     },
 };
 
@@ -94,6 +100,12 @@ pub fn table() -> Vec<super::Check> {
         run_rows_are_listed_page_by_page,
         a_waiter_sees_the_change_it_waits_for,
         a_wait_without_a_change_ends,
+        a_catalog_finds_and_counts_the_runs_of_a_deployment,
+        a_deployment_that_never_ran_has_no_workers,
+        a_row_in_a_transaction_exists_only_after_its_commit,
+        a_subscriber_is_woken_by_the_next_arrival,
+        a_warning_has_a_fact_and_a_remedy,
+        the_time_is_known_once_it_was_asked_for,
     ]
 }
 

@@ -22,8 +22,7 @@ pub enum Operation {
     GetObject,
     /// [`Objects::delete_run`](jointlambda_runtime::backend::Objects::delete_run).
     DeleteRun,
-    /// [`Functions::invoke`](jointlambda_runtime::backend::Functions::invoke), or
-    /// [`wake_after`](jointlambda_runtime::backend::Functions::wake_after).
+    /// [`Functions::invoke`](jointlambda_runtime::backend::Functions::invoke), or any other event.
     Invoke,
     /// A user function begins.
     Begin,
@@ -31,6 +30,16 @@ pub enum Operation {
     End,
     /// The function answers the platform.
     Answer,
+    /// [`Functions::is_queued`](jointlambda_runtime::backend::Functions::is_queued), for a queue that can be seen.
+    ReadQueue,
+    /// [`Functions::discard`](jointlambda_runtime::backend::Functions::discard), for such a queue.
+    Discard,
+    /// [`Table::has_workers`](jointlambda_runtime::backend::Table::has_workers), for the workers of such a queue.
+    ReadWorkers,
+    /// [`Table::purge`](jointlambda_runtime::backend::Table::purge). It is no part of a run, and gets no number.
+    Purge,
+    /// [`Table::ask_time`](jointlambda_runtime::backend::Table::ask_time). It gets no number either.
+    AskTime,
 }
 
 /// A fault at an operation.

@@ -2,6 +2,7 @@
 //! lost events. A layer over any backend, which also counts requests.
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     future::pending,
     sync::{
@@ -11,16 +12,13 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
-use bytes::Bytes;
-
 use jointlambda_runtime::{
-    backend::{
-        Arrival, Arrived, Backend, Created, Functions, IndexPart, Invoked, Look, NewRow, Page, Row, SWEEPER,
-        StoreError, Table, Timestamp,
-    },
-    id::{RowKey, RunId},
+    backend::{Backend, Invoked, Row, StoreError},
+    id::RowKey,
 };
+
+use super::Operation;
+use crate::layer::{self, Event, Layer, Result};
 
 /// The state of a table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -98,12 +96,8 @@ impl Outages {
 
     /// Wraps the clouds, so that they have these outages.
     pub fn around(self: &Arc<Self>, clouds: Vec<Backend>) -> Vec<Backend> {
-        let around = |(cloud, one): (usize, Backend)| {
-            let (table, functions) = (one.table.clone(), one.functions.clone());
-            let part = Arc::new(Exposed { outages: self.clone(), cloud, table, functions });
-            Backend { table: part.clone(), functions: part, ..one }
-        };
-        clouds.into_iter().enumerate().map(around).collect()
+        let exposed = layer::over_all(clouds, |cloud| Exposed { outages: self.clone(), cloud });
+        layer::over_all(exposed, |_| Counting(self.clone()))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -114,34 +108,25 @@ impl Outages {
 struct Exposed {
     outages: Arc<Outages>,
     cloud: usize,
-    table: Arc<dyn Table>,
-    functions: Arc<dyn Functions>,
 }
 
-impl Exposed {
-    /// The table, if it can be read now.
-    async fn read(&self) -> Result<&dyn Table, StoreError> {
+impl Layer for Exposed {
+    async fn reach<'b>(&self, operation: Operation, beneath: &'b Backend) -> Result<Cow<'b, Backend>> {
+        use Operation::{Arrive, Create, DeleteRun, GetObject, Invoke, Purge, Put};
         let state = self.outages.state().tables.get(&self.cloud).copied().unwrap_or_default();
-        match state {
-            TableState::Fine | TableState::Standby => Ok(&*self.table),
-            TableState::Down => Err(StoreError::Unavailable("the table is down".to_owned())),
-            TableState::Throttles => Err(StoreError::Throttled),
-            TableState::Hangs => pending().await,
+        match (state, operation) {
+            (_, Invoke | Put | GetObject | DeleteRun) => Ok(Cow::Borrowed(beneath)),
+            (TableState::Standby, Create | Arrive | Purge) => {
+                Err(StoreError::Denied("the table is a standby".to_owned()))
+            }
+            (TableState::Fine | TableState::Standby, _) => Ok(Cow::Borrowed(beneath)),
+            (TableState::Down, _) => Err(StoreError::Unavailable("the table is down".to_owned())),
+            (TableState::Throttles, _) => Err(StoreError::Throttled),
+            (TableState::Hangs, _) => pending().await,
         }
     }
 
-    /// The table, if it can be written now.
-    async fn write(&self) -> Result<&dyn Table, StoreError> {
-        if self.outages.state().tables.get(&self.cloud) == Some(&TableState::Standby) {
-            return Err(StoreError::Denied("the table is a standby".to_owned()));
-        }
-        self.read().await
-    }
-}
-
-impl Exposed {
-    /// Accepts an event for a function, unless the function service is down or the event is to be lost.
-    async fn event(&self, function: &str, accepted: impl Future<Output = Invoked> + Send) -> Invoked {
+    async fn send(&self, beneath: &Backend, event: Event) -> Invoked {
         let state = self.outages.state().functions.get(&self.cloud).copied().unwrap_or_default();
         match state {
             FunctionsState::Fine => {}
@@ -150,86 +135,20 @@ impl Exposed {
         }
         let is_lost = {
             let mut state = self.outages.state();
-            *state.accepted.entry(function.to_owned()).or_default() += 1;
-            let left = state.lost.get_mut(function).filter(|left| **left > 0);
+            *state.accepted.entry(event.function().to_owned()).or_default() += 1;
+            let left = state.lost.get_mut(event.function()).filter(|left| **left > 0);
             left.map(|left| *left -= 1).is_some()
         };
-        if is_lost { Invoked::Accepted } else { accepted.await }
+        if is_lost { Invoked::Accepted } else { event.send(beneath).await }
     }
 }
 
-#[async_trait]
-impl Functions for Exposed {
-    async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
-        self.event(function, self.functions.invoke(function, envelope)).await
-    }
+/// Counts the rows that are read, even if the table refuses.
+struct Counting(Arc<Outages>);
 
-    async fn wake_after(&self, envelope: Bytes, delay: Duration) -> Invoked {
-        self.event(SWEEPER, self.functions.wake_after(envelope, delay)).await
-    }
-
-    async fn warm(&self) {
-        self.functions.warm().await;
-    }
-}
-
-#[async_trait]
-impl Table for Exposed {
-    async fn create(&self, key: &RowKey, row: NewRow) -> Result<Created, StoreError> {
-        self.write().await?.create(key, row).await
-    }
-
-    async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        self.outages.reads.fetch_add(1, Relaxed);
-        self.read().await?.get(key).await
-    }
-
-    async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
-        self.outages.reads.fetch_add(keys.len() as u64, Relaxed);
-        self.read().await?.get_many(keys).await
-    }
-
-    async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError> {
-        self.write().await?.arrive(key, arrival).await
-    }
-
-    async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError> {
-        self.read().await?.due(part, now, limit).await
-    }
-
-    async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError> {
-        self.read().await?.postpone(key, look).await
-    }
-
-    async fn runs(&self, after: Option<&RowKey>, limit: usize) -> Result<Page, StoreError> {
-        self.read().await?.runs(after, limit).await
-    }
-
-    async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<(), StoreError> {
-        self.write().await?.purge(run, inc).await
-    }
-
-    async fn changed(&self, key: &RowKey) {
-        self.table.changed(key).await;
-    }
-
-    fn now(&self) -> Timestamp {
-        self.table.now()
-    }
-
-    fn known_time(&self) -> Option<Timestamp> {
-        self.table.known_time()
-    }
-
-    fn ahead_ms(&self) -> i64 {
-        self.table.ahead_ms()
-    }
-
-    async fn ask_time(&self) -> Result<(), StoreError> {
-        self.read().await?.ask_time().await
-    }
-
-    async fn warm(&self) {
-        self.table.warm().await;
+impl Layer for Counting {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> Result<Vec<Option<Row>>> {
+        self.0.reads.fetch_add(keys.len() as u64, Relaxed);
+        layer::read(beneath, keys).await
     }
 }

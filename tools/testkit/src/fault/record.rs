@@ -53,5 +53,10 @@ fn letter(operation: &Operation) -> char {
         Operation::Begin => '(',
         Operation::End => ')',
         Operation::Answer => '.',
+        Operation::ReadQueue => 'q',
+        Operation::Discard => 'x',
+        Operation::ReadWorkers => 'w',
+        Operation::Purge => 'X',
+        Operation::AskTime => 't',
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jointlambda_local::{CloudConfig, CloudUsage, Config, LocalClouds, Profile, Storage, virtual_time};
+use crate::{CloudConfig, CloudUsage, Config, LocalClouds, Profile, Storage, virtual_time};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{Arrival, Backend, Check, Created, Look, NewRow, StoreError},

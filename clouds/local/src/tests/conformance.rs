@@ -1,11 +1,22 @@
 //! The embedded clouds keep the contract: in memory and on disk, in real and in virtual time.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, Mutex},
+};
 
-use jointlambda_local::{CloudConfig, Config, FunctionConfig, LocalClouds, Profile, Storage, virtual_time};
+use bytes::Bytes;
+
 use jointlambda_providers::Provider;
-use jointlambda_testkit::conformance::{self, Subject};
+use jointlambda_runtime::id::DeploymentId;
+use jointlambda_testkit::{
+    conformance::{self, Subject},
+    layer::{self, Layer},
+};
 
+use crate::{CloudConfig, Config, FunctionConfig, LocalClouds, Profile, QueueMode, Storage, virtual_time};
+
+pub(super) const DEPLOYMENT: DeploymentId = DeploymentId(u64::MAX / 3);
 const FUNCTIONS: [&str; 2] = ["echo", "fails"];
 /// Short redeliveries, because some of these tests run in real time.
 const QUICK: Profile = Profile { redelivery_ms: Some(1), ..Profile::NONE };
@@ -30,11 +41,13 @@ async fn keep_the_contract(clouds: Arc<LocalClouds>) {
     for (index, backend) in clouds.backends_from(0).into_iter().enumerate() {
         let serving = clouds.clone();
         let subject = Subject::new(backend, format!("cloud {index}"))
+            .deployed_as("conformance", DEPLOYMENT)
             .served_by(move |handler| serving.serve(index, handler));
         conformance::run(conformance::table(), &subject).await.assert_passed();
         conformance::run(conformance::objects(), &subject).await.assert_passed();
         conformance::run(conformance::functions(), &subject).await.assert_passed();
         conformance::run(conformance::delays(), &subject).await.assert_passed();
+        conformance::run(conformance::queue(), &subject).await.assert_passed();
     }
     clouds.idle().await;
 }
@@ -81,9 +94,49 @@ fn duplicates_keep_the_contract_too() {
     });
 }
 
+/// A cloud with a queue like PostgreSQL's, seen through a layer. The first process that gets `lose`'s event dies.
+pub(super) fn on_workers(layer: impl Layer) -> Subject {
+    let functions = Some(FUNCTIONS.map(FunctionConfig::new).to_vec());
+    let cloud = CloudConfig {
+        queue_mode: QueueMode::Database,
+        functions,
+        ..CloudConfig::new("HOME", Provider::SERVER)
+    };
+    let config = Config { profile: Profile::TOKYO, ..Config::of([cloud]) };
+    let clouds = Arc::new(LocalClouds::new(config).expect("the clouds open"));
+    clouds.start_workers(DEPLOYMENT);
+    let (backend, doomed) = (clouds.backends().remove(0), Arc::new(Mutex::new(None)));
+    let (functions, marked) = (backend.functions.clone(), doomed.clone());
+    let lose = move |function: &str, envelope: Bytes| {
+        let (functions, function) = (functions.clone(), function.to_owned());
+        *marked.lock().unwrap() = Some(envelope.clone());
+        tokio::spawn(async move { functions.invoke(&function, envelope).await });
+    };
+    let serve = move |receiver| {
+        let doomed = doomed.clone();
+        let mortal = layer::before(receiver, move |event, receiver| {
+            let dies = doomed.lock().unwrap().take_if(|envelope| *envelope == event.envelope).is_some();
+            async move {
+                assert!(!dies, "its process dies");
+                event.pass_to(receiver).await
+            }
+        });
+        clouds.serve(0, mortal);
+    };
+    Subject::new(layer.over(backend), "workers")
+        .deployed_as("conformance", DEPLOYMENT)
+        .losing(lose)
+        .served_by(serve)
+}
+
 #[test]
-fn virtual_time_takes_no_real_time() {
-    let started = std::time::Instant::now();
-    virtual_time(1, async { tokio::time::sleep(Duration::from_secs(1_000_000)).await });
-    assert!(started.elapsed() < Duration::from_secs(60));
+fn a_queue_like_postgresql_behind_a_layer_that_changes_nothing() {
+    struct Transparent;
+    impl Layer for Transparent {}
+
+    virtual_time(1, async {
+        use conformance::{delays, functions, lost, objects, queue, table};
+        let all = [table, objects, functions, delays, lost, queue].into_iter().flat_map(|checks| checks());
+        conformance::run(all.collect(), &on_workers(Transparent)).await.assert_passed();
+    });
 }

@@ -10,8 +10,8 @@ use std::{
     sync::Arc,
 };
 
+use crate::{CloudConfig, Config, LocalClouds, OpenError, STORE_FILE, Storage};
 use bytes::Bytes;
-use jointlambda_local::{CloudConfig, Config, LocalClouds, OpenError, STORE_FILE, Storage};
 use jointlambda_runtime::{
     backend::{Arrival, Backend, Check, Created, IndexPart, NewRow, StoreError},
     id::{Digest, Incarnation, ObjectKey, RowKey, RunId},

@@ -1,19 +1,21 @@
 //! Checks that the conformance checks find backends that break the contract.
 
-use std::sync::Arc;
-
-use async_trait::async_trait;
-use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
 use jointlambda_runtime::{
     backend::{
-        Arrival, ArrivalMode, Arrived, Backend, Created, IndexPart, Look, NewRow, Page, Row, StoreError,
-        Table, Timestamp,
+        Arrival, ArrivalMode, Arrived, Backend, Created, IndexPart, Invocation, NewRow, Page, Row, Sent,
+        StoreError, Subscription, Timestamp,
     },
     id::{DeploymentId, RowKey, RunId},
 };
-use jointlambda_testkit::conformance::{self, Subject};
+use jointlambda_testkit::{
+    conformance,
+    layer::{self, Layer},
+};
 
-/// A way to break the contract of a table.
+use super::conformance::{DEPLOYMENT, on_workers};
+use crate::virtual_time;
+
+/// A way to break the contract of a table or a queue.
 #[derive(Clone, Copy, PartialEq)]
 enum Fault {
     None,
@@ -34,43 +36,90 @@ enum Fault {
     PurgesAnyIncarnation,
     CutsOffWhatIsTooLarge,
     NeverWakes,
+    SubscribersSleepOn,
+    EveryoneHasWorkers,
+    NobodyHasWorkers,
+    FindsNoEvents,
+    DiscardsInAnyDeployment,
+    HidesLeases,
+    NeverHandsOff,
 }
 
 struct Faulty {
-    table: Arc<dyn Table>,
     fault: Fault,
 }
 
-#[async_trait]
-impl Table for Faulty {
-    async fn create(&self, key: &RowKey, mut row: NewRow) -> Result<Created, StoreError> {
+impl Layer for Faulty {
+    fn subscribe(&self, _: &Backend, _: &RowKey) -> Option<Subscription> {
+        (self.fault == Fault::SubscribersSleepOn).then(|| Box::pin(std::future::pending()) as _)
+    }
+
+    async fn has_workers(
+        &self,
+        beneath: &Backend,
+        deployment: DeploymentId,
+    ) -> Result<Option<bool>, StoreError> {
+        match self.fault {
+            Fault::EveryoneHasWorkers => Ok(Some(true)),
+            Fault::NobodyHasWorkers => Ok(Some(false)),
+            _ => beneath.table.has_workers(deployment).await,
+        }
+    }
+
+    async fn is_queued(&self, beneath: &Backend, function: &str, run: &RunId) -> Result<bool, StoreError> {
+        Ok(beneath.functions.is_queued(function, run).await? && self.fault != Fault::FindsNoEvents)
+    }
+
+    async fn discard(
+        &self,
+        beneath: &Backend,
+        deployment: DeploymentId,
+        run: &RunId,
+    ) -> Result<bool, StoreError> {
+        let deployment = if self.fault == Fault::DiscardsInAnyDeployment { DEPLOYMENT } else { deployment };
+        Ok(beneath.functions.discard(deployment, run).await? && self.fault != Fault::HidesLeases)
+    }
+
+    async fn create(
+        &self,
+        beneath: &Backend,
+        key: &RowKey,
+        mut row: NewRow,
+        events: &[Invocation],
+    ) -> Result<(Created, Sent), StoreError> {
         if self.fault == Fault::CutsOffWhatIsTooLarge {
             row.body.truncate(1000);
         }
-        if self.fault == Fault::LateBodiesAreNotDue && self.table.get(key).await?.is_some() {
+        if self.fault == Fault::LateBodiesAreNotDue && beneath.table.get(key).await?.is_some() {
             row.check = None;
         }
-        let created = self.table.create(key, row).await?;
-        Ok(match (self.fault, created) {
+        if let (Fault::NeverHandsOff, [event]) = (self.fault, events) {
+            beneath.functions.invoke(event.function, event.envelope.clone()).await;
+            return Ok((beneath.table.create(key, row).await?, Sent::Yes));
+        }
+        let (created, sent) = layer::create(beneath, key, row, events).await?;
+        let created = match (self.fault, created) {
             (Fault::EveryCreatorWins, _) => Created::New,
             (Fault::LosersSeeNoRow, Created::Exists(_)) => Created::Exists(Row::default()),
             (_, created) => created,
-        })
+        };
+        Ok((created, sent))
     }
 
-    async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        self.table.get(key).await
-    }
-
-    async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
-        let mut rows = self.table.get_many(keys).await?;
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
+        let mut rows = layer::read(beneath, keys).await?;
         if self.fault == Fault::RowsComeReversed {
             rows.reverse();
         }
         Ok(rows)
     }
 
-    async fn arrive(&self, key: &RowKey, mut arrival: Arrival) -> Result<Arrived, StoreError> {
+    async fn arrive(
+        &self,
+        beneath: &Backend,
+        key: &RowKey,
+        mut arrival: Arrival,
+    ) -> Result<Arrived, StoreError> {
         if self.fault == Fault::FullRowsStayDue {
             arrival.of = arrival.of.saturating_add(1);
         }
@@ -79,81 +128,77 @@ impl Table for Faulty {
             arrival.mode = ArrivalMode::Always;
         }
         if self.fault == Fault::ClosedRowsForgetWhoIsIn && arrival.mode == ArrivalMode::IfOpen {
-            let row = self.table.get(key).await?.unwrap_or_default();
+            let row = beneath.table.get(key).await?.unwrap_or_default();
             let filled = row.slots.len() as u32;
             if row.body.is_some() || filled >= arrival.of {
                 return Ok(Arrived::closed(filled));
             }
         }
-        let arrived = self.table.arrive(key, arrival).await?;
+        let arrived = beneath.table.arrive(key, arrival).await?;
         Ok(match self.fault {
             Fault::EveryArrivalIsFresh => Arrived { fresh: true, ..arrived },
             Fault::RepetitionsCountAsOk => Arrived { ok: arrived.ok + u32::from(!arrived.fresh), ..arrived },
             // A second request would also see later arrivals.
             Fault::OkIsReadAfterwards => {
                 tokio::task::yield_now().await;
-                Arrived { ok: self.table.arrive(key, again).await?.ok, ..arrived }
+                Arrived { ok: beneath.table.arrive(key, again).await?.ok, ..arrived }
             }
             Fault::CountsLagBehind => Arrived { filled: arrived.filled.saturating_sub(1).max(1), ..arrived },
             _ => arrived,
         })
     }
 
-    async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError> {
-        self.table.postpone(key, look).await
-    }
-
-    async fn due(&self, part: IndexPart, now: Timestamp, limit: usize) -> Result<Vec<RowKey>, StoreError> {
-        let mut keys = self.table.due(part, now, limit).await?;
+    async fn due(
+        &self,
+        beneath: &Backend,
+        part: IndexPart,
+        now: Timestamp,
+        limit: usize,
+    ) -> Result<Vec<RowKey>, StoreError> {
+        let mut keys = beneath.table.due(part, now, limit).await?;
         if self.fault == Fault::LatestDueFirst {
             keys.reverse();
         }
         Ok(keys)
     }
 
-    async fn deployments(&self) -> Result<Vec<DeploymentId>, StoreError> {
-        self.table.deployments().await
-    }
-
-    async fn runs(&self, after: Option<&RowKey>, limit: usize) -> Result<Page, StoreError> {
-        let mut page = self.table.runs(after, limit).await?;
+    async fn runs(
+        &self,
+        beneath: &Backend,
+        after: Option<&RowKey>,
+        limit: usize,
+    ) -> Result<Page, StoreError> {
+        let mut page = beneath.table.runs(after, limit).await?;
         if self.fault == Fault::PagesOverlap {
             page.next = page.keys.len().checked_sub(2).map(|before| page.keys[before].clone());
         }
         Ok(page)
     }
 
-    async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<(), StoreError> {
+    async fn purge(&self, beneath: &Backend, run: &RunId, inc: Timestamp) -> Result<(), StoreError> {
         match self.fault {
             Fault::PurgesNothing => Ok(()),
             Fault::PurgesAnyIncarnation => {
-                let row = self.table.get(&RowKey::run(run)).await?.unwrap_or_default();
-                self.table.purge(run, row.inc.unwrap_or(inc)).await
+                let row = beneath.table.get(&RowKey::run(run)).await?.unwrap_or_default();
+                beneath.table.purge(run, row.inc.unwrap_or(inc)).await
             }
-            _ => self.table.purge(run, inc).await,
+            _ => beneath.table.purge(run, inc).await,
         }
     }
 
-    async fn changed(&self, key: &RowKey) {
+    async fn changed(&self, beneath: &Backend, key: &RowKey) {
         match self.fault {
             Fault::NeverWakes => std::future::pending().await,
-            _ => self.table.changed(key).await,
+            _ => beneath.table.changed(key).await,
         }
-    }
-
-    fn now(&self) -> Timestamp {
-        self.table.now()
     }
 }
 
 /// The names of the checks that fail for a table with this fault.
 fn failed(fault: Fault) -> Vec<&'static str> {
     virtual_time(1, async {
-        let clouds = LocalClouds::new(Config::of([CloudConfig::aws("AWS")])).expect("the clouds open");
-        let backend = clouds.backends()[0].clone();
-        let table = Arc::new(Faulty { table: backend.table.clone(), fault });
-        let subject = Subject::new(Backend { table, ..backend }, "faulty");
-        let report = conformance::run(conformance::table(), &subject).await;
+        let checks = conformance::table().into_iter().chain(conformance::queue());
+        let report = conformance::run(checks.collect(), &on_workers(Faulty { fault })).await;
         report.failed.into_iter().map(|(name, _)| name).collect()
     })
 }
@@ -181,6 +226,13 @@ fn each_fault_is_found_by_the_check_for_it() {
         (Fault::PurgesAnyIncarnation, "a_purged_run_leaves_nothing_and_no_other_run_is_touched"),
         (Fault::CutsOffWhatIsTooLarge, "a_body_over_the_limit_is_refused"),
         (Fault::NeverWakes, "a_wait_without_a_change_ends"),
+        (Fault::SubscribersSleepOn, "a_subscriber_is_woken_by_the_next_arrival"),
+        (Fault::EveryoneHasWorkers, "a_deployment_that_never_ran_has_no_workers"),
+        (Fault::NobodyHasWorkers, "a_deployment_with_workers_has_workers"),
+        (Fault::FindsNoEvents, "waiting_events_of_a_run_are_found_and_discarded"),
+        (Fault::DiscardsInAnyDeployment, "waiting_events_of_a_run_are_found_and_discarded"),
+        (Fault::HidesLeases, "a_leased_event_is_not_discarded"),
+        (Fault::NeverHandsOff, "only_an_event_that_is_created_with_a_row_is_handed_off"),
     ];
     for (fault, check) in cases {
         let failed = failed(fault);

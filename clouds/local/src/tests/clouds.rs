@@ -10,12 +10,12 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use jointlambda_local::{
+use crate::{
     CloudConfig, Config, FunctionConfig, LEAST_WAIT, LocalClouds, MAX_ABANDON_ATTEMPTS, Observer, OpenError,
     Profile, Span, SpanOutcome, Storage, virtual_time,
 };
+use async_trait::async_trait;
+use bytes::Bytes;
 use jointlambda_runtime::{
     Fault, GivenUp,
     backend::{Arrival, Check, Created, Delivery, Handler, IndexPart, Invoked, NewRow},
