@@ -1,4 +1,4 @@
-//! Mistakes in the protocol. Each one is a single branch in the model. `tests/mutants.rs` shows that the
+//! Mistakes in the protocol. Each one is a single branch in the model. `tests/model/mutants.rs` shows that the
 //! checker finds every one.
 
 /// A mutation: one mistake in the protocol.

@@ -1,7 +1,7 @@
 //! The properties of every state, and examples that some states show.
 //!
 //! The property that a run ends is checked like this: in no state is nothing left to happen while the run has
-//! not ended. Every action uses up a bound or makes progress (`tests/holds.rs` shows that no state comes
+//! not ended. Every action uses up a bound or makes progress (`tests/model/holds.rs` shows that no state comes
 //! back). So a run that is never stuck ends. stateright's own `eventually` misses runs that reach a state
 //! seen before.
 

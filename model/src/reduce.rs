@@ -3,7 +3,7 @@
 //! Such a step only reads something that will never change (an existing row, a filled slot), or it only adds
 //! an event, which may wait for its delivery for any time. Everything that could happen before the step can
 //! also happen after it, with the same result. This is true of a crash, too, because only the step itself is
-//! lost. `tests/holds.rs` compares checks with and without this.
+//! lost. `tests/model/holds.rs` compares checks with and without this.
 
 use crate::{
     model::{Action, Protocol},

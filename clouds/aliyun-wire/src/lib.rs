@@ -13,6 +13,8 @@ pub mod digest;
 pub mod log_service;
 pub mod oss;
 pub mod tablestore;
+#[cfg(test)]
+mod tests;
 pub mod text;
 pub mod time;
 

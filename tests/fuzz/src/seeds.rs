@@ -11,17 +11,17 @@ use aliyun_wire::tablestore::{
     plain_buffer,
     row::{Cell, Row, Value},
 };
-use async_trait::async_trait;
 use bytes::Bytes;
 use jointlambda::{Client, Embedded, Options, prelude::*};
 use jointlambda_local::{LocalClouds, virtual_time};
 use jointlambda_runtime::{
     Runtime,
-    backend::{Backend, Functions, Invoked, Table},
+    backend::{Backend, Invoked, Table},
     envelope::Envelope,
     id::RowKey,
     testing,
 };
+use jointlambda_testkit::layer::{self, Event, Layer};
 use prost::Message as _;
 
 use crate::values;
@@ -63,22 +63,20 @@ type Seen = BTreeSet<(&'static str, Bytes)>;
 
 /// Records the envelopes that functions receive, and the rows that they refer to.
 struct Noting {
-    functions: Arc<dyn Functions>,
     tables: Vec<Arc<dyn Table>>,
     keys: Arc<Mutex<BTreeSet<RowKey>>>,
     seen: Arc<Mutex<Seen>>,
 }
 
-#[async_trait]
-impl Functions for Noting {
-    async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
-        let envelope_of = Envelope::peek(&envelope).expect("a function of ours sent it");
+impl Layer for Noting {
+    async fn send(&self, beneath: &Backend, event: Event) -> Invoked {
+        let envelope_of = Envelope::peek(&event.envelope).expect("a function of ours sent it");
         let keys = {
             let mut keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner);
             keys.extend([RowKey::run(&envelope_of.run)].into_iter().chain(envelope_of.runs()));
             keys.clone()
         };
-        let mut found = Seen::from([("envelope", envelope.clone())]);
+        let mut found = Seen::from([("envelope", event.envelope.clone())]);
         for table in &self.tables {
             for key in &keys {
                 let Ok(Some(row)) = table.get(key).await else { continue };
@@ -86,7 +84,7 @@ impl Functions for Noting {
             }
         }
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
-        self.functions.invoke(function, envelope).await
+        event.send(beneath).await
     }
 }
 
@@ -98,16 +96,9 @@ pub fn of_a_run() -> Seen {
         for cloud in 0..2 {
             let backends = clouds.backends_from(cloud);
             let tables: Vec<_> = backends.iter().map(|backend| backend.table.clone()).collect();
-            let noting = |backend: Backend| {
-                let functions = Noting {
-                    functions: backend.functions.clone(),
-                    tables: tables.clone(),
-                    keys: Arc::clone(&keys),
-                    seen: Arc::clone(&seen),
-                };
-                Backend { functions: Arc::new(functions), ..backend }
-            };
-            let backends = backends.into_iter().map(noting).collect::<Vec<_>>();
+            let noting =
+                |_| Noting { tables: tables.clone(), keys: Arc::clone(&keys), seen: Arc::clone(&seen) };
+            let backends = layer::over_all(backends, noting);
             clouds.serve(cloud, Arc::new(Runtime::new::<Total>(backends, Options::default())));
         }
         let client = Client::<Total>::new(clouds.backends_for_client(), Options::default());

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_server_tests::postgres::{Disk, Postgres};
+use jointlambda_test_support::postgres::{Disk, Postgres};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");

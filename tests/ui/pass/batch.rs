@@ -39,7 +39,8 @@ jointlambda::workflow! {
     }
 }
 
-fn main() {
+#[test]
+fn runs() {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         assert_eq!(length(vec![Text("a".into()), Text("bc".into())]).await, [1, 2]);

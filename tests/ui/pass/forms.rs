@@ -68,7 +68,8 @@ jointlambda::workflow! {
     async fn note() {}
 }
 
-fn main() {
+#[test]
+fn runs() {
     fn name<W: jointlambda::Workflow>() -> &'static str {
         W::definition().name
     }

@@ -102,7 +102,8 @@ jointlambda::workflow! {
     const CODE: u32 = 1;
 }
 
-fn main() {
+#[test]
+fn runs() {
     fn used<W: jointlambda::Workflow>() {}
     used::<Run>();
 }

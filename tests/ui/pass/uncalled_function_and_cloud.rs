@@ -60,7 +60,8 @@ mod twice_as_much {
     }
 }
 
-fn main() {
+#[test]
+fn runs() {
     let definition = home::Once::definition();
     assert_eq!(
         (definition.functions.len(), definition.clouds.len(), usize::from(definition.home)),

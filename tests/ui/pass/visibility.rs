@@ -9,11 +9,11 @@ mod outer {
 
         mod deep {
             #[derive(serde::Serialize, serde::Deserialize)]
-            pub(in crate::outer) struct Shared {
+            pub(in crate::pass::visibility::outer) struct Shared {
                 pub(super) n: u32,
             }
         }
-        pub(in crate::outer) use deep::Shared;
+        pub(in crate::pass::visibility::outer) use deep::Shared;
 
         jointlambda::workflow! {
             const AWS: Cloud = Cloud::aws("ap-northeast-1");
@@ -32,7 +32,7 @@ mod outer {
             }
 
             #[function]
-            pub(in crate::outer) async fn share(n: u32) -> Shared {
+            pub(in crate::pass::visibility::outer) async fn share(n: u32) -> Shared {
                 Shared { n }
             }
         }
@@ -48,7 +48,8 @@ mod outer {
     }
 }
 
-fn main() {
+#[test]
+fn runs() {
     outer::inner::used();
     outer::again();
 }

@@ -14,5 +14,5 @@ mod schema;
 mod server;
 mod terraform;
 // The tests of clouds also read such documents with this module.
-#[path = "../../../../tests/cloud/src/artefacts/yaml.rs"]
+#[path = "../../../../tests/clouds/src/artefacts/yaml.rs"]
 mod yaml;

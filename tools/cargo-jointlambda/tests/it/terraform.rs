@@ -140,19 +140,19 @@ struct Ministack {
 }
 
 impl Ministack {
-    /// Starts the stand-in from where `tests/cloud/install` puts it.
+    /// Starts the stand-in from where `tests/clouds/install` puts it.
     fn start(state: &Path) -> Result<Self, String> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
         let python = find([target], "cloud/python/bin/python");
-        let python = python.ok_or("ministack is not installed: run tests/cloud/install")?;
+        let python = python.ok_or("ministack is not installed: run tests/clouds/install")?;
         let listener = TcpListener::bind("127.0.0.1:0").map_err(|error| error.to_string())?;
         let address = listener.local_addr().map_err(|error| error.to_string())?;
         drop(listener);
         let endpoint = format!("http://{address}");
         let log = fs::File::create(state.join("ministack.log")).map_err(|error| error.to_string())?;
         let mut command = Command::new(python);
-        command.arg(root.join("tests/cloud/launch-ministack.py"));
+        command.arg(root.join("tests/clouds/launch-ministack.py"));
         command.env("GATEWAY_PORT", address.port().to_string()).env("BIND_HOST", "127.0.0.1");
         command.env("MINISTACK_HOST", "127.0.0.1").env("AWS_ENDPOINT_URL", &endpoint);
         command.env("STATE_DIR", state.join("state")).env("S3_DATA_DIR", state.join("s3"));

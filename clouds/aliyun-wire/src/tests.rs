@@ -1,0 +1,4 @@
+//! Tests of the crate's public interface. They share one executable with the unit tests.
+
+mod untrusted;
+mod vectors;

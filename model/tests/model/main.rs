@@ -1,0 +1,15 @@
+//! Checks the model in every interleaving of small runs, and shows that it finds mutants.
+
+mod batches;
+mod chunks;
+mod clocks;
+mod holds;
+mod incarnations;
+mod limited;
+mod losers;
+mod mutants;
+mod quorum;
+mod runs;
+mod tree;
+mod versions;
+mod waits;

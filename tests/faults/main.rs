@@ -1,0 +1,33 @@
+//! Runs under faults, in virtual time: single faults, pairs, random ones, outages, and mutants of the protocol.
+
+mod at_most_once;
+mod batches;
+mod cancelling;
+mod examples;
+mod fused;
+mod given_up;
+mod keys_used_again;
+mod later;
+mod limited;
+mod many_faults;
+mod mutants;
+mod one_process;
+mod other_deployments;
+mod outages;
+mod outbox;
+mod pairs;
+mod precise;
+mod process_clocks;
+mod pure;
+mod quorum;
+mod redriving;
+mod redundancy;
+mod repair;
+mod replays;
+mod reporting;
+mod shapes;
+mod size;
+mod stores_down;
+mod sweeping;
+mod ties;
+mod versions;

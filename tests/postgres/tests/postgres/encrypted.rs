@@ -1,0 +1,78 @@
+//! Connections over TLS, with addresses as managed databases have them.
+
+use jointlambda::RunId;
+use jointlambda_runtime::{backend::StoreError, id::RowKey};
+use jointlambda_server::Workers;
+use jointlambda_postgres_tests::{
+    certificates::Authority,
+    deployment::{client, connected, run, settings, start},
+    postgres::{Disk, Postgres},
+    program::Program,
+    workflows::sums::Sums,
+};
+
+use crate::crashes::SUMS;
+
+/// Why rows cannot be read at an address.
+async fn refused(address: &str) -> String {
+    let key = RowKey::run(&RunId::derive("encrypted", "one"));
+    match connected::<Sums>(address).backend.table.get(&key).await {
+        Err(StoreError::Unavailable(why)) => why,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_address_of_a_managed_database_works_as_it_is() {
+    let authority = Authority::new();
+    let server = Postgres::start_with(Disk::IsQuick, &authority.settings());
+    server.ask("create role app login password 'a secret'; grant create on database postgres to app");
+    let with = format!("?sslmode=verify-full&sslrootcert={}", authority.file());
+    let address = format!("{}{with}&channel_binding=require", server.address_for("app"));
+    let variables = [("PGPASSWORD", "a secret")];
+    let worker = Program::start_where(SUMS, &address, &[], &variables);
+    let client = client::<Sums>(&format!("{}{with}", server.address()));
+    let run = start(&client, "one", (1, 3)).await;
+    assert_eq!(client.result(&run).await.expect("it returns"), 9);
+    let connections =
+        "from pg_stat_activity join pg_stat_ssl using (pid) where application_name = 'jointlambda'";
+    assert_eq!(
+        server.ask(&format!("select distinct usename, ssl {connections} order by 1")),
+        "app|t\npostgres|t"
+    );
+    assert!(worker.terminate().success());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_server_that_cannot_show_who_it_is_is_refused() {
+    let (authority, other) = (Authority::new(), Authority::new());
+    let server = Postgres::start_with(Disk::IsQuick, &authority.settings());
+    let why = refused(&format!("{}?sslmode=require&sslrootcert={}", server.address(), other.file())).await;
+    assert!(why.contains("certificate") && why.contains("?sslrootcert=FILE"), "{why}");
+    let server = Postgres::start(Disk::IsQuick);
+    let why = refused(&format!("{}?sslmode=require", server.address())).await;
+    assert!(why.contains("does not support TLS") && why.contains("?sslmode=disable"), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_certificate_logs_in() {
+    let authority = Authority::new();
+    let server = Postgres::start_with(Disk::IsQuick, &authority.settings());
+    server.ask("create role client login; grant create on database postgres to client");
+    let with = |key: &str| {
+        let (authorities, certificate, key) =
+            (authority.file(), authority.path("client.pem"), authority.path(key));
+        format!(
+            "{}?sslrootcert={authorities}&sslcert={certificate}&sslkey={key}",
+            server.address_for("client")
+        )
+    };
+    let workers = Workers::start::<Sums>(settings(&with("client.key"))).await.expect("they start");
+    assert_eq!(run(&client::<Sums>(&with("client.key")), "one", (1, 3)).await, 9);
+    workers.stop().await;
+    for wrong in ["server.key", "client.pem", "missing"] {
+        let why =
+            Workers::start::<Sums>(settings(&with(wrong))).await.expect_err("it is not the key").to_string();
+        assert!(why.contains("key of the client's certificate") && why.contains(wrong), "{why}");
+    }
+}

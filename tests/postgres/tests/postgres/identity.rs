@@ -1,0 +1,94 @@
+//! Which runs of a database belong to a program.
+
+use jointlambda::{Client, RunError, Status, runs::Which};
+use jointlambda_server::{Settings, Workers};
+use jointlambda_postgres_tests::{
+    deployment::{client, of_tests, run, settings},
+    postgres::{Disk, Postgres},
+    workflows::{sums::Sums, versions::asks},
+};
+
+use crate::held::{Held, eventually};
+
+fn staged(server: &Postgres, stage: &str) -> String {
+    format!("[clouds.HOME]\ndatabase = \"{}\"\nstage = \"{stage}\"", server.address())
+}
+
+async fn keys<W>(client: &Client<W>, which: Which) -> Vec<String> {
+    client.list(which, 10).await.expect("the stores answer").runs.into_iter().map(|run| run.key).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stages_in_one_database_have_their_own_runs() {
+    let server = Postgres::start(Disk::IsQuick);
+    let unstaged = format!("[clouds.HOME]\ndatabase = \"{}\"", server.address());
+    let mut clients = Vec::new();
+    for (x, file) in (1..).zip([staged(&server, "dev"), staged(&server, "prod"), unstaged]) {
+        let workers = Workers::start::<Sums>(of_tests(Settings::toml(&file))).await.expect("they start");
+        let client = jointlambda::client::<Sums>(&file).expect("they are settings");
+        assert_eq!(run(&client, "order 17", (x, 3)).await, 2 * x + 7);
+        workers.stop().await;
+        client.start(&format!("open {x}"), (x, 3)).await.expect("it starts");
+        clients.push(client);
+    }
+    for (x, client) in (1..).zip(&clients) {
+        assert_eq!(keys(client, Which::Open).await, [format!("open {x}")]);
+        assert_eq!(keys(client, Which::All).await, [format!("open {x}"), "order 17".to_owned()]);
+    }
+    let of_prod = clients[0].run_id("open 2");
+    assert!(matches!(clients[0].cancel(&of_prod).await, Err(RunError::NoSuchRun(_))));
+    assert_eq!(clients[1].status(&of_prod).await.expect("it is there"), Status::Running);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stage_of_the_release_54cf1f5_keeps_its_runs_and_tickets() {
+    let server = Postgres::start(Disk::IsQuick);
+    server.ask(include_str!("../../../compat/54cf1f5/stores/staged.sql"));
+    let (prod, dev) = (staged(&server, "prod"), staged(&server, "dev"));
+    let client = jointlambda::client::<asks::Hazard>(&prod).expect("they are settings");
+    assert_eq!(keys(&client, Which::Open).await, ["order 17"]);
+    for file in [&dev, &prod, &prod] {
+        Workers::start::<asks::Hazard>(of_tests(Settings::toml(file)))
+            .await
+            .expect("they start")
+            .stop()
+            .await;
+    }
+    let of_dev = jointlambda::client::<asks::Hazard>(&dev).expect("they are settings");
+    assert_eq!(keys(&of_dev, Which::All).await, [""; 0]);
+
+    let workers = Workers::start::<asks::Hazard>(of_tests(Settings::toml(&prod))).await.expect("they start");
+    let ticket =
+        include_str!("../../../compat/54cf1f5/stores/staged-ticket").parse().expect("it is a ticket");
+    client.signal(&ticket, 21_u64).await.expect("the run waits for it");
+    assert_eq!(client.result(&client.run_id("order 17")).await.expect("it returns"), 42);
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_database_that_is_restored_under_another_name_continues_its_runs() {
+    let (server, asked, queued) = (Postgres::start(Disk::IsQuick), Held::new(), Held::new());
+    let ticket = |held: &Held| std::fs::read_to_string(held.file()).ok()?.parse().ok();
+    let workers = Workers::start::<asks::Hazard>(settings(&server.address())).await.expect("they start");
+    let original = client::<asks::Hazard>(&server.address());
+    original.start("asked", asked.file()).await.expect("it starts");
+    eventually("it has sent its ticket", || ticket(&asked).is_some()).await;
+    workers.stop().await;
+    original.start("queued", queued.file()).await.expect("it starts");
+
+    let copy = server.restore_as("restored");
+    let workers = Workers::start::<asks::Hazard>(settings(&copy)).await.expect("they start");
+    let file = format!("[clouds.HOME]\ndatabase = \"{copy}\"");
+    let client = jointlambda::client::<asks::Hazard>(&file).expect("they are settings");
+    let open = client.list(Which::Open, 10).await.expect("the stores answer").runs;
+    assert!(
+        open.len() == 2 && open.iter().all(|run| !run.is_of_another_version && !run.has_no_worker),
+        "{open:?}"
+    );
+    eventually("the queued call runs", || ticket(&queued).is_some()).await;
+    for (key, held) in [("asked", &asked), ("queued", &queued)] {
+        client.signal(&ticket(held).expect("it was written"), 21_u64).await.expect("the run waits for it");
+        assert_eq!(run(&client, key, held.file()).await, 42);
+    }
+    workers.stop().await;
+}

@@ -1,0 +1,113 @@
+//! Finding runs by the indexes.
+
+#[path = "../../../src/bin/orders/workflow.rs"]
+mod workflow;
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use jointlambda::{
+    Client,
+    runs::{Activity, Condition, Filter, ValuesOf},
+};
+use jointlambda_server::Workers;
+use jointlambda_postgres_tests::{
+    deployment::{AGAIN, client, run, settings},
+    pgbouncer::PgBouncer,
+    postgres::{Disk, Postgres},
+    workflows::odd::Odd,
+};
+
+use self::workflow::{Cart, Order};
+
+fn filter(set: impl FnOnce(&mut Filter)) -> Filter {
+    let mut filter = Filter::default();
+    set(&mut filter);
+    filter
+}
+
+/// The keys on all pages.
+async fn keys(client: &Client<Order>, mut filter: Filter) -> Vec<String> {
+    let mut keys = Vec::new();
+    loop {
+        let page = client.find(&filter, 70).await.unwrap();
+        keys.extend(page.runs.into_iter().map(|run| run.key));
+        filter.after = page.next;
+        if filter.after.is_none() {
+            return keys;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_indexes_find_what_reading_all_runs_finds() {
+    let server = Postgres::start(Disk::IsQuick);
+    let pooler = PgBouncer::before(&server, "pool_mode = transaction");
+    let address = format!("{}?schema=a {}?schema=b", server.address(), pooler.address());
+    let (workers, orders) =
+        (Workers::start::<Order>(settings(&address)).await.unwrap(), client::<Order>(&address));
+    let others = Workers::start::<Odd>(settings(&address)).await.unwrap();
+    _ = run(&client::<Odd>(&address).tagged("customer", 0), "1 of another workflow", "text".to_owned()).await;
+    // Keys of each length that MessagePack tells apart.
+    let key = |number: usize| format!("{number:.<0$}", [4, 60, 256][number % 3]);
+    let start = async |number: usize| {
+        let plan = ["", "/", "panic", "sleep", "ask"][number % 5].to_owned();
+        orders.start(&key(number), Cart { customer: (number % 2).to_string(), plan }).await
+    };
+    let runs = try_join_all((0..400).map(start)).await.unwrap();
+    let with = |condition| filter(|filter| filter.conditions = vec![condition]);
+    orders.result(&runs[1]).await.unwrap().unwrap_err();
+    orders.redrive(&runs[1]).await.unwrap();
+    orders.cancel(&runs[3]).await.unwrap();
+    while !keys(&orders, with(Condition::Doing(Activity::Working))).await.is_empty() {
+        tokio::time::sleep(AGAIN).await;
+    }
+
+    let redriven_at = orders.summary(&runs[1]).await.unwrap().started_at;
+    let mut filters = vec![
+        (Filter::default(), 400),
+        (filter(|it| it.tags = vec!["customer=1".into()]), 200),
+        (filter(|it| it.tags = vec!["customer=0".into(), "carrier=post".into()]), 40),
+        (filter(|it| (it.tags, it.error) = (vec!["customer=1".into()], "refused #".into())), 40),
+        (filter(|it| it.prefix = "1".into()), 111),
+        (filter(|it| it.prefix = key(2)), 1),
+        (filter(|it| it.since = Some(redriven_at)), 1),
+        (filter(|it| it.until = Some(redriven_at)), 399),
+    ];
+    filters.extend(
+        Condition::ALL
+            .map(|(condition, _)| with(condition))
+            .into_iter()
+            .zip([159, 0, 79, 80, 0, 80, 80, 80, 1]),
+    );
+    let mut indexed = Vec::new();
+    for (filter, count) in &filters {
+        indexed.push(keys(&orders, filter.clone()).await);
+        assert_eq!(indexed.last().unwrap().len(), *count, "{filter:?}");
+    }
+    let overview = orders.overview(Duration::from_hours(1)).await.unwrap();
+    assert_eq!(
+        overview.periods.iter().fold((0, 0), |all, one| (all.0 + one.runs, all.1 + one.failures)),
+        (401, 161)
+    );
+    assert_eq!(overview.errors.iter().map(|group| group.runs).collect::<Vec<_>>(), [80, 80]);
+    assert_eq!(
+        overview.versions.iter().map(|one| (one.open_runs, one.workers)).collect::<Vec<_>>(),
+        [(159, Some(1))]
+    );
+
+    assert!(orders.has_catalog().await);
+    server.ask("drop index b.rows_keys");
+    assert!(!orders.has_catalog().await);
+    for ((filter, _), indexed) in filters.into_iter().zip(indexed) {
+        assert_eq!(keys(&orders, filter).await, indexed);
+    }
+    tokio::join!(workers.stop(), others.stop());
+    Workers::start::<Order>(settings(&address)).await.unwrap().stop().await;
+    assert!(orders.has_catalog().await, "workers add the indexes");
+
+    let late = orders.inspect(&start(400).await.unwrap(), ValuesOf::Nothing).await.unwrap();
+    assert_eq!(late.activity, Some(Activity::Stalled));
+    assert_eq!(orders.overview(Duration::from_hours(1)).await.unwrap().queues.unwrap()[0].depth, 1);
+    assert_eq!(orders.report(&runs[0]).await.unwrap().instances[0].place.as_deref(), Some("PostgreSQL"));
+}

@@ -1,0 +1,215 @@
+//! The example `shop` through releases that move its waiting orders.
+
+use std::{
+    env, fs,
+    io::Write as _,
+    ops::Range,
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
+
+use futures_util::{StreamExt as _, stream};
+use jointlambda::{Client, prelude::Ticket};
+use jointlambda_postgres_tests::{
+    deployment::client,
+    postgres::{Disk, Postgres},
+};
+use serde_json::Value;
+use shop::Order;
+use tempfile::TempDir;
+
+use super::{FIRST, Service};
+use crate::held::{eventually, until};
+
+const RELEASES: &str = env!("CARGO_BIN_EXE_shop-releases");
+
+struct Shop {
+    server: Postgres,
+    outbox: TempDir,
+    orders: Client<Order>,
+}
+
+impl Shop {
+    fn new() -> Self {
+        let server = Postgres::start(Disk::IsQuick);
+        Shop {
+            orders: client(&server.address()),
+            server,
+            outbox: tempfile::tempdir().expect("there is room"),
+        }
+    }
+
+    async fn release(&self, name: &str) -> Service {
+        assert!(command(name).args(["lock", "--check"]).output().expect("it was built").status.success());
+        Service::of(RELEASES, name, &self.server.address(), self.outbox.path()).await
+    }
+
+    fn upgrade(&self, release: &str, flag: &str) -> Command {
+        let mut command = command(release);
+        command.args([
+            "upgrade",
+            "order",
+            flag,
+            "--json",
+            "--target",
+            "server",
+            "--database",
+            &self.server.address(),
+        ]);
+        command
+    }
+
+    /// How many runs have moved, or could.
+    fn moved(&self, release: &str, flag: &str) -> usize {
+        let output = self.upgrade(release, flag).output().expect("it was built");
+        assert!(output.status.success(), "{output:?}");
+        let document: Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
+        document["runs"]
+            .as_array()
+            .expect("it has runs")
+            .iter()
+            .filter(|run| run["outcome"] == "moved")
+            .count()
+    }
+
+    /// What `build --prune` learns from the binary.
+    fn blocking_a_prune(&self, release: &str) -> usize {
+        let settings = self.outbox.path().join("settings");
+        fs::write(&settings, format!("clouds.HOME.database = {:?}", self.server.address()))
+            .expect("there is room");
+        let output = command(release)
+            .arg("--open-runs")
+            .stdin(fs::File::open(settings).expect("it is there"))
+            .output()
+            .expect("it was built");
+        let counts: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        counts[0]["earlier"].as_u64().expect("it is a number") as usize
+    }
+
+    async fn order(&self, service: &Service, ids: Range<u64>) {
+        ids.clone().for_each(|id| service.ask("PUT", &format!("/orders/{id}")));
+        self.until_waiting(ids).await;
+    }
+
+    async fn until_waiting(&self, ids: Range<u64>) {
+        for id in ids {
+            eventually("the order asks for its payment", || self.ticket(id).is_some()).await;
+        }
+        until(&self.server, "select not exists (select from jl.events)").await;
+    }
+
+    fn ticket(&self, id: u64) -> Option<Ticket> {
+        fs::read_to_string(self.outbox.path().join(format!("order-{id}"))).ok()?.parse().ok()
+    }
+
+    async fn pay(&self, service: &Service, id: u64) -> String {
+        service.ask("POST", &format!("/payments/{}/100", self.ticket(id).expect("it was sent")));
+        self.result(id).await
+    }
+
+    async fn result(&self, id: u64) -> String {
+        self.orders
+            .result(&self.orders.run_id(&id.to_string()))
+            .await
+            .expect("it returns")
+            .expect("it succeeds")
+    }
+
+    fn letters(&self, prefix: &str) -> usize {
+        fs::read_dir(&self.outbox)
+            .expect("it is there")
+            .flatten()
+            .filter(|file| file.file_name().to_string_lossy().starts_with(prefix))
+            .count()
+    }
+}
+
+fn command(release: &str) -> Command {
+    let mut command = Command::new(RELEASES);
+    command.env("JOINTLAMBDA_KEYS", super::SECRET);
+    command.env("SHOP_RELEASE", release);
+    command
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn orders_stay_open_through_three_releases_and_a_rollback() {
+    let shop = Shop::new();
+    let mut service = Service::start(FIRST, &shop.server.address(), shop.outbox.path()).await;
+    for (round, (release, moved, carrier)) in
+        (0..).zip([("second", 0, ""), ("third", 9, " by van"), ("fourth", 13, " by van")])
+    {
+        shop.order(&service, round * 5..round * 5 + 5).await;
+        assert_eq!((shop.moved(release, "--dry-run"), shop.blocking_a_prune(release)), (moved, moved));
+        let early = shop.upgrade(release, "--wait").output().expect("it was built");
+        assert_eq!(String::from_utf8_lossy(&early.stderr).contains("no worker runs this version"), moved > 0);
+        let old = std::mem::replace(&mut service, shop.release(release).await);
+        assert_eq!(shop.moved(release, "--wait"), moved);
+        assert!(old.program.terminate().success());
+        assert_eq!(shop.pay(&service, round).await, format!("order {round} shipped for 100 cents{carrier}"));
+    }
+    // Nobody runs `upgrade` after the rollback, so the workers move each order when it is paid.
+    shop.order(&service, 15..20).await;
+    assert!(service.program.terminate().success());
+    let service = shop.release("rollback").await;
+    for (id, result) in
+        (3..).zip(futures_util::future::join_all((3..20).map(|id| shop.pay(&service, id))).await)
+    {
+        assert_eq!(
+            result,
+            format!("order {id} shipped for 100 cents by {}", if id < 10 { "van" } else { "bike" })
+        );
+    }
+    assert_eq!((shop.letters("shipped-"), shop.letters("thanks-")), (20, 1));
+}
+
+/// `UPGRADE_RUNS=10000` makes this the benchmark of moves.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_payment_is_lost_and_no_order_ships_twice_while_processes_are_killed() {
+    let (shop, count) =
+        (&Shop::new(), env::var("UPGRADE_RUNS").map_or(200, |count| count.parse().expect("it is a number")));
+    let (mut services, began) = ([shop.release("second").await, shop.release("third").await], Instant::now());
+    stream::iter(0..count)
+        .for_each_concurrent(64, async |id| {
+            _ = shop.orders.start(&id.to_string(), id).await.expect("it starts")
+        })
+        .await;
+    shop.until_waiting(0..count).await;
+    let (starting, began) = (began.elapsed(), Instant::now());
+    let pay = async |id| {
+        shop.orders.signal(&shop.ticket(id).expect("it was sent"), id).await.expect("it is accepted")
+    };
+    let moving = async {
+        let mut killed = shop.upgrade("third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
+        until(&shop.server, &format!("select count(*) > {count} + 9 from jl.rows where inc is not null"))
+            .await;
+        killed.kill().and_then(|()| killed.wait()).expect("it was started here");
+        let mut mover = shop.upgrade("third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
+        for (service, release) in services.iter_mut().zip(["second", "third"]) {
+            service.program.kill();
+            *service = shop.release(release).await;
+        }
+        assert!(
+            tokio::task::spawn_blocking(move || mover.wait())
+                .await
+                .expect("it waits")
+                .expect("it ends")
+                .success()
+        );
+        began.elapsed()
+    };
+    let paying = stream::iter((0..count).step_by(10))
+        .for_each(async |id| _ = tokio::join!(pay(id), tokio::time::sleep(Duration::from_millis(20))));
+    let (moving, ()) = tokio::join!(moving, paying);
+    _ = writeln!(std::io::stdout(), "{count} runs: started in {starting:.1?}, moved in {moving:.1?}");
+    services[0].program.kill();
+    stream::iter((0..count).filter(|id| id % 10 > 0)).for_each_concurrent(64, pay).await;
+    for id in 0..count {
+        let result = shop.result(id).await;
+        assert!(
+            result.starts_with(&format!("order {id} shipped for {id} cents"))
+                && (id % 10 == 0 || result.ends_with("van")),
+            "{result}"
+        );
+    }
+    assert_eq!(shop.letters("shipped-") as u64, count);
+}

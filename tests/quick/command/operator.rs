@@ -1,0 +1,170 @@
+//! Values, activities, tags, and actions on many runs.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::command::{Ran, run, spawn};
+
+const ORDERS: &str = env!("CARGO_BIN_EXE_orders");
+
+struct Store(TempDir);
+
+impl Store {
+    fn new() -> Self {
+        Store(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    fn ask(&self, words: &[&str]) -> Ran {
+        run(ORDERS, &[words, &["--store", &self.path("runs")]].concat())
+    }
+
+    fn json(&self, words: &[&str]) -> Value {
+        self.ask(&[words, &["--json"]].concat()).json()
+    }
+
+    fn order(&self, key: &str, customer: &str, plan: &str, flags: &[&str]) -> Ran {
+        let input = json!({ "customer": customer, "plan": plan }).to_string();
+        self.ask(&[&["run", "--id", key, "--input", &input], flags].concat())
+    }
+
+    fn keys(&self, flags: &[&str]) -> Vec<String> {
+        let list = self.json(&[&["list"], flags].concat());
+        list["runs"].as_array().unwrap().iter().map(|run| run["key"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// Resumes a run until its status has this text.
+    fn until(&self, key: &str, text: &str) -> Value {
+        let mut resumed = spawn(ORDERS, &["resume", key, "--store", &self.path("runs")]);
+        let _stderr = crate::command::wait_for(&mut resumed, "note:");
+        while !self.ask(&["status", key]).stdout.contains(text) {
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+        resumed.kill().and_then(|()| resumed.wait()).unwrap();
+        self.json(&["status", key])
+    }
+}
+
+#[test]
+fn shows_values_only_on_request() {
+    let store = Store::new();
+    store.order("one", "ada", "secret", &[]);
+    assert!(!store.json(&["status", "one"]).to_string().contains("secret"));
+    let status = store.json(&["status", "one", "--show-values"]);
+    assert_eq!(
+        status["values"],
+        json!({ "input": { "value": { "customer": "ada", "plan": "secret" } }, "result": { "value": { "Ok": "shipped " } } })
+    );
+    assert_eq!(
+        status["instances"][0]["values"],
+        json!({ "arguments": { "value": ["ada", "secret"] }, "result": { "value": { "Ok": 1999 } } })
+    );
+    let text = store.ask(&["status", status["run"].as_str().unwrap(), "--step", "charge"]).stdout;
+    assert!(text.contains("result     {\"Ok\":1999}") && !text.contains("passed on"), "{text}");
+}
+
+#[test]
+fn shows_a_large_value_in_part_and_says_when_it_is_gone() {
+    let store = Store::new();
+    store.order("large", "ada", &"x".repeat(100_000), &["--detach"]);
+    let arguments =
+        || store.json(&["status", "large", "--show-values"])["instances"][0]["values"]["arguments"].clone();
+    assert!(arguments()["partial"].as_str().unwrap().starts_with("[\"ada\",\"xxx"));
+    store.ask(&["resume", "large"]);
+    assert!(arguments()["missing"].is_string());
+}
+
+#[test]
+fn shows_the_error_of_each_attempt() {
+    let store = Store::new();
+    for (key, plan) in [("err", "/"), ("panic", "panic")] {
+        store.order(key, "ada", plan, &[]);
+        let values = store.json(&["status", key, "--show-values"])["instances"][0]["values"].to_string();
+        assert!((1..=3).all(|number| values.contains(&format!("in attempt {number}"))), "{values}");
+    }
+}
+
+#[test]
+fn blames_the_workflow_for_its_own_code() {
+    let store = Store::new();
+    store.order("bug", "ada", "bug", &[]);
+    let text = store.ask(&["status", "bug"]).stdout;
+    assert!(
+        text.contains("\nthe workflow's code after charge panicked: a bug")
+            && !text.contains("charge failed"),
+        "{text}"
+    );
+}
+
+#[test]
+fn tells_open_runs_apart_and_has_the_tickets_of_their_waits() {
+    let store = Store::new();
+    for plan in ["ask", "sleep", "listen"] {
+        assert_eq!(store.order(plan, "ada", plan, &["--detach"]).stdout, format!("{plan}\n"));
+    }
+    assert_eq!(store.keys(&["--status", "working"]), ["listen", "sleep", "ask"]);
+    store.until("sleep", "sleeping");
+    store.until("listen", "waiting for a signal");
+    assert_eq!(store.keys(&["--status", "sleeping"]), ["sleep"]);
+    for (at, label, value) in [(1, "approval", "\"fine\""), (2, "limit", "7")] {
+        let status = store.until("ask", &format!("`{label}` waits"));
+        assert_eq!(store.keys(&["--status", "waiting"]), ["listen", "ask"]);
+        let wait = &status["instances"][at];
+        assert!(status["status"] == "running" && wait["label"] == label && wait["node"] != label, "{status}");
+        assert_eq!(
+            store.json(&["signal", wait["signals"]["tickets"][0].as_str().unwrap(), "--value", value])["answered"],
+            true
+        );
+    }
+    assert_eq!(store.json(&["resume", "ask"])["result"], "shipped fine up to 7");
+}
+
+#[test]
+fn finds_runs_by_tags_and_prints_keys_that_can_be_typed() {
+    let store = Store::new();
+    store.order(" one", "ada", "", &["--tag", "shop=a=b"]);
+    store.order("two", "bob", "/", &[]);
+    assert_eq!(
+        store.json(&["status", " one"])["tags"],
+        json!(["carrier=post", "customer=ada", "paid=true", "shop=a=b"])
+    );
+    assert_eq!(store.keys(&["--tag", "customer=bob"]), ["two"]);
+    assert!(store.keys(&["--tag", "customer=bob", "--tag", "paid=true"]).is_empty());
+    assert!(store.ask(&["list", "--tag", "paid=true"]).stdout.contains("' one'"));
+    assert!(store.order("three", "ada", "", &["--tag", "shop"]).error().contains("customer=42"));
+    assert!(store.order("three", "ada", "", &["--tag", &"a=".repeat(200)]).error().contains("256 bytes"));
+}
+
+#[test]
+fn counts_first_and_changes_each_run_of_a_filter_once() {
+    let store = Store::new();
+    let outage = store.path("outage");
+    std::fs::write(&outage, "").unwrap();
+    for (key, plan) in [("1", &*outage), ("2", &outage), ("3", "panic"), ("4", "")] {
+        store.order(key, key, plan, &[]);
+    }
+    let group = &store.json(&["overview"])["workflows"][0]["errors"][0];
+    assert!(group["runs"] == 2 && group["pattern"] == "the bank refused # in attempt #", "{group}");
+    assert_eq!(
+        ["=the bank refused # in attempt #", "=the bank"].map(|error| store.keys(&["--error", error]).len()),
+        [2, 0]
+    );
+    assert!(store.ask(&["redrive", "--prefix", "", "--yes"]).error().contains("`--all`"));
+    std::fs::remove_file(outage).unwrap();
+
+    let counts = |words: &[&str]| {
+        let outcome = store.json(words);
+        ["matched", "changed"].map(|key| outcome[key].as_u64().unwrap())
+    };
+    let redrive = ["redrive", "--error", group["pattern"].as_str().unwrap(), "--yes"];
+    assert_eq!([counts(&redrive[..3]), counts(&redrive), counts(&redrive)], [[2, 0], [2, 2], [0, 0]]);
+    assert_eq!(counts(&["cancel", "--tag", "customer=2", "--yes"]), [1, 1]);
+    assert_eq!(store.json(&["resume", "1"])["status"], "returned");
+    assert_eq!(counts(&["redrive", "--all"]), [1, 0], "a cancelled run is left out");
+    assert!(store.ask(&["cancel", "--status", "failed"]).error().contains("no run with this status"));
+    assert!(store.ask(&["cancel", "1", "--all"]).error().contains("cannot be used with"));
+    assert!(store.ask(&["cancel"]).error().contains("<KEY>"));
+}

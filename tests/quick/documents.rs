@@ -1,0 +1,172 @@
+//! Tests the documents: the modules, files, links and messages that they name must exist, and the program in
+//! the readme must work.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+fn workspace() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+fn read(path: impl AsRef<Path>) -> String {
+    let path = workspace().join(path);
+    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// The repository's files with this ending.
+fn files(ending: &str) -> Vec<String> {
+    let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(workspace()).output();
+    let listed = String::from_utf8(listed.expect("git starts").stdout).expect("it is text");
+    let all = listed.split_terminator('\0').filter(|name| name.ends_with(ending));
+    // Git may still list a file that was removed.
+    all.filter(|name| workspace().join(name).is_file()).map(str::to_owned).collect()
+}
+
+/// The texts between backticks.
+fn quoted(text: &str) -> impl Iterator<Item = &str> {
+    text.split('`').skip(1).step_by(2)
+}
+
+#[test]
+fn a_document_names_files_that_there_are() {
+    let all = files(".rs");
+    let is_there = |name: &str| {
+        let mut before = all.iter().filter_map(|file| file.strip_suffix(name));
+        before.any(|folder| folder.is_empty() || folder.ends_with('/'))
+    };
+    let mut found = 0;
+    // The changelog may name files that no longer exist.
+    for document in files(".md").into_iter().filter(|name| name != "CHANGELOG.md") {
+        let text = read(&document);
+        // `<name>.rs` and `.rs` stand for any file.
+        let is_name = |name: &&str| !name.starts_with(['<', '.']) && !name.contains(char::is_whitespace);
+        for name in quoted(&text).filter(|name| name.ends_with(".rs")).filter(is_name) {
+            assert!(is_there(name), "{document} names `{name}`, which is not there");
+            found += 1;
+        }
+    }
+    assert!(found > 50, "only {found} names of files were found");
+}
+
+/// The text outside code blocks.
+fn prose(text: &str) -> String {
+    text.split("```").step_by(2).collect()
+}
+
+/// The anchor that GitHub gives a heading.
+fn anchor(heading: &str) -> String {
+    let text = heading.trim_start_matches('#').trim().to_lowercase();
+    let kept = text.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_' | ' '));
+    kept.map(|c| if c == ' ' { '-' } else { c }).collect()
+}
+
+#[test]
+fn links_lead_to_pages_and_headings_that_there_are() {
+    let mut found = 0;
+    for document in files(".md") {
+        let folder = Path::new(&document).parent().expect("a file is in a folder");
+        let text = prose(&read(&document));
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (path, heading) = link.split_once('#').unwrap_or((link, ""));
+            let page = if path.is_empty() { PathBuf::from(&document) } else { folder.join(path) };
+            assert!(workspace().join(&page).exists(), "{document} links to {link}, which is not there");
+            let has_heading =
+                || prose(&read(&page)).lines().any(|line| line.starts_with('#') && anchor(line) == heading);
+            assert!(heading.is_empty() || has_heading(), "{document} links to {link}: no such heading");
+            found += 1;
+        }
+    }
+    assert!(found > 50, "only {found} links were found");
+}
+
+#[test]
+fn the_contents_of_the_guide_list_each_page() {
+    let contents = read("docs/SUMMARY.md");
+    for page in files(".md").iter().filter_map(|file| file.strip_prefix("docs/")) {
+        assert!(
+            page == "SUMMARY.md" || contents.contains(&format!("({page})")),
+            "docs/SUMMARY.md lacks {page}"
+        );
+    }
+}
+
+/// A message without the names and numbers that differ each time.
+fn shape(message: &str) -> String {
+    let parts = message.split('`').enumerate().map(|(index, part)| match index % 2 {
+        0 => part.chars().filter(|c| !c.is_ascii_digit()).collect(),
+        _ => "`…`".to_owned(),
+    });
+    parts.collect()
+}
+
+#[test]
+fn each_message_of_the_macros_is_explained() {
+    let text = read("docs/reference/errors.md");
+    let messages = text.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
+    let explained: BTreeSet<_> = messages.map(shape).collect();
+    // A row that ends in "…" explains each message that begins like it.
+    let is_explained = |message: &str| {
+        explained.iter().any(|row| {
+            row == message || row.strip_suffix(" …").is_some_and(|start| message.starts_with(start))
+        })
+    };
+    let mut found = 0;
+    for file in files(".stderr") {
+        let said = read(&file);
+        let lines: Vec<_> = said.lines().collect();
+        for pair in lines.windows(2) {
+            // Other messages are rustc's own.
+            if let Some(message) = pair[0].strip_prefix("error: ")
+                && pair[1].trim_start().starts_with("help: ")
+            {
+                assert!(
+                    is_explained(&shape(message)),
+                    "docs/reference/errors.md lacks a row for the message of {file}: {message}"
+                );
+                found += 1;
+            }
+        }
+    }
+    assert!(found > 200, "only {found} messages were found");
+}
+
+#[test]
+fn the_program_of_the_readme_prints_what_is_written_there() {
+    let (readme, source) = (read("README.md"), read("tests/quick/programs/letters.rs"));
+    let (_, program) = source.split_once("\n\n").expect("it begins with what it is for");
+    assert!(readme.contains(program), "README.md shows another program than tests/quick/programs/letters.rs");
+    let run = |arguments: &[&str]| {
+        let output = Command::new(env!("CARGO_BIN_EXE_letters")).args(arguments).output();
+        String::from_utf8(output.expect("it starts").stdout).expect("it is text")
+    };
+    let counted = run(&["run", "--input", "\"no orchestrator anywhere\""]);
+    assert!(counted.starts_with("22\n") && readme.contains("\n22\n"), "{counted}");
+    let drawn = run(&["graph"]);
+    assert!(!drawn.is_empty() && readme.contains(&drawn), "README.md lacks this drawing:\n{drawn}");
+}
+
+#[test]
+fn the_model_names_code_that_there_is() {
+    let model = read("model/src/lib.rs");
+    let table = model.lines().skip_while(|line| *line != "//! | in the model | in the code |");
+    let rows = table.take_while(|line| line.starts_with("//! |")).filter_map(|line| line.split('|').nth(2));
+    let mut found = 0;
+    for part in rows.flat_map(|code| code.split("; ")) {
+        let mut names = quoted(part);
+        let Some(file) = names.next().filter(|name| name.ends_with(".rs")) else { continue };
+        let text = read(Path::new("jointlambda-runtime/src").join(file));
+        for name in names.filter(|name| name.chars().all(|c| c.is_alphanumeric() || c == '_')) {
+            let is_there = ["fn", "struct", "enum"].iter().any(|kind| {
+                ['(', '<', ' '].iter().any(|next| text.contains(&format!("{kind} {name}{next}")))
+            });
+            assert!(is_there, "model/src/lib.rs names `{name}` of {file}, which is not there");
+            found += 1;
+        }
+    }
+    assert!(found > 20, "only {found} names were found in the table");
+}

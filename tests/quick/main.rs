@@ -1,0 +1,11 @@
+//! The tests of `./test`: workflows as a user sees them, the command, and the structure of the repository.
+
+mod command;
+mod documents;
+mod language;
+mod protocol;
+mod release_930fd55;
+mod runs;
+mod structure;
+mod trace;
+mod upgrade;

@@ -1,0 +1,62 @@
+//! `show(…)` publishes variables.
+
+use jointlambda_testkit::fault::Schedule;
+use serde_json::json;
+
+use self::workflow::{NUMBERS, Tally};
+use crate::runs::{deploy, settle};
+
+#[jointlambda::workflow_mod]
+mod workflow {
+    use jointlambda::{Topic, prelude::*};
+
+    const AWS: Cloud = Cloud::aws("ap-northeast-1");
+
+    #[topic]
+    pub(crate) const NUMBERS: Topic<u32> = Topic::named("numbers");
+
+    // Only `show` reads `name` and `stage`.
+    #[workflow(show(name, stage, sum))]
+    pub(crate) async fn tally(name: String) -> u32 {
+        let mut stage = "starting";
+        let mut numbers = NUMBERS.open();
+        fan_out(["0s", "1h", "1h"], async |time| sleep(time).await).await;
+        stage = "adding";
+        let mut sum = 0;
+        loop {
+            match numbers.next().await {
+                0 => return sum,
+                number => sum += number,
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_newest_values_are_shown_without_a_write() {
+    let harness = deploy::<Tally>(&Schedule::default());
+    let name = "n".repeat(5_000);
+    let (client, run) = (&harness.client, harness.start("k", &name).await.unwrap());
+    let shown = async || json!(client.show(&run).await.unwrap());
+    settle().await;
+    let fan_out = json!({ "node": "map", "arrived": 1, "of": 3 });
+    assert_eq!(
+        shown().await,
+        json!({ "variables": { "name": name, "stage": "starting" }, "fan_out": fan_out })
+    );
+    harness.drain_events().await;
+    harness.sweep().await;
+    for number in 1..=500 {
+        client.send("k", &NUMBERS, &number.to_string(), number).await.unwrap();
+    }
+    let before = harness.faults.operations();
+    assert_eq!(shown().await, json!({ "variables": { "name": name, "stage": "adding", "sum": 125_250 } }));
+    let requests = &harness.faults.log()[before..];
+    assert!(
+        requests.len() < 250 && requests.iter().all(|request| format!("{request:?}").starts_with("Get")),
+        "{requests:?}"
+    );
+
+    client.send("k", &NUMBERS, "end", 0).await.unwrap();
+    assert_eq!(json!(client.report(&run).await.unwrap().shown), json!({ "stage": "adding", "sum": 125_250 }));
+}

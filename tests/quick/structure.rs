@@ -1,0 +1,317 @@
+//! Tests the dependencies: which crates a function's binary contains, and which crates and modules may import
+//! which.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use syn::{Item, UseTree, visit::Visit};
+
+fn workspace() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// The output of `cargo tree` for a package: a line for each crate.
+fn tree(arguments: &[&str]) -> String {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--locked", "--prefix", "none", "--edges", "normal"])
+        .args(arguments)
+        .current_dir(workspace())
+        .output()
+        .expect("cargo starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("it is text")
+}
+
+#[test]
+fn a_function_program_has_neither_the_command_nor_embedded_clouds_nor_a_test_hook() {
+    for provider in ["aws", "aliyun", "server"] {
+        let of_program = ["--package", "monte-carlo", "--no-default-features", "--features", provider];
+        let tree = tree(&[&of_program[..], &["--format", "{p} [{f}]"]].concat());
+        let line = |name: &str| tree.lines().find(|line| line.split(' ').next() == Some(name));
+        for left_out in [
+            "axum",
+            "clap",
+            "console",
+            "indicatif",
+            "redb",
+            "jointlambda-cli",
+            "jointlambda-graph",
+            "jointlambda-local",
+            "jointlambda-page",
+            "jointlambda-plan",
+            "jointlambda-testing",
+            "jointlambda-testkit",
+            "jointlambda-trace",
+            "maud",
+        ] {
+            // The program of a server has a command line of its own.
+            if (provider, left_out) != ("server", "clap") {
+                assert_eq!(line(left_out), None, "{provider}");
+            }
+        }
+        let runtime = line("jointlambda-runtime").expect("it is what runs");
+        assert!(!runtime.contains("testing"), "{provider}: {runtime}");
+    }
+}
+
+/// The workspace's crates that are published, as `cargo metadata` describes them.
+fn published() -> Vec<serde_json::Value> {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["metadata", "--no-deps", "--locked", "--format-version", "1"]).current_dir(workspace());
+    let metadata: serde_json::Value = serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap();
+    // `publish` is a list of registries, or null for all of them.
+    let all = metadata["packages"].as_array().unwrap().iter();
+    all.filter(|package| package["publish"].is_null()).cloned().collect()
+}
+
+#[test]
+fn crates_depend_only_on_lower_layers() {
+    let page = fs::read_to_string(workspace().join("ARCHITECTURE.md")).unwrap();
+    let (_, section) = page.split_once("\n## Layers\n").unwrap();
+    let layers: Vec<_> = section.lines().skip_while(|line| !line.starts_with('|')).collect();
+    let layer_of = |name: &str| {
+        let mut rows = layers.iter().take_while(|line| line.starts_with('|'));
+        rows.position(|row| {
+            let short = name.strip_prefix("jointlambda-").unwrap_or(name);
+            row.contains(&format!("`{short}`"))
+        })
+    };
+    for package in published() {
+        let name = package["name"].as_str().unwrap();
+        let layer = layer_of(name).unwrap_or_else(|| panic!("`{name}` is in no layer of ARCHITECTURE.md"));
+        for needed in package["dependencies"].as_array().unwrap() {
+            if needed["path"].is_string() && needed["kind"].is_null() {
+                let other = needed["name"].as_str().unwrap();
+                assert!(
+                    layer_of(other) < Some(layer),
+                    "`{name}` depends on `{other}`, which is not below it"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn published_crates_have_what_a_registry_shows() {
+    for package in published() {
+        for key in ["description", "readme", "license", "keywords", "categories"] {
+            let is_empty = package[key].is_null() || package[key].as_array().is_some_and(Vec::is_empty);
+            assert!(!is_empty, "{} has no `{key}`", package["name"]);
+        }
+    }
+}
+
+/// The modules of the same crate that a file uses, by `use` and in paths.
+#[derive(Default)]
+struct Named(BTreeSet<String>);
+
+impl<'a> Visit<'a> for Named {
+    fn visit_item(&mut self, item: &'a Item) {
+        let is_for_tests = matches!(item, Item::Mod(module) if module.ident == "tests");
+        if !is_for_tests {
+            syn::visit::visit_item(self, item);
+        }
+    }
+
+    fn visit_item_use(&mut self, item: &'a syn::ItemUse) {
+        let UseTree::Path(path) = &item.tree else { return };
+        if path.ident == "crate" {
+            self.first_of(&path.tree);
+        }
+    }
+
+    fn visit_path(&mut self, path: &'a syn::Path) {
+        let mut segments = path.segments.iter().map(|segment| segment.ident.to_string());
+        if segments.next().is_some_and(|first| first == "crate") {
+            self.0.extend(segments.next());
+        }
+        syn::visit::visit_path(self, path);
+    }
+}
+
+impl Named {
+    fn first_of(&mut self, tree: &UseTree) {
+        match tree {
+            UseTree::Path(path) => drop(self.0.insert(path.ident.to_string())),
+            UseTree::Name(name) => drop(self.0.insert(name.ident.to_string())),
+            UseTree::Rename(rename) => drop(self.0.insert(rename.ident.to_string())),
+            UseTree::Group(group) => group.items.iter().for_each(|tree| self.first_of(tree)),
+            UseTree::Glob(_) => {}
+        }
+    }
+}
+
+/// All Rust files below a folder.
+fn files(folder: &Path, into: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(folder).expect("it is a folder").flatten() {
+        let (path, name) = (entry.path(), entry.file_name());
+        if path.is_dir() {
+            if name != "target" && !name.to_string_lossy().starts_with('.') {
+                files(&path, into);
+            }
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            into.push(path);
+        }
+    }
+}
+
+#[test]
+fn modules_of_the_runtime_import_only_from_lower_layers() {
+    let source = workspace().join("jointlambda-runtime/src");
+    let root = fs::read_to_string(source.join("lib.rs")).unwrap();
+    let layer_of =
+        |module: &str| root.split("\n\n").position(|group| group.contains(&format!("mod {module};")));
+    let mut all = Vec::new();
+    files(&source, &mut all);
+    for file in all.iter().filter(|file| !is_for_tests(file) && !file.ends_with("lib.rs")) {
+        let inside = file.strip_prefix(&source).expect("it is in there").with_extension("");
+        let module = inside.components().next().expect("it has a name").as_os_str().to_string_lossy();
+        let own = layer_of(&module).expect("lib.rs declares it");
+        let mut named = Named::default();
+        named.visit_file(&syn::parse_file(&fs::read_to_string(file).unwrap()).unwrap());
+        for other in named.0 {
+            // A name that lib.rs only re-exports would hide its layer.
+            assert!(
+                layer_of(&other).is_some_and(|other| other <= own),
+                "{} imports `{other}`",
+                file.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn what_is_to_be_pure_touches_nothing_outside() {
+    let mut all = Vec::new();
+    for name in [
+        "clouds/aliyun-wire",
+        "base/providers",
+        "base/settings",
+        "jointlambda-macros",
+        "tools/graph",
+        "tools/page",
+        "tools/plan",
+        "jointlambda-trace",
+    ] {
+        files(&workspace().join(name).join("src"), &mut all);
+    }
+    all.retain(|file| !is_for_tests(file) && !file.to_string_lossy().contains("page/src/web"));
+    assert!(all.len() > 50, "{}", all.len());
+    for file in all {
+        let text = fs::read_to_string(&file).expect("it is text");
+        let outside =
+            ["std::env", "std::fs", "std::io", "std::process", "Instant", "SystemTime", "TcpStream"];
+        for name in outside {
+            assert!(!text.contains(name), "{} uses {name}", file.display());
+        }
+    }
+}
+
+/// Whether a file contains only tests.
+fn is_for_tests(file: &Path) -> bool {
+    let inside = file.strip_prefix(workspace()).expect("it is in there");
+    inside.iter().any(|part| part.to_string_lossy().trim_end_matches(".rs").ends_with("tests"))
+}
+
+/// Finds the constants of providers in code.
+#[derive(Default)]
+struct Providers(Vec<String>);
+
+impl<'a> Visit<'a> for Providers {
+    fn visit_item(&mut self, item: &'a Item) {
+        if !matches!(item, Item::Mod(module) if module.ident == "tests") {
+            syn::visit::visit_item(self, item);
+        }
+    }
+
+    fn visit_path(&mut self, path: &'a syn::Path) {
+        let names: Vec<_> = path.segments.iter().map(|segment| segment.ident.to_string()).collect();
+        if let [.., of, name] = &names[..]
+            && of == "Provider"
+            && name != "ALL"
+            && name.chars().all(char::is_uppercase)
+        {
+            self.0.push(name.clone());
+        }
+        syn::visit::visit_path(self, path);
+    }
+}
+
+#[test]
+fn a_provider_is_known_by_its_row_alone() {
+    let mut all = Vec::new();
+    for name in [
+        "clouds/deploy",
+        "clouds/local",
+        "base/settings",
+        "jointlambda-macros",
+        "jointlambda-runtime",
+        "tools/cli",
+        "tools/log",
+        "tools/graph",
+        "tools/page",
+        "tools/plan",
+        "tools/testing",
+        "tools/testkit",
+        "base/text",
+        "jointlambda-trace",
+    ] {
+        files(&workspace().join(name).join("src"), &mut all);
+    }
+    // The embedded clouds have a constructor for each provider, for tests.
+    all.retain(|file| !is_for_tests(file) && !file.ends_with("clouds/local/src/config.rs"));
+    assert!(all.len() > 150, "{}", all.len());
+    for file in all {
+        let mut named = Providers::default();
+        named.visit_file(
+            &syn::parse_file(&fs::read_to_string(&file).expect("it is text")).expect("it is Rust"),
+        );
+        let names = named.0;
+        assert!(names.is_empty(), "{} names {names:?}: ask `Provider::row` instead", file.display());
+    }
+}
+
+/// Finds errors with a text that hides their cause.
+#[derive(Default)]
+struct Hiding {
+    wrappers: usize,
+    found: Vec<String>,
+}
+
+impl<'a> Visit<'a> for Hiding {
+    fn visit_variant(&mut self, variant: &'a syn::Variant) {
+        let is_cause = |field: &syn::Field| {
+            field.attrs.iter().any(|attr| attr.path().is_ident("from") || attr.path().is_ident("source"))
+        };
+        let Some(position) = variant.fields.iter().position(is_cause) else { return };
+        self.wrappers += 1;
+        let name = variant.fields.iter().nth(position).and_then(|field| field.ident.as_ref());
+        let name = name.map_or(position.to_string(), ToString::to_string);
+        let shows = variant.attrs.iter().filter(|attr| attr.path().is_ident("error")).any(|attr| {
+            let text = attr.meta.require_list().map(|list| list.tokens.to_string()).unwrap_or_default();
+            text.contains("transparent") || text.contains(&format!("{{{name}}}"))
+        });
+        if !shows {
+            self.found.push(variant.ident.to_string());
+        }
+    }
+}
+
+#[test]
+fn every_error_says_what_caused_it() {
+    let mut all = Vec::new();
+    for folder in ["base", "clouds", "jointlambda-runtime", "jointlambda-trace", "src", "tools"] {
+        files(&workspace().join(folder), &mut all);
+    }
+    let mut hiding = Hiding::default();
+    for file in all {
+        let text = fs::read_to_string(&file).expect("it is text");
+        hiding.visit_file(&syn::parse_file(&text).expect("it is Rust"));
+    }
+    assert!(hiding.wrappers > 5, "{}", hiding.wrappers);
+    assert!(hiding.found.is_empty(), "the text of these leaves out their cause: {:?}", hiding.found);
+}

@@ -1,0 +1,63 @@
+//! A lock file that is stale, damaged or saved in another way.
+
+use jointlambda::runs::UpgradeMode;
+use jointlambda_runtime::untyped::AnyWorkflow;
+
+use crate::upgrade::{
+    everyday::{ORDER, first, new_variable, step_after},
+    released,
+    world::{World, check, lock_of},
+};
+
+#[test]
+fn each_fault_of_the_file_is_one_line_and_moves_nothing() {
+    let [old, new] = released!(first, step_after);
+    let text = lock_of(new).to_string();
+    for (text, expected) in [
+        (String::new(), "run `lock`"),
+        (lock_of(old).to_string(), "run `lock`"),
+        (text.replacen("[[definition]]", "<<<<<<< HEAD\n[[definition]]", 1), "damaged: line 7"),
+        (text.replacen("[\"total\", 1]", "[\"total\", 0]", 1), "was changed"),
+        (text.replace("format = 1", "format = 2\nnew = 1"), "a later release"),
+        (text.replace("\"run\"", "\"other\""), "the workflow `other`"),
+    ] {
+        let (new, error) = (new.with_lock(&text), check(new.with_lock(&text)));
+        assert!(error.contains(expected) && error.lines().count() == 1, "{error}");
+        World::run(&[old, new], async |world| {
+            world.start(0, ORDER).await;
+            assert_eq!(
+                world.clients[1].upgrade_all(UpgradeMode::Move, |_, _| {}).await.unwrap_err().to_string(),
+                error
+            );
+        });
+    }
+}
+
+#[test]
+fn a_file_that_is_cut_off_at_any_line_fails_the_check() {
+    let [_, new] = released!(first, step_after);
+    let text = lock_of(new).to_string();
+    for (end, _) in text.trim_end().match_indices('\n') {
+        assert_ne!(check(new.with_lock(&text[..end])), "", "{}", &text[..end]);
+    }
+}
+
+#[test]
+fn line_ends_and_a_byte_order_mark_change_nothing() {
+    let [_, new] = released!(first, step_after);
+    assert_eq!(
+        check(new.with_lock(&format!("\u{feff}{}", lock_of(new).to_string().replace('\n', "\r\n")))),
+        ""
+    );
+}
+
+#[test]
+fn a_function_for_a_forgotten_definition_is_an_error() {
+    let mut file = lock_of(released!(first, new_variable)[1]);
+    assert!(file.forget(&file.current.to_string()).is_err());
+    file.forget(&file.versions[0].hash.to_string()).unwrap();
+    assert!(
+        check(AnyWorkflow::of::<new_variable::Run>().with_lock(&file.to_string()))
+            .contains("no other definition")
+    );
+}

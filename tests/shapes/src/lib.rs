@@ -1,0 +1,7 @@
+//! Workflows that several suites run. They are compiled once, here.
+
+pub mod basket;
+mod groups;
+pub mod orders;
+
+pub use groups::test_group;

@@ -1,1 +1,0 @@
-//! Tests of workflows as a user sees them. They are in `it/` and `cli/`.

@@ -1,0 +1,15 @@
+//! Runs a workflow in virtual time, and holds it to its direct call: without faults, and under schedules of faults.
+//!
+//! Most of it takes [`trial::Runs`], which hide the types of a workflow, so that it is compiled once.
+
+pub mod agree;
+mod deliveries;
+pub mod deployments;
+pub mod faulty;
+pub mod quorum;
+pub mod real;
+pub mod replay;
+pub mod schedules;
+pub mod small;
+pub mod trial;
+pub mod unfused;

@@ -1,0 +1,236 @@
+//! A single run of a workflow under a schedule of faults, from its start until nothing of it is left.
+
+use std::{
+    fmt::Debug,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use jointlambda::{Fusion, RunError, Travel, Workflow};
+use jointlambda_local::{Holdings, virtual_time};
+use jointlambda_runtime::{
+    envelope::Failure,
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
+};
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::fault::{Faults, Operation, Schedule};
+
+use crate::{
+    deliveries::{Deliveries, active},
+    unfused,
+};
+
+/// How many schedules this process has run in which a fault happened.
+pub static SCHEDULES: AtomicU64 = AtomicU64::new(0);
+
+/// The record of a run under a schedule.
+pub struct Trial {
+    /// The operations, in the order in which they began.
+    pub operations: Vec<Operation>,
+    /// How many scheduled faults have happened.
+    pub happened: usize,
+    /// The number of rows that are left as tombstones, without those of timed waits. A short wait has a row
+    /// only if the copy that waits crashes and another one continues.
+    pub rows: u64,
+    /// How many calls ran in the process of the call before them.
+    pub fused: usize,
+    /// The failures of runs, if their faults used up the deliveries of a call.
+    pub failures: Vec<Failure>,
+}
+
+/// Creates the parts for one trial. A mutant has a new state in each.
+pub type MakeParts<'p> = &'p dyn Fn() -> Box<dyn Parts>;
+
+/// The unchanged protocol, with or without a sweeper.
+pub struct Sound {
+    /// Whether late runs are swept.
+    pub sweeps: bool,
+}
+
+impl Parts for Sound {
+    fn sweeps(&self) -> bool {
+        self.sweeps
+    }
+
+    fn fusion(&self) -> Fusion {
+        unfused::fusion()
+    }
+
+    /// Otherwise, most operations of a run that waits for hours would be those of idle sweeps.
+    fn sweeps_when_idle(&self) -> bool {
+        false
+    }
+
+    fn counts(&self) -> bool {
+        true
+    }
+}
+
+/// The unchanged protocol.
+pub fn sound() -> Box<dyn Parts> {
+    Box::new(Sound { sweeps: true })
+}
+
+/// Simultaneous runs of a workflow, one for each input. It hides the workflow's types, so that the trials are
+/// compiled once, and not for each of the hundreds of workflows here.
+pub struct Runs<'r> {
+    /// The workflow.
+    pub workflow: AnyWorkflow,
+    /// How many runs there are.
+    pub count: usize,
+    /// Makes the input with this index.
+    pub input: Box<dyn Fn(usize) -> AnyInput + 'r>,
+    /// Checks the result of the run with this index. An `Err` shows a result that the direct call cannot have.
+    pub check: Box<Check<'r>>,
+}
+
+/// See [`Runs::check`].
+pub type Check<'r> = dyn Fn(usize, &AnyOutput) -> Result<(), String> + 'r;
+
+impl<'r> Runs<'r> {
+    /// Runs whose results must be those of the direct call.
+    pub fn of<W: Workflow>(inputs: Vec<W::Input>) -> Self
+    where
+        W::Input: Clone,
+        W::Output: PartialEq + Debug,
+    {
+        let mut expected = Vec::new();
+        for input in &inputs {
+            expected.push(virtual_time(0, W::plain(input.clone())));
+        }
+        Runs::accepting::<W>(inputs, Box::new(move |number, output| *output == expected[number]))
+    }
+
+    /// A run that may end in several ways. `accepts` must also accept the direct call's result.
+    pub fn any_of<W: Workflow>(input: W::Input, accepts: impl Fn(&W::Output) -> bool + 'r) -> Self
+    where
+        W::Input: Clone,
+        W::Output: Debug,
+    {
+        let plain = virtual_time(0, W::plain(input.clone()));
+        assert!(accepts(&plain), "{}: the direct call gives {plain:?}", W::definition().name);
+        Runs::accepting::<W>(vec![input], Box::new(move |_, output| accepts(output)))
+    }
+
+    /// Runs whose results `accepts` judges, given the index of the input.
+    pub fn accepting<W: Workflow>(inputs: Vec<W::Input>, accepts: Accepts<'r, W::Output>) -> Self
+    where
+        W::Input: Clone,
+        W::Output: Debug,
+    {
+        Runs::of_types(AnyWorkflow::of::<W>(), inputs, accepts)
+    }
+
+    /// Most workflows here share their types, and so this code.
+    fn of_types<I: Travel + Clone, O: Travel + Debug>(
+        workflow: AnyWorkflow,
+        inputs: Vec<I>,
+        accepts: Accepts<'r, O>,
+    ) -> Self {
+        let check = move |number, output: &AnyOutput| {
+            let output: O = output.decode().map_err(|fault| fault.to_string())?;
+            if accepts(number, &output) { Ok(()) } else { Err(format!("the outcome is {output:?}")) }
+        };
+        let (count, input) = (inputs.len(), move |number: usize| AnyInput::of(inputs[number].clone()));
+        Runs { workflow, count, input: Box::new(input), check: Box::new(check) }
+    }
+}
+
+/// Judges the result of the run with an index.
+pub type Accepts<'r, O> = Box<dyn Fn(usize, &O) -> bool + 'r>;
+
+/// Counts a schedule, if any of its faults happened.
+pub fn count_schedule(faults: &Faults) {
+    SCHEDULES.fetch_add(u64::from(faults.happened() > 0), Relaxed);
+}
+
+/// Does a run of `W` for each input, all at the same time, under `schedule`. An `Err` says what went wrong.
+pub fn attempt<W: Workflow>(
+    parts: MakeParts<'_>,
+    inputs: &[W::Input],
+    accepts: &dyn Fn(usize, &W::Output) -> bool,
+    schedule: &Schedule,
+) -> Result<Trial, String>
+where
+    W::Input: Clone,
+    W::Output: PartialEq + Debug,
+{
+    attempt_runs(parts, &Runs::accepting::<W>(inputs.to_vec(), Box::new(accepts)), schedule)
+}
+
+/// Like [`attempt`].
+pub fn attempt_runs(parts: MakeParts<'_>, subject: &Runs<'_>, schedule: &Schedule) -> Result<Trial, String> {
+    let parts = parts();
+    virtual_time(0, async {
+        let harness = Harness::of_any(subject.workflow, &*parts, schedule, unfused::options())?;
+        let Harness { faults, clouds, observer, .. } = &harness;
+        let deliveries = Arc::<Deliveries>::default();
+        for (cloud, handler) in harness.handlers.iter().enumerate() {
+            clouds.serve(cloud, deliveries.handler(handler.clone()));
+        }
+        let mut started = Vec::new();
+        for number in 0..subject.count {
+            started.push(harness.start_any(&format!("key {number}"), &|| (subject.input)(number)).await);
+        }
+        let runs = started.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let mut ended = Vec::new();
+        for (number, result) in harness.any_ends_of(&runs).await?.into_iter().enumerate() {
+            match result {
+                Ok(output) => {
+                    (subject.check)(number, &output)?;
+                    ended.push(Ok(output));
+                }
+                Err(RunError::Failed(failure)) => ended.push(Err(failure)),
+                Err(error) => return Err(format!("no result: {error}")),
+            }
+        }
+        harness.drain_events().await;
+        let mut failures = Vec::new();
+        for (run, ended) in runs.iter().zip(ended) {
+            match ended {
+                Ok(output) => {
+                    let after = observer.any_result(run).await.map_err(|e| e.to_string())?;
+                    if after != output {
+                        return Err("the outcome changed after the end".to_owned());
+                    }
+                }
+                Err(failure) => {
+                    // A platform that gives up at a chosen moment is not one that uses up its deliveries.
+                    if !parts.gives_up() {
+                        deliveries.account_for(subject.workflow.definition, observer, run, &failure).await?;
+                    }
+                    failures.push(failure);
+                }
+            }
+        }
+        if !failures.is_empty() {
+            // Nothing may continue the run, now or later.
+            let before = active(faults);
+            harness.sweep().await;
+            harness.drain_events().await;
+            if active(faults) > before {
+                return Err("something was done long after the run had failed".to_owned());
+            }
+        }
+        harness.check()?;
+        let usage = clouds.meter().total().ok_or("no cloud")?;
+        if usage.lost > 0 && !parts.may_lose_events() {
+            return Err(format!("{} events were lost", usage.lost));
+        }
+        let Holdings { rows, objects, .. } = harness.holdings()?;
+        // A failed run keeps its stored values for a redrive.
+        if failures.is_empty() && objects > runs.len() as u64 {
+            return Err(format!("{objects} objects outlived the run, not its result alone"));
+        }
+        harness.leaves_nothing(Duration::ZERO).await?;
+        if parts.counts() {
+            count_schedule(faults);
+        }
+        let rows = (rows - faults.rows_of_sleeps()).saturating_sub(faults.rows_of_faults());
+        let (operations, happened, fused) = (faults.log(), faults.happened(), faults.fused());
+        Ok(Trial { operations, happened, rows, fused, failures })
+    })
+}

@@ -1,0 +1,5 @@
+//! Tests of the planner.
+
+mod costs;
+mod exact;
+mod smart_grid;
