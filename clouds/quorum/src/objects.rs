@@ -24,6 +24,7 @@ pub(crate) struct Replicated {
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Objects for Replicated {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<()> {
         self.put_until(key, bytes, 0).await

@@ -39,6 +39,7 @@ impl Queue {
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Functions for Queue {
     async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
         self.send(self.inner.invoke(function, envelope)).await

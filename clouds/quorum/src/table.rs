@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures_util::{
     FutureExt as _,
     future::{BoxFuture, join_all, try_join_all},
 };
 use jointlambda_runtime::{
     backend::{
-        Arrival, Arrived, Created, IndexPart, Look, NewRow, Page, Row, Subscription, Table, Timestamp,
+        Arrival, Arrived, Catalog, Created, IndexPart, Invocation, Look, NewRow, Page, Row, Sent, Sql,
+        StoreError, Subscription, Table, Timestamp,
     },
     id::{DeploymentId, Incarnation, ObjectsOf, RowKey, RunId},
 };
@@ -23,6 +25,7 @@ use crate::{
 };
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Table for Quorum {
     async fn create(&self, key: &RowKey, row: NewRow) -> Result<Created> {
         if key.is_batch() {
@@ -38,6 +41,27 @@ impl Table for Quorum {
             _ = retire(self.epoch(key, 0), FIRST, &done).await;
         }
         Ok(Created::Exists(done.state.into_row().unwrap_or_default()))
+    }
+
+    /// A row counts only when two stores have it, so no store may send events with its copy.
+    async fn create_and_invoke(
+        &self,
+        key: &RowKey,
+        row: NewRow,
+        _: &[Invocation],
+    ) -> Result<(Created, Sent)> {
+        Ok((self.create(key, row).await?, Sent::No))
+    }
+
+    /// The user's transaction would commit only one copy of the row.
+    async fn create_in(&self, _: &dyn Sql, _: &RowKey, _: NewRow, _: &[Invocation]) -> Result<Option<Bytes>> {
+        Err(StoreError::Denied(
+            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum".to_owned(),
+        ))
+    }
+
+    fn invokes(&self) -> bool {
+        false
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>> {
@@ -97,6 +121,11 @@ impl Table for Quorum {
         Ok((count(true) > 0 || count(false) == stores).then(|| count(true) > 0))
     }
 
+    /// The indexes of a store cover its copies of rows, which may be stale or missing.
+    fn catalog(&self) -> Option<&dyn Catalog> {
+        None
+    }
+
     async fn warnings(&self) -> Vec<(String, String)> {
         let all = self.ask_all(|store| self.table(store).warnings().map(Ok).boxed()).await;
         all.unwrap_or_default().into_iter().flat_map(|(_, warnings)| warnings).collect()
@@ -125,6 +154,11 @@ impl Table for Quorum {
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {
         // One copy may be stale, so it only wakes the reader.
         Some(self.table(SECOND).subscribe(key)?.map(|_| None).boxed())
+    }
+
+    /// Only shards need another start time, and the stores of a quorum have none.
+    fn start_time(&self, _: &RunId) -> Timestamp {
+        self.now()
     }
 
     fn now(&self) -> Timestamp {

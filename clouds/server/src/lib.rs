@@ -104,6 +104,7 @@ pub struct Connected {
     /// The backend for the runtime.
     pub backend: Backend,
     shards: Vec<Arc<Database>>,
+    stages: Vec<Arc<Stage>>,
     /// The shard whose events workers take.
     database: Arc<Database>,
     stage: Arc<Stage>,
@@ -144,7 +145,7 @@ impl Connected {
         let (name, place) = (settings.name.as_str().into(), settings.place().into());
         let backend = Backend { name, provider: Provider::SERVER, functions, table, objects, place };
         let own = served.unwrap_or(0);
-        Connected { backend, database: shards[own].clone(), stage: stages[own].clone(), shards }
+        Connected { backend, database: shards[own].clone(), stage: stages[own].clone(), shards, stages }
     }
 }
 

@@ -10,13 +10,13 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::future::{join_all, select_ok, try_join_all};
+use futures_util::future::{join_all, select_all, select_ok, try_join_all};
 
 use crate::{functions, objects, table};
 use jointlambda_runtime::{
     backend::{
         Arrival, Arrived, Catalog, Created, Functions, IndexPart, Invocation, Invoked, Look, Measured,
-        NewRow, Objects, Page, Row, Sent, StoreError, Subscription, Table, Timestamp,
+        NewRow, Objects, Page, Row, Sent, Sql, StoreError, Subscription, Table, Timestamp,
     },
     envelope::first_byte_of_run,
     id::{DeploymentId, Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
@@ -25,8 +25,8 @@ use jointlambda_runtime::{
 /// A service of each shard.
 pub(crate) struct Sharded<T> {
     all: Vec<T>,
-    /// The shards whose run index and clock count: all for a client, and one for workers. So a shard that is down does
-    /// not stop the sweeps of the others.
+    /// The shards whose run index and clock count, and which are warmed: all for a client, and one for workers. So a
+    /// shard that is down does not stop the sweeps of the others.
     own: Range<usize>,
 }
 
@@ -58,6 +58,7 @@ impl<T> Sharded<T> {
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Table for Sharded<table::Table> {
     async fn create(&self, key: &RowKey, row: NewRow) -> Result<Created, StoreError> {
         self.of(key.as_str()).create(key, row).await
@@ -70,6 +71,19 @@ impl Table for Sharded<table::Table> {
         with: &[Invocation],
     ) -> Result<(Created, Sent), StoreError> {
         self.of(key.as_str()).create_and_invoke(key, row, with).await
+    }
+
+    /// The user's transaction is on one database, and the run may belong to another.
+    async fn create_in(
+        &self,
+        _: &dyn Sql,
+        _: &RowKey,
+        _: NewRow,
+        _: &[Invocation],
+    ) -> Result<Option<Bytes>, StoreError> {
+        Err(StoreError::Denied(
+            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum".to_owned(),
+        ))
     }
 
     fn invokes(&self) -> bool {
@@ -167,9 +181,15 @@ impl Table for Sharded<table::Table> {
     async fn ask_time(&self) -> Result<(), StoreError> {
         select_ok(self.own().map(Table::ask_time)).await.map(drop)
     }
+
+    async fn warm(&self) {
+        // Connections open in the background, so a silent shard delays nobody.
+        _ = select_all(self.own().map(Table::warm)).await;
+    }
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Functions for Sharded<functions::Functions> {
     async fn invoke(&self, function: &str, envelope: Bytes) -> Invoked {
         self.of_event(&envelope).invoke(function, envelope).await
@@ -206,9 +226,14 @@ impl Functions for Sharded<functions::Functions> {
     fn record(&self, workflow: &'static str, measured: Measured) {
         self.all[0].record(workflow, measured);
     }
+
+    async fn warm(&self) {
+        _ = select_all(self.own().map(Functions::warm)).await;
+    }
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl Objects for Sharded<objects::Objects> {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         self.of(key.as_str()).put(key, bytes).await

@@ -174,7 +174,7 @@ impl Workers {
         })
     }
 
-    /// Starts workers that pass events to any handler. Tests of the queue use this.
+    /// Starts workers that pass the events of all shards to any handler. Tests of the queue use this.
     #[doc(hidden)]
     pub async fn receive(
         settings: &Settings,
@@ -184,15 +184,17 @@ impl Workers {
         handler: Arc<dyn Handler>,
     ) -> Result<Self, StartError> {
         prepare(&own, settings).await?;
-        let upkeep = Upkeep {
-            sweeps: None,
-            callbacks: None,
-            api: None,
-            kept: objects_kept(Duration::ZERO, Duration::ZERO),
-        };
-        let running =
-            Running::begin(settings, own, names, functions, handler, upkeep, Siblings::default()).await?;
-        Ok(Workers { all: vec![running], grace: settings.grace })
+        let (mut all, siblings) = (Vec::new(), Siblings::default());
+        for (database, stage) in own.shards.iter().cloned().zip(own.stages.iter().cloned()) {
+            let kept = objects_kept(Duration::ZERO, Duration::ZERO);
+            let upkeep = Upkeep { sweeps: None, callbacks: None, api: None, kept };
+            let own = Connected { database, stage, ..own.clone() };
+            let (names, functions, handler) = (names.clone(), functions.clone(), handler.clone());
+            all.push(
+                Running::begin(settings, own, names, functions, handler, upkeep, siblings.clone()).await?,
+            );
+        }
+        Ok(Workers { all, grace: settings.grace })
     }
 
     /// Waits until the workers have ended: after [`stop`](Workers::stop), or because they are [stuck](Ended::Stuck). In

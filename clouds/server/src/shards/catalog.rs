@@ -12,6 +12,7 @@ use jointlambda_runtime::{
 use super::Sharded;
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl<T: Catalog> Catalog for Sharded<T> {
     async fn versions(&self) -> Result<Option<Vec<DeploymentId>>, StoreError> {
         let all: Option<Vec<_>> = try_join_all(self.all.iter().map(T::versions)).await?.into_iter().collect();
