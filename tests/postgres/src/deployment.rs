@@ -2,18 +2,14 @@
 
 use std::time::Duration;
 
-use jointlambda::{Client, RunId, Workflow};
+use jointlambda::{App, Client, RunId, Workflow};
 use jointlambda_deploy::{CloudSettings, Names, on_database};
 use jointlambda_runtime::runtime::Options;
-use jointlambda_server::{Connected, Durability, Settings, backend};
-use tokio::time::{sleep, timeout};
+use jointlambda_server::{Connected, Durability, Settings, Workers, backend};
+use jointlambda_test_support::{eventually, in_time};
 
-pub use crate::postgres::free_address;
-
-/// How long a run may take on a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(300);
-/// After how long something is asked again.
-pub const AGAIN: Duration = Duration::from_millis(100);
+/// A time that no test lasts.
+pub const NEVER: Duration = Duration::from_secs(24 * 3600);
 
 /// How a workflow is deployed on one database.
 pub fn deployed<W: Workflow>(address: &str) -> (CloudSettings, Names) {
@@ -40,12 +36,7 @@ pub async fn start<W: Workflow>(client: &Client<W>, key: &str, input: W::Input) 
 where
     W::Input: Clone,
 {
-    loop {
-        match client.start(key, input.clone()).await {
-            Ok(run) => return run,
-            Err(_) => sleep(AGAIN).await,
-        }
-    }
+    eventually("the run to start", async || client.start(key, input.clone()).await).await
 }
 
 /// Starts a run, and returns its result.
@@ -53,8 +44,22 @@ pub async fn run<W: Workflow>(client: &Client<W>, key: &str, input: W::Input) ->
 where
     W::Input: Clone,
 {
-    let result = timeout(TIMEOUT, async { client.result(&start(client, key, input).await).await });
-    result.await.expect("it ends").expect("it returns")
+    in_time(client.result(&start(client, key, input).await)).await.expect("it returns")
+}
+
+/// Starts workers in this process.
+pub async fn serve<A: App>(settings: Settings) -> Workers {
+    Workers::start::<A>(settings).await.expect("they start")
+}
+
+/// Makes the tables and registers the functions, as workers do that have ended since.
+pub async fn register<A: App>(address: &str) {
+    serve::<A>(settings(address)).await.stop().await;
+}
+
+/// Workers that repair nothing: they do not sweep, and their leases do not expire.
+pub fn without_repair(address: &str) -> Settings {
+    settings(address).sweeps(NEVER, NEVER).lease(NEVER)
 }
 
 /// Workers of a test: what is lost is found soon, and the disk may forget.

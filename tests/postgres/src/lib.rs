@@ -1,17 +1,8 @@
-//! Helpers for the tests of servers: a PostgreSQL for each test, workflows, and programs that run them.
+//! The workflows of the tests on PostgreSQL, and their deployments. The tests and their helper binary both use them.
 
 pub mod bank;
-pub mod basket;
-pub mod certificates;
 pub mod deployment;
-#[path = "../../cloud/src/gate.rs"]
-pub mod gate;
-pub mod pgbouncer;
-pub mod postgres;
-pub mod program;
-pub mod proxy;
-#[path = "../../cloud/src/shapes.rs"]
-pub mod shapes;
-#[path = "../../cloud/src/trials.rs"]
-pub mod trials;
 pub mod workflows;
+
+/// The variable that tells the helper binary which program to be.
+pub const PROGRAM: &str = "TEST_PROGRAM";

@@ -31,41 +31,48 @@ pub mod sums {
 pub mod hazard {
     //! A call that may end its process, or take a long time.
 
-    use std::{path::Path, time::Duration};
+    use std::{thread, time::Duration};
 
     use jointlambda::prelude::*;
 
     jointlambda::workflow! {
         const HOME: Cloud = Cloud::server("home");
 
-        /// The number, if its process lives. Where `kind` is a path, it takes until there is a file.
+        /// Returns the number, unless `kind` says otherwise. If that is a path, it takes until there is a file.
         #[workflow]
-        pub async fn hazard(x: u64, sleep_ms: u64, kind: String) -> u64 {
-            if kind.starts_with('/') { hold(x, kind).await } else { risk(x, sleep_ms, kind).await }
+        pub async fn hazard(x: u64, kind: String) -> u64 {
+            if kind.starts_with('/') {
+                hold(x, kind).await
+            } else if kind == "abort" {
+                abort().await
+            } else if kind == "stall" {
+                stall().await
+            } else {
+                short(x, kind == "block").await
+            }
         }
 
-        #[function(memory = 16, timeout = "5m")]
+        #[function(memory = 16, timeout = "15m")]
         async fn hold(x: u64, file: String) -> u64 {
-            while !Path::new(&file).exists() {
-                super::pause(Duration::from_millis(20)).await;
-            }
+            super::released(&file, 0).await;
             x
         }
 
+        #[function(memory = 16, timeout = "15m")]
+        async fn abort() -> u64 { std::process::abort() }
+
+        #[function(memory = 16, timeout = "1s")]
+        async fn stall() -> u64 {
+            // After a pause, it runs on the thread that drives the timers.
+            super::pause().await;
+            thread::sleep(Duration::MAX);
+            0
+        }
+
         #[function(memory = 16, timeout = "5s")]
-        async fn risk(x: u64, sleep_ms: u64, kind: String) -> u64 {
-            match &*kind {
-                "abort" => std::process::abort(),
-                "return" => {}
-                "block" => std::thread::sleep(Duration::MAX),
-                "spin" => {
-                    // After a pause, it runs on the thread that drives the timers.
-                    super::pause(Duration::from_millis(sleep_ms)).await;
-                    loop {
-                        std::hint::spin_loop();
-                    }
-                }
-                _ => super::pause(Duration::from_millis(sleep_ms)).await,
+        async fn short(x: u64, blocks: bool) -> u64 {
+            if blocks {
+                thread::sleep(Duration::MAX);
             }
             x
         }
@@ -74,8 +81,6 @@ pub mod hazard {
 
 pub mod sizes {
     //! Two functions. One needs twice the memory of the other.
-
-    use std::{path::Path, time::Duration};
 
     use jointlambda::prelude::*;
 
@@ -88,11 +93,9 @@ pub mod sizes {
             if file.is_empty() { large(x).await } else { hold(x, file).await }
         }
 
-        #[function(memory = 16, timeout = "5m")]
+        #[function(memory = 16, timeout = "15m")]
         async fn hold(x: u64, file: String) -> u64 {
-            while !Path::new(&file).exists() {
-                super::pause(Duration::from_millis(20)).await;
-            }
+            super::released(&file, 0).await;
             x
         }
 
@@ -104,7 +107,7 @@ pub mod sizes {
 pub mod mailing {
     //! Many calls with an effect, whose function declares no memory.
 
-    use std::{fs::File, io::Write as _, path::Path, time::Duration};
+    use std::{fs::File, io::Write as _};
 
     use jointlambda::prelude::*;
 
@@ -117,13 +120,11 @@ pub mod mailing {
             fan_out(0..count, async |_| hold(sent.clone(), file.clone()).await).await.len()
         }
 
-        #[function(timeout = "5m")]
+        #[function(timeout = "15m")]
         async fn hold(sent: String, file: String) {
-            let sent = File::options().create(true).append(true).open(sent);
-            sent.and_then(|mut sent| sent.write_all(b".")).expect("it can be written");
-            while !Path::new(&file).exists() {
-                super::pause(Duration::from_millis(20)).await;
-            }
+            let mut sent = File::options().create(true).append(true).open(sent).expect("it can be opened");
+            let begun = sent.write_all(b".").and_then(|()| sent.metadata()).expect("it can be written").len();
+            super::released(&file, begun).await;
         }
     }
 }
@@ -191,9 +192,15 @@ pub mod count {
     }
 }
 
-/// Waits.
-async fn pause(time: std::time::Duration) {
-    tokio::time::sleep(time).await;
+/// Waits until a file exists. If it holds a number, only the calls up to that one return.
+async fn released(file: &str, call: u64) {
+    while !std::fs::read_to_string(file).is_ok_and(|most| call <= most.parse().unwrap_or(u64::MAX)) {
+        pause().await;
+    }
+}
+
+async fn pause() {
+    tokio::time::sleep(std::time::Duration::from_millis(20)).await;
 }
 
 pub mod versions {

@@ -2,10 +2,13 @@
 
 use jointlambda::{Topic, prelude::*};
 
+/// The input of an order.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Cart {
-    pub(crate) customer: String,
-    pub(crate) plan: String,
+pub struct Cart {
+    /// Who pays.
+    pub customer: String,
+    /// How the run goes.
+    pub plan: String,
 }
 
 jointlambda::workflow! {
@@ -15,7 +18,7 @@ jointlambda::workflow! {
 
     /// Charges a customer, and ships the order.
     #[workflow]
-    pub(crate) async fn order(cart: Cart) -> Result<String> {
+    pub async fn order(cart: Cart) -> Result<String> {
         jointlambda::tag("customer", &cart.customer);
         let mut notes = NOTES.open();
         let cents = charge(&cart.customer, &cart.plan).await?;

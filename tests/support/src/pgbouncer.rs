@@ -1,24 +1,19 @@
 //! A PgBouncer on loopback, in front of a server. Dropping the value ends it.
 
-use std::{
-    fs,
-    net::{SocketAddr, TcpStream},
-    os::unix::process::CommandExt as _,
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, net::TcpStream, os::unix::process::CommandExt as _, path::Path, process::Command};
 
 use tempfile::NamedTempFile;
 
 use crate::{
     eventually_blocking, free_address,
-    postgres::{Postgres, at, owner},
+    postgres::{Postgres, owner},
+    program::Program,
 };
 
 /// A running PgBouncer.
 pub struct PgBouncer {
-    address: SocketAddr,
-    process: Child,
+    url: String,
+    _process: Program,
     _file: NamedTempFile,
 }
 
@@ -40,25 +35,16 @@ impl PgBouncer {
             std::os::unix::fs::chown(&file, Some(user), Some(group)).expect("root may do so");
             command.uid(user).gid(group);
         }
-        let process = command.arg("-q").arg(file.path()).stdin(Stdio::null()).spawn();
-        let mut pooler =
-            PgBouncer { address, process: process.expect("tests/install installs PgBouncer"), _file: file };
+        let mut process = Program::spawn(command.arg("-q").arg(file.path()));
         eventually_blocking("PgBouncer to listen", || {
-            assert!(pooler.process.try_wait().is_ok_and(|ended| ended.is_none()), "PgBouncer has ended");
+            assert!(process.runs(), "PgBouncer has ended");
             TcpStream::connect(address)
         });
-        pooler
+        PgBouncer { url: server.address_through(address), _process: process, _file: file }
     }
 
-    /// The address of the server through it.
+    /// The URL of the database through it.
     pub fn address(&self) -> String {
-        at(self.address.port(), "postgres")
-    }
-}
-
-impl Drop for PgBouncer {
-    fn drop(&mut self) {
-        _ = self.process.kill();
-        _ = self.process.wait();
+        self.url.clone()
     }
 }

@@ -1,17 +1,20 @@
-//! A PostgreSQL server on loopback, in a temporary folder, run by a user other than root. Dropping the value
-//! ends it.
+//! PostgreSQL servers on loopback, in temporary folders, run by a user other than root.
 
 use std::{
     env, fs,
+    net::{Ipv4Addr, SocketAddr},
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::LazyLock,
+    sync::{
+        Arc, LazyLock, Mutex, PoisonError, Weak,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
 };
 
 use tempfile::TempDir;
 
-use crate::{eventually_blocking, free_address};
+use crate::{eventually_blocking, free_address, program::Program, proxy::Proxy};
 
 /// Whether commits wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,129 +25,107 @@ pub enum Disk {
     IsQuick,
 }
 
-/// A server.
+/// The database of a test, on its server. Dropping the value ends all its sessions, and the server if no other test uses it.
 pub struct Postgres {
+    server: Arc<Server>,
+    name: String,
+}
+
+struct Server {
     folder: TempDir,
     port: u16,
-    owner: Option<(u32, u32)>,
     settings: Vec<String>,
     process: Option<Child>,
 }
 
+/// The database that every server has.
+const DEFAULT: &str = "postgres";
+
 impl Postgres {
-    /// Starts a new server.
+    /// Creates a database on the server that the tests of this process share, where commits do not wait for the disk.
+    /// Roles, transaction ids, the log and `pg_stat_activity` belong to the whole server.
+    pub fn shared() -> Self {
+        static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
+        static CREATED: AtomicU32 = AtomicU32::new(0);
+        let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+        let server =
+            shared.upgrade().unwrap_or_else(|| Server::start(Disk::IsQuick, &["max_connections=1000"]));
+        *shared = Arc::downgrade(&server);
+        drop(shared);
+        let (name, default) = (
+            format!("test_{}", CREATED.fetch_add(1, Relaxed)),
+            Postgres { server, name: DEFAULT.to_owned() },
+        );
+        default.ask(&format!("create database {name} template template0"));
+        Postgres { server: default.server.clone(), name }
+    }
+
+    /// Starts a new server, for a test that crashes or freezes it.
     pub fn start(disk: Disk) -> Self {
         Postgres::start_with::<&str>(disk, &[])
     }
 
     /// Starts a new server with more settings, such as `max_connections=10`.
     pub fn start_with<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Self {
-        let mut server = Postgres::empty(disk, settings);
-        server.create_data();
-        server.begin();
-        server
-    }
-
-    /// Creates the data directory. `initdb` computes for a second, so it runs once and its files are copied.
-    fn create_data(&self) {
-        static ARCHIVE: LazyLock<Vec<u8>> = LazyLock::new(|| {
-            let template = Postgres::empty::<&str>(Disk::IsQuick, &[]);
-            template.run(
-                "initdb",
-                &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", "data"],
-            );
-            let packed = template.command("tar").args(["-cf", "-", "data"]).output().expect("tar starts");
-            assert!(packed.status.success(), "tar: {}", String::from_utf8_lossy(&packed.stderr));
-            packed.stdout
-        });
-        let archive = self.folder.path().join("data.tar");
-        fs::write(&archive, &*ARCHIVE).expect("it can be written");
-        let input = fs::File::open(&archive).expect("it was just written");
-        fs::remove_file(archive).expect("it is ours");
-        let unpacked = self.command("tar").args(["-xf", "-"]).stdin(input).status();
-        assert!(unpacked.is_ok_and(|status| status.success()), "failed to unpack the data directory");
-    }
-
-    fn empty<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Self {
-        let folder = tempfile::Builder::new().prefix("jl-pg-").tempdir().expect("there is room for a folder");
-        let owner = owner();
-        if let Some((user, group)) = owner {
-            chown(folder.path(), Some(user), Some(group)).expect("root may do so");
-        }
-        let port = free_address().port();
-        let mut settings: Vec<_> = settings.iter().map(|one| one.as_ref().to_owned()).collect();
-        if disk == Disk::IsQuick {
-            settings.push("fsync=off".to_owned());
-        }
-        Postgres { folder, port, owner, settings, process: None }
+        Postgres { server: Server::start(disk, settings), name: DEFAULT.to_owned() }
     }
 
     /// Starts the server again.
     pub fn begin(&mut self) {
-        let (data, sockets) = (self.data(), self.folder.path().display().to_string());
-        let mut command = self.command("postgres");
-        command.args(["-D", &data, "-k", &sockets, "-p", &self.port.to_string(), "-h", "127.0.0.1"]);
-        for setting in &self.settings {
-            command.args(["-c", setting]);
-        }
-        let log = fs::File::options().create(true).append(true).open(self.log()).expect("it can be written");
-        command.stdout(Stdio::null()).stderr(log);
-        self.process = Some(command.spawn().expect("PostgreSQL starts"));
-        eventually_blocking("PostgreSQL to start", || if self.answers() { Ok(()) } else { Err(self.said()) });
-    }
-
-    fn answers(&self) -> bool {
-        let port = self.port.to_string();
-        let asked = self.command("pg_isready").args(["-q", "-h", "127.0.0.1", "-p", &port]).status();
-        asked.is_ok_and(|status| status.success())
+        self.own_server().begin();
     }
 
     /// Ends the server at once, like a crash. It recovers when it starts again.
     pub fn crash(&mut self) {
-        let data = self.data();
-        self.run("pg_ctl", &["-D", &data, "stop", "-m", "immediate"]);
-        if let Some(mut process) = self.process.take() {
-            process.wait().expect("it was started here");
-        }
+        self.own_server().quit();
     }
 
     /// Stops or continues all its processes. Their connections stay open.
-    pub fn set_frozen(&self, is_frozen: bool) {
-        let Some(id) = self.process.as_ref().map(|process| process.id().to_string()) else { return };
-        let signal = if is_frozen { "-STOP" } else { "-CONT" };
-        Command::new("kill").args([signal, &id]).status().expect("kill starts");
-        Command::new("pkill").args([signal, "-P", &id]).status().expect("pkill starts");
+    pub fn set_frozen(&mut self, is_frozen: bool) {
+        self.own_server().set_frozen(is_frozen);
     }
 
     /// Starts a standby of this server, which accepts no writes.
     pub fn standby(&self) -> Postgres {
-        let mut standby = Postgres::empty(Disk::IsQuick, &["hot_standby=on"]);
-        let (data, port) = (standby.data(), self.port.to_string());
-        let from =
-            ["-h", "127.0.0.1", "-p", &port, "-U", "postgres", "-R", "-c", "fast", "--no-sync", "-D", &data];
-        standby.run("pg_basebackup", &from);
+        let mut standby = Server::empty(Disk::IsQuick, &["hot_standby=on"]);
+        standby.run("pg_basebackup", &["-d", &self.address(), "-R", "-c", "fast", "--no-sync", "-D", "data"]);
         standby.begin();
-        standby
+        Postgres { server: Arc::new(standby), name: self.name.clone() }
     }
 
-    /// The server's address, for the role `postgres`.
+    /// The URL of the database, for the role `postgres`.
     pub fn address(&self) -> String {
         self.address_for("postgres")
     }
 
-    /// The server's address, for another role.
+    /// The URL of the database, for another role.
     pub fn address_for(&self, role: &str) -> String {
-        at(self.port, role)
+        url(role, self.port(), &self.name)
+    }
+
+    /// The URL of the database behind a proxy or a pooler.
+    pub fn address_through(&self, proxy: SocketAddr) -> String {
+        url("postgres", proxy.port(), &self.name)
+    }
+
+    /// The name of the database.
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
     /// The port that the server listens on.
     pub fn port(&self) -> u16 {
-        self.port
+        self.server.port
     }
 
-    /// Its log so far.
+    /// Starts a proxy before the server.
+    pub fn proxy(&self) -> Proxy {
+        Proxy::before((Ipv4Addr::LOCALHOST, self.port()).into())
+    }
+
+    /// The server's log so far.
     pub fn said(&self) -> String {
-        fs::read_to_string(self.log()).unwrap_or_default()
+        self.server.said()
     }
 
     /// Runs SQL. Returns the result, with a line for each row.
@@ -154,50 +135,133 @@ impl Postgres {
 
     /// The same as another role.
     pub fn ask_as(&self, role: &str, sql: &str) -> String {
-        let port = self.port.to_string();
-        let mut command = self.command("psql");
-        command.args(["-h", "127.0.0.1", "-p", &port, "-U", role, "-d", "postgres", "-X", "-q", "-A", "-t"]);
-        let output = command.args(["-v", "ON_ERROR_STOP=1", "-c", sql]).output().expect("psql starts");
+        let output = self.server.psql(&self.address_for(role), sql).output().expect("psql starts");
         assert!(output.status.success(), "{sql}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
     }
 
-    /// Copies the database `postgres` into a new one, by `pg_dump` and `pg_restore`. Returns the address of the copy.
-    pub fn restore_as(&self, name: &str) -> String {
-        self.ask(&format!("create database {name}"));
-        let copy = format!("postgres://postgres@127.0.0.1:{}/{name}", self.port);
-        self.run("pg_dump", &["--format=custom", "--file=dump", &self.address()]);
-        self.run("pg_restore", &["--exit-on-error", "--dbname", &copy, "dump"]);
+    /// Copies the database into a new one, by `pg_dump` and `pg_restore`.
+    pub fn restored(&self) -> Postgres {
+        let copy = Postgres { server: self.server.clone(), name: format!("{}_restored", self.name) };
+        self.ask(&format!("create database {}", copy.name));
+        self.server.run("pg_dump", &["--format=custom", "--file", &copy.name, &self.address()]);
+        self.server.run("pg_restore", &["--exit-on-error", "--dbname", &copy.address(), &copy.name]);
         copy
     }
 
-    /// Starts a session that runs SQL, while the test continues. It ends with the server.
-    pub fn spawn(&self, sql: &str) -> Child {
-        let mut command = self.command("psql");
-        command
-            .args(["-X", "-q", "-c", sql, &self.address()])
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("psql starts")
+    /// Starts a session that runs SQL, while the test continues.
+    pub fn spawn(&self, sql: &str) -> Program {
+        Program::spawn(self.server.psql(&self.address(), sql).stdout(Stdio::null()).stderr(Stdio::null()))
     }
 
-    fn run(&self, tool: &str, arguments: &[&str]) {
+    fn own_server(&mut self) -> &mut Server {
+        Arc::get_mut(&mut self.server).expect("the test has a server of its own")
+    }
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        if self.name != DEFAULT {
+            let sql = format!("drop database {} with (force)", self.name);
+            // If this fails, the database is deleted with the server's folder.
+            _ = self.server.psql(&url("postgres", self.port(), DEFAULT), &sql).output();
+        }
+    }
+}
+
+impl Server {
+    fn start<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Arc<Self> {
+        let mut server = Server::empty(disk, settings);
+        server.create_data();
+        server.begin();
+        Arc::new(server)
+    }
+
+    fn empty<S: AsRef<str>>(disk: Disk, settings: &[S]) -> Self {
+        let folder = tempfile::Builder::new().prefix("jl-pg-").tempdir().expect("there is room for a folder");
+        if let Some((user, group)) = owner() {
+            chown(folder.path(), Some(user), Some(group)).expect("root may do so");
+        }
+        let mut settings: Vec<_> = settings.iter().map(|one| one.as_ref().to_owned()).collect();
+        if disk == Disk::IsQuick {
+            settings.push("fsync=off".to_owned());
+        }
+        Server { folder, port: free_address().port(), settings, process: None }
+    }
+
+    /// Creates the data directory. `initdb` computes for a second, so it runs once and its files are copied.
+    fn create_data(&self) {
+        static ARCHIVE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+            let template = Server::empty::<&str>(Disk::IsQuick, &[]);
+            template.run(
+                "initdb",
+                &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", "data"],
+            );
+            template.run("tar", &["-cf", "-", "data"])
+        });
+        let archive = self.folder.path().join("data.tar");
+        fs::write(&archive, &*ARCHIVE).expect("it can be written");
+        let input = fs::File::open(&archive).expect("it was just written");
+        fs::remove_file(archive).expect("it is ours");
+        let unpacked = self.command("tar").args(["-xf", "-"]).stdin(input).status();
+        assert!(unpacked.is_ok_and(|status| status.success()), "failed to unpack the data directory");
+    }
+
+    fn begin(&mut self) {
+        let (mut command, port) = (self.command("postgres"), self.port.to_string());
+        command.args(["-D", "data", "-p", &port, "-h", "127.0.0.1", "-k"]).arg(self.folder.path());
+        for setting in &self.settings {
+            command.args(["-c", setting]);
+        }
+        let log = fs::File::options().create(true).append(true).open(self.log()).expect("it can be written");
+        self.process = Some(command.stdout(Stdio::null()).stderr(log).spawn().expect("PostgreSQL starts"));
+        eventually_blocking("PostgreSQL to start", || {
+            let asked = self.command("pg_isready").args(["-q", "-h", "127.0.0.1", "-p", &port]).status();
+            if asked.is_ok_and(|status| status.success()) { Ok(()) } else { Err(self.said()) }
+        });
+    }
+
+    /// Shuts down without a checkpoint. Unlike SIGKILL, this frees the server's shared memory.
+    fn quit(&mut self) {
+        self.set_frozen(false);
+        if let Some(mut process) = self.process.take() {
+            _ = Command::new("kill").args(["-QUIT", &process.id().to_string()]).status();
+            _ = process.wait();
+        }
+    }
+
+    fn set_frozen(&self, is_frozen: bool) {
+        let Some(id) = self.process.as_ref().map(|process| process.id().to_string()) else { return };
+        let signal = if is_frozen { "-STOP" } else { "-CONT" };
+        Command::new("kill").args([signal, &id]).status().expect("kill starts");
+        Command::new("pkill").args([signal, "-P", &id]).status().expect("pkill starts");
+    }
+
+    fn said(&self) -> String {
+        String::from_utf8_lossy(&fs::read(self.log()).unwrap_or_default()).into_owned()
+    }
+
+    fn psql(&self, url: &str, sql: &str) -> Command {
+        let mut command = self.command("psql");
+        command.args(["-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, url]);
+        command
+    }
+
+    /// Runs a tool, and returns its output.
+    fn run(&self, tool: &str, arguments: &[&str]) -> Vec<u8> {
         let output = self.command(tool).args(arguments).output().expect("it starts");
         assert!(output.status.success(), "{tool}: {}", String::from_utf8_lossy(&output.stderr));
+        output.stdout
     }
 
     /// A PostgreSQL tool, in the server's folder and with the server's user.
     fn command(&self, tool: &str) -> Command {
         let mut command = Command::new(found(tool));
         command.current_dir(self.folder.path()).stdin(Stdio::null());
-        if let Some((user, group)) = self.owner {
+        if let Some((user, group)) = owner() {
             command.uid(user).gid(group);
         }
         command
-    }
-
-    fn data(&self) -> String {
-        self.folder.path().join("data").display().to_string()
     }
 
     fn log(&self) -> PathBuf {
@@ -205,35 +269,29 @@ impl Postgres {
     }
 }
 
-impl Drop for Postgres {
+impl Drop for Server {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.set_frozen(false);
-        }
-        if let Some(mut process) = self.process.take() {
-            // The server's child processes end with it, and its folder is deleted.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        self.quit();
     }
 }
 
-/// The address of a server on loopback.
-pub fn at(port: u16, role: &str) -> String {
-    format!("postgres://{role}@127.0.0.1:{port}/postgres")
+fn url(role: &str, port: u16, database: &str) -> String {
+    format!("postgres://{role}@127.0.0.1:{port}/{database}")
 }
 
 /// The user and group for the server, because PostgreSQL refuses to run as root.
 pub(crate) fn owner() -> Option<(u32, u32)> {
-    let id = |arguments: &[&str]| {
-        let output = Command::new("id").args(arguments).output().ok()?;
-        String::from_utf8(output.stdout).ok()?.trim().parse::<u32>().ok()
-    };
-    let is_root = id(&["-u"]) == Some(0);
-    is_root.then(|| {
-        let both = id(&["-u", "postgres"]).zip(id(&["-g", "postgres"]));
-        both.expect("the package of PostgreSQL has made the user `postgres`")
-    })
+    static OWNER: LazyLock<Option<(u32, u32)>> = LazyLock::new(|| {
+        let id = |arguments: &[&str]| {
+            let output = Command::new("id").args(arguments).output().ok()?;
+            String::from_utf8(output.stdout).ok()?.trim().parse::<u32>().ok()
+        };
+        (id(&["-u"]) == Some(0)).then(|| {
+            let both = id(&["-u", "postgres"]).zip(id(&["-g", "postgres"]));
+            both.expect("the package of PostgreSQL has made the user `postgres`")
+        })
+    });
+    *OWNER
 }
 
 /// The path of a PostgreSQL program, from the folder `$POSTGRES_BIN` or the newest installed version.

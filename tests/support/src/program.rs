@@ -1,9 +1,6 @@
-//! Runs programs of this package, which serve workflows in separate processes.
+//! Processes that a test starts, signals and ends.
 
-use std::{
-    path::Path,
-    process::{Child, Command, ExitStatus, Stdio},
-};
+use std::process::{Child, Command, ExitStatus, Stdio};
 
 use crate::eventually_blocking;
 
@@ -11,21 +8,14 @@ use crate::eventually_blocking;
 pub struct Program(Child);
 
 impl Program {
-    /// Starts a program with the address of its database.
-    pub fn start(program: &str, address: &str, more: &[&str]) -> Self {
-        Program::start_where(program, address, more, &[])
+    /// Starts a command, without an input.
+    pub fn spawn(command: &mut Command) -> Self {
+        Program(command.stdin(Stdio::null()).spawn().unwrap_or_else(|error| panic!("{command:?}: {error}")))
     }
 
-    /// The same with variables in its environment.
-    pub fn start_where(program: &str, address: &str, more: &[&str], variables: &[(&str, &str)]) -> Self {
-        Program::with(program, &[&["--unsafe-database", "--database", address], more].concat(), variables)
-    }
-
-    /// Starts a program with just these arguments.
+    /// Starts a program with these arguments, and with more variables in its environment.
     pub fn with(program: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(Path::new(program));
-        command.envs(variables.iter().copied()).args(arguments).stdin(Stdio::null());
-        Program(command.spawn().expect("it was built"))
+        Program::spawn(Command::new(program).envs(variables.iter().copied()).args(arguments))
     }
 
     /// Kills the process at once, whatever it is doing.
@@ -45,12 +35,12 @@ impl Program {
         self.signal("-TERM");
     }
 
-    /// Has it stand still, with all its connections open.
+    /// Freezes the process, with all its connections open.
     pub fn stop(&self) {
         self.signal("-STOP");
     }
 
-    /// Has it go on after that.
+    /// Resumes a frozen process.
     pub fn go_on(&self) {
         self.signal("-CONT");
     }
@@ -60,7 +50,7 @@ impl Program {
         assert!(told.is_ok_and(|status| status.success()), "it is there");
     }
 
-    /// Waits for its end, and gives how it was.
+    /// Waits for the end of the process, and returns its exit status.
     pub fn end(&mut self) -> ExitStatus {
         eventually_blocking("the process to end", || self.0.try_wait().expect("it was started here"))
     }

@@ -1,12 +1,9 @@
 //! Applications on a server.
 
 use jointlambda::{App, runs::Which};
-use jointlambda_server::{Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{client, of_tests, run, settings},
-    postgres::{Disk, Postgres},
-    workflows::{hazard::Hazard, odd::Odd, sums::Sums, versions::asks},
-};
+use jointlambda_postgres_tests::workflows::versions::asks;
+
+use crate::prelude::*;
 
 #[jointlambda::workflow_mod]
 mod elsewhere {
@@ -42,15 +39,15 @@ async fn refusal<A: App>(settings: Settings) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_workflow_that_joins_an_application_keeps_its_runs() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
-    Workers::start::<Sums>(settings(&address)).await.expect("they start").stop().await;
+    register::<Sums>(&address).await;
     let open = client::<Sums>(&address).start("before", (1, 3)).await.expect("it starts");
 
     let file = format!(
         "[clouds.HOME]\ndatabase = \"{address}\"\n[clouds.AWS]\nsame_as = \"HOME\"\n[workflows.report]\ndeadline = \"1h\""
     );
-    let workers = Workers::start::<Shop>(of_tests(Settings::toml(&file))).await.expect("they start");
+    let workers = serve::<Shop>(of_tests(Settings::toml(&file))).await;
     let sums = jointlambda::client::<Sums>(&file).expect("they are settings");
     let report = jointlambda::client::<elsewhere::Report>(&file).expect("they are settings");
     assert_eq!(sums.result(&open).await.expect("it returns"), 9);
@@ -62,20 +59,16 @@ async fn a_workflow_that_joins_an_application_keeps_its_runs() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_applications_do_not_share_the_runs_of_a_workflow() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
-    Workers::start::<Shop>(settings(&address)).await.expect("they start").stop().await;
+    register::<Shop>(&address).await;
     let why = refusal::<Office>(settings(&address)).await;
     assert!(why.contains("`sums` in this database belongs to the application `Shop`"), "{why}");
 
     // Both remedies that the message names work.
-    Workers::start::<Office>(settings(&format!("{address}?schema=office")))
-        .await
-        .expect("they start")
-        .stop()
-        .await;
+    register::<Office>(&format!("{address}?schema=office")).await;
     server.ask(why.trim_end_matches('`').rsplit('`').next().expect("it ends with SQL"));
-    Workers::start::<Office>(settings(&address)).await.expect("they start").stop().await;
+    register::<Office>(&address).await;
 }
 
 #[tokio::test]

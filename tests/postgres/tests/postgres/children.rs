@@ -1,13 +1,8 @@
 //! Children and messages through releases, and in a database with a new name.
 
-use std::time::Duration;
-
 use jointlambda::{Client, Status, Workflow, runs::RunReport};
-use jointlambda_server::{Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{of_tests, run, settings},
-    postgres::{Disk, Postgres},
-};
+
+use crate::prelude::*;
 
 macro_rules! version {
     ($name:ident, $tax:literal, $tip:literal) => {
@@ -71,22 +66,17 @@ async fn send<W>(client: &Client<W>, key: &str, price: u64) {
 }
 
 async fn until<W>(client: &Client<W>, key: &str, is_reached: impl Fn(&RunReport) -> bool) -> RunReport {
-    loop {
-        let report = client.report(&client.run_id(key)).await.expect("it exists");
-        if is_reached(&report) {
-            return report;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let report = async || client.report(&client.run_id(key)).await.expect("it exists");
+    eventually("a state of the run", async || Some(report().await).filter(&is_reached)).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn parents_and_children_change_independently() {
     assert_eq!(first::Tab::definition().hash, new_child::Tab::definition().hash);
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
     let (old, new) = (client::<first::Tab>(&address), client::<new_child::Tab>(&address));
-    let workers = Workers::start::<first::Tab>(settings(&address)).await.expect("they start");
+    let workers = serve::<first::Tab>(settings(&address)).await;
     for key in ["paid", "cancelled"] {
         old.start(key, ()).await.expect("it starts");
     }
@@ -97,8 +87,8 @@ async fn parents_and_children_change_independently() {
     workers.stop().await;
 
     // No binary has both the open parents and their open children.
-    let parents = Workers::start::<new_child::Tab>(settings(&address)).await.expect("they start");
-    let children = Workers::start::<new_parent::Tab>(settings(&address)).await.expect("they start");
+    let parents = serve::<new_child::Tab>(settings(&address)).await;
+    let children = serve::<new_parent::Tab>(settings(&address)).await;
     send(&client::<new_child::Bill>(&address), &child, 100).await;
     until(&new, "paid", |tab| tab.shown["total"] == 401).await;
     for price in [10, 0] {
@@ -112,11 +102,12 @@ async fn parents_and_children_change_independently() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_child_may_change_after_its_database_was_renamed() {
-    let server = Postgres::start(Disk::IsQuick);
-    Workers::start::<first::Tab>(settings(&server.address())).await.expect("they start").stop().await;
+    let server = Postgres::shared();
+    register::<first::Tab>(&server.address()).await;
     let run = client::<first::Tab>(&server.address()).start("k", ()).await.expect("it starts");
-    let address = server.restore_as("restored");
-    let workers = Workers::start::<new_child::Tab>(settings(&address)).await.expect("they start");
+    let restored = server.restored();
+    let address = restored.address();
+    let workers = serve::<new_child::Tab>(settings(&address)).await;
     let tabs = client::<new_child::Tab>(&address);
     for price in [10, 0] {
         send(&tabs, "k", price).await;
@@ -127,11 +118,11 @@ async fn a_child_may_change_after_its_database_was_renamed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_child_joins_a_parent_whose_stage_has_no_prefix() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     server.ask(jointlambda_server::SCHEMA);
     server.ask("insert into jl.rows (key, body, bytes, expires_at) values ('s/tab-prod-', '', 0, 0)");
     let file = format!("[clouds.HOME]\ndatabase = {:?}\nstage = \"prod\"", server.address());
-    let workers = Workers::start::<first::Tab>(of_tests(Settings::toml(&file))).await.expect("they start");
+    let workers = serve::<first::Tab>(of_tests(Settings::toml(&file))).await;
     let tabs = jointlambda::client::<first::Tab>(&file).expect("they are settings");
     let run = tabs.start("k", ()).await.expect("it starts");
     for price in [10, 0] {
@@ -143,10 +134,8 @@ async fn a_new_child_joins_a_parent_whose_stage_has_no_prefix() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_parent_without_functions_starts_many_children_without_a_sweep() {
-    let (server, never) = (Postgres::start(Disk::IsQuick), Duration::from_secs(24 * 3600));
-    let workers = Workers::start::<wide::Bills>(settings(&server.address()).sweeps(never, never))
-        .await
-        .expect("they start");
+    let server = Postgres::shared();
+    let workers = serve::<wide::Bills>(without_repair(&server.address())).await;
     assert_eq!(run(&client::<wide::Bills>(&server.address()), "k", 300).await, 600);
     workers.stop().await;
 }

@@ -1,93 +1,116 @@
 //! Tests the contracts of the Backend-Shim on PostgreSQL with 32 callers at a time, and the promises that
 //! only this store makes.
 
-use std::{
-    sync::{Arc, PoisonError, RwLock},
-    time::Duration,
-};
-
-use async_trait::async_trait;
 use bytes::Bytes;
-use jointlambda::RunId;
-use jointlambda_runtime::id::{Digest, Incarnation, ObjectKey};
+use jointlambda::{RunId, Workflow as _};
+use jointlambda_deploy::{CloudSettings, Names};
 use jointlambda_runtime::{
-    backend::{Delivery, Handler, NewRow},
-    error::{Fault, GivenUp},
-    id::RowKey,
+    backend::{Backend, NewRow, Param, Queried, Sql, Transaction},
+    id::{DeploymentId, Digest, Incarnation, ObjectKey, RowKey},
 };
-use jointlambda_server::{Served, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{connected, deployed, settings},
-    postgres::{Disk, Postgres},
-    workflows::sums::Sums,
+use jointlambda_server::{Connected, Served};
+use jointlambda_testkit::{
+    conformance::{self, Subject},
+    layer,
 };
-use jointlambda_testkit::conformance::{self, Subject};
+use sqlx::{PgPool, PgTransaction};
+use tokio::sync::{Mutex, watch};
 
-/// A receiver that can be replaced for each check.
-#[derive(Default)]
-struct Switch(RwLock<Option<Arc<dyn Handler>>>);
+use crate::prelude::*;
 
-impl Switch {
-    fn now(&self) -> Arc<dyn Handler> {
-        let now = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        now.clone().expect("a receiver is attached before anything is sent")
-    }
+/// A queue finds the events of a run only if the id of their deployment has its full length.
+const DEPLOYMENT: DeploymentId = DeploymentId(0x1234_5678_9abc_def0);
+
+/// The names of the functions that the checks invoke.
+pub(crate) fn names() -> Names {
+    Names::of_deployment(Sums::definition(), &[]).of_other("contract", DEPLOYMENT)
 }
 
-#[async_trait]
-impl Handler for Switch {
-    async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
-        self.now().handle(function, envelope, delivery).await
+/// Starts workers for a cloud that pass each event to the receiver of the current check.
+pub(crate) async fn deploy(
+    server: &Postgres,
+    schemas: &[&str],
+    cloud: &CloudSettings,
+    backend: Backend,
+) -> (Workers, Subject) {
+    let (attach, attached) = watch::channel(None);
+    let receiver = layer::handler(move |event| {
+        event.pass_to(attached.borrow().clone().expect("a receiver is attached before anything is sent"))
+    });
+    let served = |name: &str| Served { name: name.to_owned(), memory_mb: 1, time: NEVER };
+    let functions = ["echo", "fails", "sweeper"].map(served).to_vec();
+    let own = Connected::with(cloud, names(), 16).expect("it is an address");
+    let settings = of_tests(Settings::toml("")).lease(NEVER);
+    let workers = Workers::receive(&settings, own, names(), functions, receiver).await.expect("they start");
+    // Workers without a workflow report their presence for the deployment 0.
+    let renamed = format!("replace(key, 'w/{}', 'w/{DEPLOYMENT}')", DeploymentId(0));
+    for schema in schemas {
+        server.ask(&format!(
+            "update {schema}.rows set key = {renamed}, expires_at = 1e15 where key <> {renamed}"
+        ));
     }
+    let subject = Subject::new(backend, "postgresql").deployed_as("contract", DEPLOYMENT);
+    (workers, subject.served_by(move |receiver| _ = attach.send_replace(Some(receiver))))
+}
 
-    async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
-        self.now().abandon(function, envelope, given_up).await
+/// A connection of the user.
+struct Session(Mutex<PgTransaction<'static>>);
+
+impl Sql for Session {
+    fn run(&self, statement: String, params: Vec<Param>) -> Queried<'_> {
+        Box::pin(async move { Transaction::run(&mut *self.0.lock().await, statement, params).await })
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgresql_keeps_all_contracts() {
-    let server = Arc::new(Postgres::start(Disk::IsQuick));
-    keeps_all_contracts(server.clone(), &server.address()).await;
+    let server = Postgres::shared();
+    keeps_all_contracts(&server, &server.address(), &["jl"]).await;
 }
 
-/// Tests a server that is reached at `address`.
-pub(crate) async fn keeps_all_contracts(server: Arc<Postgres>, address: &str) {
-    let own = connected::<Sums>(address);
-    let switch = Arc::new(Switch::default());
-    let served = |name: &str| Served { name: name.to_owned(), memory_mb: 1, time: Duration::from_secs(60) };
-    let functions = ["echo", "fails", "sweeper"].map(served).to_vec();
-    let names = deployed::<Sums>(address).1;
-    let settings = settings(address);
-    let workers = Workers::receive(&settings, own.clone(), names.clone(), functions, switch.clone());
-    let workers = workers.await.expect("they start");
+/// Tests a database that is reached at `address`. Each of the `schemas` is a shard.
+pub(crate) async fn keeps_all_contracts(server: &Postgres, address: &str, schemas: &[&str]) {
+    let cloud = deployed::<Sums>(address).0;
+    let backend = jointlambda_server::backend(&cloud, names()).expect("it is an address");
+    let (workers, mut subject) = deploy(server, schemas, &cloud, backend.clone()).await;
     // The time is known once the table has answered.
-    own.backend.table.ask_time().await.expect("it answers");
+    backend.table.ask_time().await.expect("it answers");
+    let pool = PgPool::connect_lazy(&server.address()).expect("it is an address");
+    if schemas.len() == 1 {
+        // The checks end this transaction, and begin their own.
+        subject = subject.with_session(Session(pool.begin().await.expect("it answers").into()));
+    }
     // An event as a process leaves it that died a second ago.
-    let events = server.clone();
-    let lose = move |function: &str, envelope: Bytes| {
-        let (function, hex) = (names.of(function), hex::encode(envelope));
-        events.ask(&format!(
-            "insert into jl.events (function, envelope, leased, visible_at) \
-             values ('{function}', decode('{hex}', 'hex'), true, now() - interval '1 s')"
-        ));
-    };
-    let subject = Subject::new(own.backend.clone(), "postgresql").losing(lose).served_by(move |receiver| {
-        *switch.0.write().unwrap_or_else(PoisonError::into_inner) = Some(receiver);
+    let insert = format!(
+        "insert into {}.events (function, envelope, leased, visible_at) values ($1, $2, true, now() - interval '1 s')",
+        schemas[0]
+    );
+    let subject = subject.losing(move |function: &str, envelope: Bytes| {
+        let query = sqlx::query(sqlx::AssertSqlSafe(insert.clone()))
+            .bind(names().of(function))
+            .bind(envelope.to_vec());
+        let pool = pool.clone();
+        tokio::spawn(async move { query.execute(&pool).await.expect("it is inserted") });
     });
-    conformance::run(conformance::table(), &subject).await.assert_passed();
-    conformance::run(conformance::objects(), &subject).await.assert_passed();
-    conformance::run(conformance::functions(), &subject).await.assert_passed();
-    conformance::run(conformance::delays(), &subject).await.assert_passed();
-    conformance::run(conformance::lost(), &subject).await.assert_passed();
+    let all = [
+        conformance::table,
+        conformance::objects,
+        conformance::functions,
+        conformance::delays,
+        conformance::lost,
+        conformance::queue,
+    ];
+    conformance::run(all.into_iter().flat_map(|checks| checks()).collect(), &subject).await.assert_passed();
+    for schema in schemas {
+        until(server, &format!("select not exists (select from {schema}.events)")).await;
+    }
     workers.stop().await;
-    assert_eq!(server.ask("select count(*) from jl.events"), "0", "events are left");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_has_expired_goes_and_nothing_else() {
-    let server = Postgres::start(Disk::IsQuick);
-    let workers = Workers::start::<Sums>(settings(&server.address())).await.expect("they start");
+    let server = Postgres::shared();
+    let workers = serve::<Sums>(settings(&server.address())).await;
     let table = connected::<Sums>(&server.address()).backend.table;
     table.ask_time().await.expect("it answers");
     let key = |name: &str| RowKey::run(&RunId::derive("expiry", name));
@@ -102,11 +125,8 @@ async fn what_has_expired_goes_and_nothing_else() {
     let objects = connected::<Sums>(&server.address()).backend.objects;
     objects.put_until(&far, "x".into(), table.now() + 200 * 86_400_000).await.expect("it is stored");
     server.ask("update jl.objects set put_at = put_at - interval '199 days' where key not in ('old', 'new')");
-    while table.get(&key("gone")).await.expect("it answers").is_some()
-        || server.ask("select count(*) from jl.objects") == "3"
-    {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the row to go", async || table.get(&key("gone")).await == Ok(None)).await;
+    until(&server, "select count(*) < 3 from jl.objects").await;
     for name in ["kept", "for ever"] {
         assert!(table.get(&key(name)).await.expect("it answers").is_some(), "{name}");
     }

@@ -1,147 +1,139 @@
 //! Kills workers and the database while runs are in flight. Every run must end, once, with the result of its
 //! direct call.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cell::Cell, slice};
 
 use futures_util::{StreamExt as _, stream};
 use jointlambda::{RunError, Workflow as _};
-use jointlambda_postgres_tests::{
-    deployment::{AGAIN, TIMEOUT, client},
-    postgres::{Disk, Postgres, at},
-    program::Program,
-    proxy::Proxy,
-    workflows::sums::Sums,
-};
-use tokio::time::{sleep, timeout};
 
-use crate::held::until;
+use crate::prelude::*;
 
-pub(crate) const SUMS: &str = env!("CARGO_BIN_EXE_sums-server");
 /// How many runs are in flight at a time.
 const AT_ONCE: usize = 64;
 
-/// Short leases, so that the others soon notice a killed worker.
-const LEASE: &[&str] = &["--lease", "3s"];
-
-/// Starts runs, and returns the result of each. Repeats requests while the stores are down.
-async fn all_end(address: String, runs: u64, width: u64) -> BTreeMap<u64, u64> {
-    let client = client::<Sums>(&address);
-    let ends = stream::iter(0..runs).map(|x| {
-        let client = client.clone();
-        async move {
-            let run = loop {
-                match client.start(&format!("run {x}"), (x, width)).await {
-                    Ok(run) => break run,
-                    Err(_) => sleep(AGAIN).await,
-                }
-            };
-            loop {
-                match client.result(&run).await {
-                    Ok(sum) => return (x, sum),
-                    Err(RunError::Fault(_)) => sleep(AGAIN).await,
-                    Err(error) => panic!("run {x}: {error}"),
-                }
-            }
-        }
-    });
-    let ends = timeout(TIMEOUT, ends.buffer_unordered(AT_ONCE).collect::<BTreeMap<_, _>>());
-    ends.await.expect("all runs end")
-}
-
-/// Checks that each run has the result of its direct call.
-async fn are_right(ends: BTreeMap<u64, u64>, runs: u64, width: u64) {
-    assert_eq!(ends.len() as u64, runs);
-    for (x, sum) in ends {
-        assert_eq!(sum, Sums::plain((x, width)).await, "run {x}");
-    }
+/// Does runs, checks that each has the result of its direct call, and counts them. Repeats requests while the stores are down.
+async fn all_end(address: &str, runs: usize, ended: &Cell<usize>) {
+    let client = client::<Sums>(address);
+    let each = async |x: u64| {
+        let run = start(&client, &format!("run {x}"), (x, 3)).await;
+        let result = eventually("the stores to answer", async || match client.result(&run).await {
+            Err(RunError::Fault(fault)) => Err(fault),
+            result => Ok(result),
+        });
+        assert_eq!(in_time(result).await.expect("it returns"), Sums::plain((x, 3)).await, "run {x}");
+        ended.set(ended.get() + 1);
+    };
+    stream::iter(0..runs as u64).for_each_concurrent(AT_ONCE, each).await;
 }
 
 /// Checks that no event is left, and that each run is there once.
 pub(crate) async fn is_tidy(server: &Postgres, runs: u64) {
-    let left = || server.ask("select count(*) from jl.events");
-    // The event of a run that has ended may still have a lease.
-    let none = timeout(TIMEOUT, async {
-        while left() != "0" {
-            sleep(AGAIN).await;
+    eventually("the queue to drain", async || {
+        reclaim(server);
+        server.ask("select count(*) from jl.events") == "0"
+    })
+    .await;
+    assert_eq!(
+        server.ask("select count(*) from jl.rows where strpos(key, '/') = 0"),
+        runs.to_string(),
+        "run rows"
+    );
+}
+
+/// Keeps two workers running, and kills them and each of the servers while `done` rises to `count`. Returns the workers
+/// when no event is left.
+pub(crate) async fn under_kills(
+    servers: &mut [Postgres],
+    start: impl Fn() -> Program,
+    count: usize,
+    done: impl Fn() -> usize,
+) -> [Program; 2] {
+    const KILLS: usize = 12;
+    let mut workers = [start(), start()];
+    for server in &*servers {
+        has_tables(server).await;
+    }
+    let supervise = |servers: &[Postgres], workers: &mut [Program; 2]| {
+        servers.iter().for_each(reclaim);
+        // A worker also ends if its database crashes while it starts.
+        for worker in workers {
+            if !worker.runs() {
+                *worker = start();
+            }
         }
-    });
-    none.await.unwrap_or_else(|_| panic!("{} events are left", left()));
-    let rows = server.ask("select count(*) from jl.rows where strpos(key, '/') = 0");
-    assert_eq!(rows, runs.to_string(), "run rows");
+    };
+    for kill in 0..KILLS {
+        eventually("more runs", async || {
+            supervise(servers, &mut workers);
+            done() >= (kill + 1) * count / (KILLS + 2)
+        })
+        .await;
+        if kill % 4 == 1 {
+            let server = &mut servers[kill / 4 % servers.len()];
+            server.crash();
+            // Clients make requests meanwhile.
+            tokio::task::yield_now().await;
+            server.begin();
+        } else {
+            workers[fastrand::usize(..2)].kill();
+        }
+    }
+    eventually("all runs to end", async || {
+        supervise(servers, &mut workers);
+        done() == count && servers.iter().all(|server| server.ask("select count(*) from jl.events") == "0")
+    })
+    .await;
+    workers
+}
+
+/// Does runs of `sums` under those kills.
+pub(crate) async fn all_end_under_kills(servers: &mut [Postgres], address: &str, runs: usize) {
+    let ended = Cell::new(0);
+    let kills = under_kills(servers, || worker("sums-server", address, &[]), runs, || ended.get());
+    tokio::join!(all_end(address, runs, &ended), kills);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_runs_end_once_while_workers_and_the_database_are_killed() {
-    const RUNS: u64 = 1_000;
-    let mut servers = [Postgres::start(Disk::Waits)];
-    let address = servers[0].address();
-    all_end_under_kills(&mut servers, address, RUNS).await;
-    is_tidy(&servers[0], RUNS).await;
-}
-
-/// Kills workers and each of the servers, by how many runs have started.
-pub(crate) async fn all_end_under_kills(servers: &mut [Postgres], address: String, count: u64) {
-    const KILLS: u64 = 12;
-    let start = || Program::start(SUMS, &address, LEASE);
-    let mut workers = [start(), start()];
-    let runs = tokio::spawn(all_end(address.clone(), count, 3));
-    let client = client::<Sums>(&address);
-    for kill in 0..KILLS {
-        let run = client.run_id(&format!("run {}", (kill + 1) * count / (KILLS + 2)));
-        while client.status(&run).await.is_err() && !runs.is_finished() {
-            sleep(Duration::from_millis(10)).await;
-        }
-        if kill % 4 == 1 {
-            let server = &mut servers[kill as usize / 4 % servers.len()];
-            server.crash();
-            server.begin();
-        } else {
-            let victim = fastrand::usize(..workers.len());
-            workers[victim].kill();
-            workers[victim] = start();
-        }
-    }
-    are_right(runs.await.expect("all ended well"), count, 3).await;
-    for server in servers {
-        until(server, "select not exists (select from jl.events)").await;
-    }
+    let mut server = Postgres::start(Disk::Waits);
+    let address = server.address();
+    all_end_under_kills(slice::from_mut(&mut server), &address, 1_000).await;
+    is_tidy(&server, 1_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_are_lost_and_connections_that_are_ended_change_nothing() {
-    const RUNS: u64 = 100;
-    let server = Postgres::start(Disk::IsQuick);
-    let proxy = Proxy::to(server.port()).await;
-    let by_proxy = at(proxy.port, "postgres");
-    let _worker = Program::start(SUMS, &by_proxy, LEASE);
-    while server.ask("select to_regclass('jl.version') is not null") != "t" {
-        sleep(AGAIN).await;
-    }
+    let (server, ended) = (Postgres::shared(), Cell::new(0));
+    let proxy = server.proxy();
+    let by_proxy = server.address_through(proxy.address);
+    let _worker = worker("sums-server", &by_proxy, &[]);
+    workers_send(&server, 1, POLL).await;
     proxy.lose_every(50);
-    let runs = tokio::spawn(all_end(by_proxy, RUNS, 3));
-    while !runs.is_finished() {
-        server.ask("select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'jointlambda' limit 3");
-        sleep(AGAIN).await;
-    }
-    are_right(runs.await.expect("all ended well"), RUNS, 3).await;
-    assert!(proxy.lost() > 0);
+    let disturb = eventually("all runs to end", async || {
+        server.ask(&format!(
+            "select pg_terminate_backend(pid) {SESSIONS} and application_name = 'jointlambda' limit 3"
+        ));
+        reclaim(&server);
+        ended.get() == 100
+    });
+    tokio::join!(all_end(&by_proxy, 100, &ended), disturb);
+    assert!(proxy.counts().lost > 0);
     proxy.lose_every(0);
-    is_tidy(&server, RUNS).await;
+    is_tidy(&server, 100).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_worker_that_is_told_to_end_leaves_nothing_behind() {
-    let server = Postgres::start(Disk::IsQuick);
-    let first = Program::start(SUMS, &server.address(), &[]);
-    let runs = tokio::spawn(all_end(server.address(), 200, 3));
-    while server.ask("select to_regclass('jl.version') is not null") != "t" {
-        sleep(AGAIN).await;
-    }
-    let _second = Program::start(SUMS, &server.address(), &[]);
-    assert!(first.terminate().success());
-    // The first worker has released its events, so the second takes them before their leases end.
-    assert_eq!(server.ask("select count(*) from jl.events where lost > 0"), "0");
-    are_right(runs.await.expect("all ended well"), 200, 3).await;
+    let (server, ended) = (Postgres::shared(), Cell::new(0));
+    let address = server.address();
+    let first = worker("sums-server", &address, &[]);
+    let replace = async {
+        eventually("the first runs to end", async || ended.get() >= 20).await;
+        let second = worker("sums-server", &address, &[]);
+        assert!(first.terminate().success());
+        second
+    };
+    // Leases last a day, so the runs end only if the first worker has released its events.
+    let ((), _second) = tokio::join!(all_end(&address, 200, &ended), replace);
     is_tidy(&server, 200).await;
-    assert_eq!(server.ask("select count(*) from jl.events where lost > 0"), "0");
 }

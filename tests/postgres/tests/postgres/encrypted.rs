@@ -2,16 +2,9 @@
 
 use jointlambda::RunId;
 use jointlambda_runtime::{backend::StoreError, id::RowKey};
-use jointlambda_server::Workers;
-use jointlambda_postgres_tests::{
-    certificates::Authority,
-    deployment::{client, connected, run, settings, start},
-    postgres::{Disk, Postgres},
-    program::Program,
-    workflows::sums::Sums,
-};
+use jointlambda_test_support::certificates::Authority;
 
-use crate::crashes::SUMS;
+use crate::prelude::*;
 
 /// Why rows cannot be read at an address.
 async fn refused(address: &str) -> String {
@@ -29,8 +22,7 @@ async fn the_address_of_a_managed_database_works_as_it_is() {
     server.ask("create role app login password 'a secret'; grant create on database postgres to app");
     let with = format!("?sslmode=verify-full&sslrootcert={}", authority.file());
     let address = format!("{}{with}&channel_binding=require", server.address_for("app"));
-    let variables = [("PGPASSWORD", "a secret")];
-    let worker = Program::start_where(SUMS, &address, &[], &variables);
+    let worker = Program::spawn(worker_command("sums-server", &address, &[]).env("PGPASSWORD", "a secret"));
     let client = client::<Sums>(&format!("{}{with}", server.address()));
     let run = start(&client, "one", (1, 3)).await;
     assert_eq!(client.result(&run).await.expect("it returns"), 9);
@@ -49,7 +41,7 @@ async fn a_server_that_cannot_show_who_it_is_is_refused() {
     let server = Postgres::start_with(Disk::IsQuick, &authority.settings());
     let why = refused(&format!("{}?sslmode=require&sslrootcert={}", server.address(), other.file())).await;
     assert!(why.contains("certificate") && why.contains("?sslrootcert=FILE"), "{why}");
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let why = refused(&format!("{}?sslmode=require", server.address())).await;
     assert!(why.contains("does not support TLS") && why.contains("?sslmode=disable"), "{why}");
 }
@@ -67,7 +59,7 @@ async fn a_client_certificate_logs_in() {
             server.address_for("client")
         )
     };
-    let workers = Workers::start::<Sums>(settings(&with("client.key"))).await.expect("they start");
+    let workers = serve::<Sums>(settings(&with("client.key"))).await;
     assert_eq!(run(&client::<Sums>(&with("client.key")), "one", (1, 3)).await, 9);
     workers.stop().await;
     for wrong in ["server.key", "client.pem", "missing"] {

@@ -7,14 +7,13 @@ use std::{
 };
 
 use jointlambda::Workflow;
-use jointlambda_server::SCHEMA;
-use jointlambda_postgres_tests::{
-    deployment::connected,
-    postgres::{Disk, Postgres},
-    shapes::server::{self, heavy::Heavy},
+use jointlambda_trials::{
+    real::{Services, Subject},
     single_fault_tests,
-    trials::{Services, Subject},
+    small::server::{self, heavy::Heavy},
 };
+
+use crate::prelude::*;
 
 /// The threads for the requests.
 static REAL: LazyLock<tokio::runtime::Runtime> = LazyLock::new(|| {
@@ -27,7 +26,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     server.ask(SCHEMA);
     let backend = connected::<W>(&server.address()).backend;
     let epoch = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later");

@@ -8,15 +8,8 @@ use jointlambda_runtime::{
     backend::{Arrival, ArrivalMode, Created, Invocation, NewRow, NewRun, Sent, StoreError, Table},
     id::RowKey,
 };
-use jointlambda_server::Workers;
-use jointlambda_postgres_tests::{
-    deployment::{connected, settings},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    workflows::count::Count,
-};
 
-use crate::held::until;
+use crate::prelude::*;
 
 /// Makes statements that create rows so slow that concurrent writes form groups.
 pub(crate) const SLOW: &str = "\
@@ -33,7 +26,7 @@ struct Subject<'s> {
 async fn groups_keep_their_promises() {
     let server = Postgres::start_with(Disk::IsQuick, &["deadlock_timeout=10ms"]);
     let pooler = PgBouncer::before(&server, "pool_mode = transaction");
-    Workers::start::<Count>(settings(&server.address())).await.expect("they start").stop().await;
+    register::<Count>(&server.address()).await;
     server.ask(SLOW);
     for address in [server.address(), pooler.address()] {
         let subject = Subject { server: &server, table: connected::<Count>(&address).backend.table, address };
@@ -123,7 +116,7 @@ impl Subject<'_> {
             created
         };
         assert_eq!(tokio::join!(others, create_all(&*self.table, ["held"])), (20, 1));
-        holder.wait().expect("it was started here");
+        holder.end();
     }
 
     async fn a_row_that_arrivals_made_gets_its_body(&self) {

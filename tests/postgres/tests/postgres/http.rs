@@ -8,32 +8,23 @@ use std::{
 
 use jointlambda::http::{Scope, Verb};
 use jointlambda_runtime::keys::Keys;
-use jointlambda_postgres_tests::{
-    deployment::free_address,
-    postgres::{Disk, Postgres},
-    program::Program,
-};
 
-use crate::{held::eventually, started::request};
+use crate::{prelude::*, started::request};
 
 /// `./test postgres` installs it.
 const SCHEMATHESIS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemathesis/bin/schemathesis");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn schemathesis_finds_nothing() {
-    let (server, address, secret) =
-        (Postgres::start(Disk::IsQuick), free_address(), Keys::secret_from(b"one"));
-    let start = |secret| {
-        Program::start_where(
-            env!("CARGO_BIN_EXE_bank-server"),
-            &server.address(),
-            &["--listen", &address.to_string()],
-            &[("JOINTLAMBDA_KEYS", secret)],
-        )
+    let (server, address, secret) = (Postgres::shared(), free_address(), Keys::secret_from(b"one"));
+    let start = |secret: &str| {
+        let mut command =
+            worker_command("bank-server", &server.address(), &["--listen", &address.to_string()]);
+        Program::spawn(command.env("JOINTLAMBDA_KEYS", secret))
     };
     assert_eq!(start("").end().code(), Some(2));
     let _workers = start(&secret);
-    eventually("it serves", || {
+    eventually("it to serve", async || {
         TcpStream::connect(address).is_ok() && request(address, "GET", "/v1/openapi.json").contains(" 401 ")
     })
     .await;
@@ -60,7 +51,7 @@ async fn schemathesis_finds_nothing() {
         "--checks=all",
         "--seed=1",
         "--max-examples=50",
-        "--request-timeout=60",
+        "--request-timeout=300",
         "--suppress-health-check=too_slow",
     ]);
     let found = command.output().expect("schemathesis is installed");

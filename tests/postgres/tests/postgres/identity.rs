@@ -1,14 +1,9 @@
 //! Which runs of a database belong to a program.
 
 use jointlambda::{Client, RunError, Status, runs::Which};
-use jointlambda_server::{Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{client, of_tests, run, settings},
-    postgres::{Disk, Postgres},
-    workflows::{sums::Sums, versions::asks},
-};
+use jointlambda_postgres_tests::workflows::versions::asks;
 
-use crate::held::{Held, eventually};
+use crate::prelude::*;
 
 fn staged(server: &Postgres, stage: &str) -> String {
     format!("[clouds.HOME]\ndatabase = \"{}\"\nstage = \"{stage}\"", server.address())
@@ -20,11 +15,11 @@ async fn keys<W>(client: &Client<W>, which: Which) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stages_in_one_database_have_their_own_runs() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let unstaged = format!("[clouds.HOME]\ndatabase = \"{}\"", server.address());
     let mut clients = Vec::new();
     for (x, file) in (1..).zip([staged(&server, "dev"), staged(&server, "prod"), unstaged]) {
-        let workers = Workers::start::<Sums>(of_tests(Settings::toml(&file))).await.expect("they start");
+        let workers = serve::<Sums>(of_tests(Settings::toml(&file))).await;
         let client = jointlambda::client::<Sums>(&file).expect("they are settings");
         assert_eq!(run(&client, "order 17", (x, 3)).await, 2 * x + 7);
         workers.stop().await;
@@ -42,22 +37,19 @@ async fn stages_in_one_database_have_their_own_runs() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stage_of_the_release_54cf1f5_keeps_its_runs_and_tickets() {
+    // The hash of the stored run covers the name of its database.
     let server = Postgres::start(Disk::IsQuick);
     server.ask(include_str!("../../../compat/54cf1f5/stores/staged.sql"));
     let (prod, dev) = (staged(&server, "prod"), staged(&server, "dev"));
     let client = jointlambda::client::<asks::Hazard>(&prod).expect("they are settings");
     assert_eq!(keys(&client, Which::Open).await, ["order 17"]);
     for file in [&dev, &prod, &prod] {
-        Workers::start::<asks::Hazard>(of_tests(Settings::toml(file)))
-            .await
-            .expect("they start")
-            .stop()
-            .await;
+        serve::<asks::Hazard>(of_tests(Settings::toml(file))).await.stop().await;
     }
     let of_dev = jointlambda::client::<asks::Hazard>(&dev).expect("they are settings");
     assert_eq!(keys(&of_dev, Which::All).await, [""; 0]);
 
-    let workers = Workers::start::<asks::Hazard>(of_tests(Settings::toml(&prod))).await.expect("they start");
+    let workers = serve::<asks::Hazard>(of_tests(Settings::toml(&prod))).await;
     let ticket =
         include_str!("../../../compat/54cf1f5/stores/staged-ticket").parse().expect("it is a ticket");
     client.signal(&ticket, 21_u64).await.expect("the run waits for it");
@@ -67,17 +59,18 @@ async fn a_stage_of_the_release_54cf1f5_keeps_its_runs_and_tickets() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_is_restored_under_another_name_continues_its_runs() {
-    let (server, asked, queued) = (Postgres::start(Disk::IsQuick), Held::new(), Held::new());
+    let (server, asked, queued) = (Postgres::shared(), Held::new(), Held::new());
     let ticket = |held: &Held| std::fs::read_to_string(held.file()).ok()?.parse().ok();
-    let workers = Workers::start::<asks::Hazard>(settings(&server.address())).await.expect("they start");
+    let workers = serve::<asks::Hazard>(settings(&server.address())).await;
     let original = client::<asks::Hazard>(&server.address());
     original.start("asked", asked.file()).await.expect("it starts");
-    eventually("it has sent its ticket", || ticket(&asked).is_some()).await;
+    eventually("its ticket", async || ticket(&asked).is_some()).await;
     workers.stop().await;
     original.start("queued", queued.file()).await.expect("it starts");
 
-    let copy = server.restore_as("restored");
-    let workers = Workers::start::<asks::Hazard>(settings(&copy)).await.expect("they start");
+    let restored = server.restored();
+    let copy = restored.address();
+    let workers = serve::<asks::Hazard>(settings(&copy)).await;
     let file = format!("[clouds.HOME]\ndatabase = \"{copy}\"");
     let client = jointlambda::client::<asks::Hazard>(&file).expect("they are settings");
     let open = client.list(Which::Open, 10).await.expect("the stores answer").runs;
@@ -85,7 +78,7 @@ async fn a_database_that_is_restored_under_another_name_continues_its_runs() {
         open.len() == 2 && open.iter().all(|run| !run.is_of_another_version && !run.has_no_worker),
         "{open:?}"
     );
-    eventually("the queued call runs", || ticket(&queued).is_some()).await;
+    eventually("the queued call to run", async || ticket(&queued).is_some()).await;
     for (key, held) in [("asked", &asked), ("queued", &queued)] {
         client.signal(&ticket(held).expect("it was written"), 21_u64).await.expect("the run waits for it");
         assert_eq!(run(&client, key, held.file()).await, 42);

@@ -1,8 +1,5 @@
 //! Finding runs by the indexes.
 
-#[path = "../../../src/bin/orders/workflow.rs"]
-mod workflow;
-
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -10,15 +7,9 @@ use jointlambda::{
     Client,
     runs::{Activity, Condition, Filter, ValuesOf},
 };
-use jointlambda_server::Workers;
-use jointlambda_postgres_tests::{
-    deployment::{AGAIN, client, run, settings},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    workflows::odd::Odd,
-};
+use jointlambda_shapes::orders::{Cart, Order};
 
-use self::workflow::{Cart, Order};
+use crate::prelude::*;
 
 fn filter(set: impl FnOnce(&mut Filter)) -> Filter {
     let mut filter = Filter::default();
@@ -41,12 +32,11 @@ async fn keys(client: &Client<Order>, mut filter: Filter) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_indexes_find_what_reading_all_runs_finds() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let pooler = PgBouncer::before(&server, "pool_mode = transaction");
     let address = format!("{}?schema=a {}?schema=b", server.address(), pooler.address());
-    let (workers, orders) =
-        (Workers::start::<Order>(settings(&address)).await.unwrap(), client::<Order>(&address));
-    let others = Workers::start::<Odd>(settings(&address)).await.unwrap();
+    let (workers, orders) = (serve::<Order>(settings(&address)).await, client::<Order>(&address));
+    let others = serve::<Odd>(settings(&address)).await;
     _ = run(&client::<Odd>(&address).tagged("customer", 0), "1 of another workflow", "text".to_owned()).await;
     // Keys of each length that MessagePack tells apart.
     let key = |number: usize| format!("{number:.<0$}", [4, 60, 256][number % 3]);
@@ -59,9 +49,8 @@ async fn the_indexes_find_what_reading_all_runs_finds() {
     orders.result(&runs[1]).await.unwrap().unwrap_err();
     orders.redrive(&runs[1]).await.unwrap();
     orders.cancel(&runs[3]).await.unwrap();
-    while !keys(&orders, with(Condition::Doing(Activity::Working))).await.is_empty() {
-        tokio::time::sleep(AGAIN).await;
-    }
+    let working = with(Condition::Doing(Activity::Working));
+    eventually("all runs to rest", async || keys(&orders, working.clone()).await.is_empty()).await;
 
     let redriven_at = orders.summary(&runs[1]).await.unwrap().started_at;
     let mut filters = vec![
@@ -103,7 +92,7 @@ async fn the_indexes_find_what_reading_all_runs_finds() {
         assert_eq!(keys(&orders, filter).await, indexed);
     }
     tokio::join!(workers.stop(), others.stop());
-    Workers::start::<Order>(settings(&address)).await.unwrap().stop().await;
+    register::<Order>(&address).await;
     assert!(orders.has_catalog().await, "workers add the indexes");
 
     let late = orders.inspect(&start(400).await.unwrap(), ValuesOf::Nothing).await.unwrap();

@@ -1,9 +1,13 @@
 //! Tests of workflows on a server of your own, with a real PostgreSQL. `tests/install` installs it if
 //! it is missing.
+//!
+//! A test has a database on the shared server, unless it crashes, freezes or configures its server.
 
 mod apps;
 mod backlog;
+mod behaviour;
 mod children;
+mod command;
 mod contract;
 mod crashes;
 mod databases;
@@ -13,18 +17,21 @@ mod faults;
 mod groups;
 mod hand_off;
 mod held;
+mod helper;
 mod http;
 mod identity;
 mod leases;
 mod lists;
 mod poison;
 mod pooled;
+mod prelude;
 mod quorum;
 mod refusals;
 mod scale;
 mod schedules;
 mod service;
 mod shards;
+mod sql;
 mod started;
 mod together;
 mod transactions;

@@ -1,32 +1,25 @@
 //! Workers and clients behind PgBouncer.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
-use jointlambda_server::{SCHEMA, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{client, run, settings},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    workflows::sums::Sums,
-};
 
-use crate::contract::keeps_all_contracts;
+use crate::{contract::keeps_all_contracts, prelude::*};
 
 /// Few sessions for many connections, so that each session serves many.
 const TRANSACTIONS: &str = "pool_mode = transaction\ndefault_pool_size = 3";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_contracts_hold_in_transaction_mode() {
-    let server = Arc::new(Postgres::start(Disk::IsQuick));
+    let server = Postgres::shared();
     let pooler = PgBouncer::before(&server, TRANSACTIONS);
-    keeps_all_contracts(server, &pooler.address()).await;
+    keeps_all_contracts(&server, &pooler.address(), &["jl"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rows_are_written_durably_whatever_the_pooler_does_with_settings() {
-    let defaults = ["synchronous_commit=off", "default_transaction_isolation=serializable"];
-    let server = Postgres::start_with(Disk::IsQuick, &defaults);
+    let server = Postgres::shared();
+    for default in ["synchronous_commit = off", "default_transaction_isolation = serializable"] {
+        server.ask(&format!("alter database {} set {default}", server.name()));
+    }
     server.ask(SCHEMA);
     server.ask(
         "create table seen (settings text);
@@ -41,7 +34,7 @@ async fn rows_are_written_durably_whatever_the_pooler_does_with_settings() {
         modes.into_iter().flat_map(|mode| [(mode, ""), (mode, "ignore_startup_parameters = options")])
     {
         let pooler = PgBouncer::before(&server, &format!("{mode}\n{options}"));
-        let workers = Workers::start::<Sums>(settings(&pooler.address())).await.expect("they start");
+        let workers = serve::<Sums>(settings(&pooler.address())).await;
         let client = client::<Sums>(&pooler.address());
         let sums =
             join_all((0..20).map(async |x| run(&client, &format!("{mode} {options} {x}"), (x, 3)).await))

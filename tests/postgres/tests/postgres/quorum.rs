@@ -3,29 +3,39 @@
 use std::{
     collections::BTreeSet,
     env, fs,
-    io::{Read as _, Write as _},
+    io::Write as _,
     net::{SocketAddr, TcpStream},
-    process::Command,
-    sync::Arc,
+    sync::{Arc, mpsc},
+    thread,
     time::Duration,
 };
 
 use futures_util::future::try_join_all;
 use jointlambda::{Client, StartError, Workflow as _};
-use jointlambda_deploy::{backends, from_toml};
+use jointlambda_deploy::{Platform, backends, from_toml};
+use jointlambda_local::virtual_time;
+use jointlambda_postgres_tests::workflows::drawn::{Drawn, SEEN};
+use jointlambda_runtime::backend::{Backend, Invoked};
 use jointlambda_server::PLATFORM;
-use jointlambda_postgres_tests::{
-    deployment::{TIMEOUT, free_address, run},
-    gate::Gate,
-    postgres::{Disk, Postgres},
-    program::Program,
-    workflows::drawn::{Drawn, SEEN},
+use jointlambda_test_support::proxy::Proxy;
+use jointlambda_testkit::{
+    conformance::{self, run_on_quorum},
+    fault::Operation,
+    layer::{self, Event, Layer},
 };
-use jointlambda_testkit::conformance::run_on_quorum;
 use tempfile::TempDir;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    runtime::Runtime,
+    sync::RwLock,
+    task::spawn_blocking,
+    time::{Instant, advance, sleep},
+};
 
-use crate::held::until;
+use crate::{
+    contract::{deploy, names},
+    prelude::*,
+    started::get,
+};
 
 const NAMES: [&str; 3] = ["A", "B", "SPARE"];
 /// The time between two starts.
@@ -33,8 +43,8 @@ const EVERY: Duration = Duration::from_millis(40);
 
 struct Cluster {
     servers: [Postgres; 3],
-    /// Only the workers of a server reach it without its gate.
-    gates: [Gate; 3],
+    /// Only the workers of a server reach it without its proxy.
+    proxies: [Proxy; 3],
     folder: TempDir,
     /// The end of the settings.
     more: String,
@@ -43,12 +53,12 @@ struct Cluster {
 impl Cluster {
     fn start() -> Self {
         let servers = NAMES.map(|_| Postgres::start(Disk::Waits));
-        let gates = servers.each_ref().map(|server| Gate::before(([127, 0, 0, 1], server.port()).into()));
-        Cluster { servers, gates, folder: TempDir::new().expect("there is room"), more: String::new() }
+        let proxies = servers.each_ref().map(Postgres::proxy);
+        Cluster { servers, proxies, folder: TempDir::new().expect("there is room"), more: String::new() }
     }
 
     fn urls(&self) -> [String; 3] {
-        self.gates.each_ref().map(|gate| gate.url.replace("http://", "postgres://postgres@") + "/postgres")
+        [0, 1, 2].map(|at| self.servers[at].address_through(self.proxies[at].address))
     }
 
     fn settings(&self) -> String {
@@ -61,11 +71,10 @@ impl Cluster {
     /// Runs the workflow's command. Returns all that it prints: as `Err` if it fails.
     fn command(&self, words: &str) -> Result<String, String> {
         fs::write(self.folder.path().join("jointlambda.toml"), self.settings()).expect("it can be written");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_drawn-command"));
-        command.current_dir(&self.folder).args(words.split(' ')).args(["--target", "server"]);
-        let output = command.output().expect("it starts");
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() { Ok(said) } else { Err(said) }
+        let (stdout, stderr, code) = output(
+            program("drawn").current_dir(&self.folder).args(words.split(' ')).args(["--target", "server"]),
+        );
+        if code == Some(0) { Ok(stdout + &stderr) } else { Err(stdout + &stderr) }
     }
 
     /// Starts the workers of both clouds. Each comes with the address of its metrics.
@@ -73,21 +82,12 @@ impl Cluster {
         let seen = self.folder.path().join("seen").display().to_string();
         let all = [0, 1].map(|cloud| {
             let (own, metrics) = (format!("JOINTLAMBDA_DATABASE_{}", NAMES[cloud]), free_address());
-            let (arguments, address) =
-                ([&*self.settings(), NAMES[cloud], &*metrics.to_string()], self.servers[cloud].address());
-            (
-                Program::with(
-                    env!("CARGO_BIN_EXE_drawn-server"),
-                    &arguments,
-                    &[(SEEN, &seen), (&own, &address)],
-                ),
-                metrics,
-            )
+            let mut command = program("drawn-server");
+            command.args([&*self.settings(), NAMES[cloud], &metrics.to_string()]);
+            (Program::spawn(command.env(SEEN, &seen).env(own, self.servers[cloud].address())), metrics)
         });
-        crate::held::eventually("the workers start", || {
-            all.iter().all(|(_, at)| TcpStream::connect(at).is_ok())
-        })
-        .await;
+        eventually("the workers to start", async || all.iter().all(|(_, at)| TcpStream::connect(at).is_ok()))
+            .await;
         all
     }
 
@@ -100,8 +100,8 @@ impl Cluster {
             ("killed", true) => self.servers[store].crash(),
             ("killed", false) => self.servers[store].begin(),
             ("frozen", _) => self.servers[store].set_frozen(is_on),
-            (_, true) => self.gates[store].shut(),
-            (_, false) => self.gates[store].open(),
+            (_, true) => self.proxies[store].shut(),
+            (_, false) => self.proxies[store].open(),
         }
     }
 }
@@ -121,7 +121,7 @@ fn load(client: &Arc<Client<Drawn>>, name: &str, runs: u32) -> impl Future<Outpu
             sleep(EVERY * number).await;
             let began = Instant::now();
             let (run, started_after) = (client.start(&key, key.clone()).await.expect(&key), began.elapsed());
-            let (number, other) = timeout(TIMEOUT, client.result(&run)).await.expect(&key).expect(&key);
+            let (number, other) = in_time(client.result(&run)).await.expect(&key);
             assert_eq!(number, other, "{key}");
             Ran { key, number, started_after, ended_after: began.elapsed() }
         })
@@ -154,7 +154,8 @@ async fn no_run_is_lost_or_has_two_outcomes_when_any_server_fails_under_load() {
     {
         let name = format!("{} {fault}", NAMES[store]);
         let ran = load(&client, &name, runs);
-        sleep(EVERY * (runs / 4).min(125)).await;
+        let run = client.run_id(&format!("{name}-{}", (runs / 4).min(125)));
+        eventually("some runs to start", async || client.status(&run).await).await;
         cluster.set(fault, store, true);
         let mut ran = ran.await;
         cluster.set(fault, store, false);
@@ -170,11 +171,7 @@ async fn no_run_is_lost_or_has_two_outcomes_when_any_server_fails_under_load() {
     for server in &cluster.servers {
         until(server, "select count(*) = 0 from jl.rows where check_at is not null and key !~ ':q/'").await;
     }
-    let (mut scrape, mut metrics) = (TcpStream::connect(workers[1].1).unwrap(), String::new());
-    scrape
-        .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
-        .and_then(|()| scrape.read_to_string(&mut metrics))
-        .unwrap();
+    let metrics = get(workers[1].1, "/metrics");
     for name in ["jointlambda_quorum_failures_total{store=\"A\"} ", "jointlambda_quorum_moves_total "] {
         assert!(
             metrics.lines().any(|line| line.strip_prefix(name).is_some_and(|count| count != "0")),
@@ -183,16 +180,75 @@ async fn no_run_is_lost_or_has_two_outcomes_when_any_server_fails_under_load() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_servers_keep_the_contracts_and_the_spare_removes_expired_rows() {
+/// Held by each request to a store.
+static IN_FLIGHT: RwLock<()> = RwLock::const_new(());
+
+/// Stops the clock of [`without_slow_stores`] during each request.
+struct StopsClock;
+
+impl Layer for StopsClock {
+    async fn around<T: Send>(
+        &self,
+        _: Operation,
+        request: impl Future<Output = layer::Result<T>> + Send,
+    ) -> layer::Result<T> {
+        let _in_flight = IN_FLIGHT.read().await;
+        request.await
+    }
+
+    async fn send(&self, beneath: &Backend, event: Event) -> Invoked {
+        let _in_flight = IN_FLIGHT.read().await;
+        event.send(beneath).await
+    }
+
+    async fn warnings(&self, beneath: &Backend) -> Vec<(String, String)> {
+        let _in_flight = IN_FLIGHT.read().await;
+        beneath.table.warnings().await
+    }
+}
+
+/// Runs a future on a clock that advances only between requests. So the quorum never takes a slow store for one that is down.
+fn without_slow_stores(future: impl Future<Output = ()>) {
+    const TICK: Duration = Duration::from_millis(10);
+    virtual_time(0, async {
+        // Tokio skips no time while a blocking task runs.
+        let (_running, ended) = mpsc::channel::<()>();
+        spawn_blocking(move || ended.recv());
+        let clock = async {
+            while spawn_blocking(|| thread::sleep(TICK)).await.is_ok() {
+                if IN_FLIGHT.try_write().is_ok() {
+                    advance(TICK).await;
+                }
+            }
+        };
+        tokio::select! {
+            () = future => {}
+            () = clock => unreachable!("it goes on for ever"),
+        }
+    });
+}
+
+#[test]
+fn three_servers_keep_the_contracts_and_the_spare_removes_expired_rows() {
     let cluster = Cluster::start();
     cluster.command("quorum init").unwrap();
     cluster.servers[2].ask("insert into jl.rows (key, bytes, expires_at) values ('old', 0, 1); insert into jl.objects values ('old', '')");
     let clouds = from_toml(&cluster.settings(), Drawn::definition()).unwrap();
-    let backend = || backends(&[PLATFORM], Drawn::definition(), &clouds).unwrap().remove(0);
-    run_on_quorum(backend(), "all", false, 2).await.assert_passed();
-    cluster.gates[0].shut();
-    run_on_quorum(backend(), "two", true, 2).await.assert_passed();
+    let platforms = [Platform {
+        backend: |cloud, _| Ok(StopsClock.over((PLATFORM.backend)(cloud, names())?)),
+        ..PLATFORM
+    }];
+    let backend = || backends(&platforms, Drawn::definition(), &clouds).unwrap().remove(0);
+    let real = Runtime::new().unwrap();
+    let (workers, subject) = real.block_on(deploy(&cluster.servers[0], &["jl"], &clouds[0], backend()));
+    without_slow_stores(async {
+        run_on_quorum(backend(), "all", false, 1).await.assert_passed();
+        conformance::run(conformance::functions(), &subject).await.assert_passed();
+        conformance::run(conformance::queue(), &subject).await.assert_passed();
+        workers.stop().await;
+        cluster.proxies[0].shut();
+        run_on_quorum(backend(), "two", true, 1).await.assert_passed();
+    });
     assert_eq!(
         cluster.servers[2].ask(
             "select key from jl.rows where key = 'old' union select key from jl.objects where key = 'old'"

@@ -1,19 +1,10 @@
 //! The messages of a worker or client that cannot use its database. They say what to do.
 
-use std::{process::Command, time::Duration};
-
-use jointlambda::RunId;
+use jointlambda::{RunId, Status};
 use jointlambda_runtime::backend::{Arrival, Invoked, NewRow, StoreError};
 use jointlambda_runtime::id::{Digest, Incarnation, ObjectKey, ObjectsOf, RowKey};
-use jointlambda_server::{SCHEMA, Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{TIMEOUT, client, connected, settings},
-    postgres::{Disk, Postgres},
-    workflows::sums::Sums,
-};
-use tokio::time::timeout;
 
-use crate::{crashes::SUMS, held::until};
+use crate::prelude::*;
 
 async fn refused(settings: Settings) -> String {
     match Workers::start::<Sums>(settings).await {
@@ -28,7 +19,7 @@ fn row() -> (RowKey, NewRow) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_may_forget_is_refused() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let why = refused(Settings::database(server.address())).await;
     assert!(why.starts_with("the setting `fsync` of PostgreSQL is off"), "{why}");
     let server = Postgres::start_with(Disk::Waits, &["full_page_writes=off"]);
@@ -80,9 +71,9 @@ async fn a_server_that_turns_read_only_is_unavailable_until_it_turns_back() {
 /// The comment in the schema lists a role's permissions. Each that a table needs is revoked in turn.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_role_needs_the_rights_that_the_schema_names_and_no_others() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address_for("runner");
-    server.ask("create role runner login; revoke create on database postgres from public");
+    server.ask("create role runner login");
     let why = refused(settings(&address)).await;
     assert!(why.contains("schema.sql"), "{why}");
     server.ask(SCHEMA);
@@ -133,6 +124,7 @@ async fn a_role_needs_the_rights_that_the_schema_names_and_no_others() {
 /// Workers have no caller to tell. They log what they may not do, and try again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workers_that_lack_a_right_on_events_go_on_when_they_get_it() {
+    // The test reads the server's log.
     let server = Postgres::start(Disk::IsQuick);
     server.ask(SCHEMA);
     server.ask("create role runner login; grant usage on schema jl to runner");
@@ -140,15 +132,15 @@ async fn workers_that_lack_a_right_on_events_go_on_when_they_get_it() {
     let client = client::<Sums>(&server.address());
     for right in ["select", "update", "delete"] {
         server.ask(&format!("revoke {right} on jl.events from runner"));
-        let workers =
-            Workers::start::<Sums>(settings(&server.address_for("runner"))).await.expect("they start");
-        let run = client.start(right, (1, 3)).await.expect("it starts");
-        let early = client.result_within(&run, Duration::from_millis(500)).await.expect("the stores answer");
+        let workers = serve::<Sums>(settings(&server.address_for("runner"))).await;
+        let refusals = || server.said().matches("permission denied for table events").count();
+        let (before, run) = (refusals(), client.start(right, (1, 3)).await.expect("it starts"));
+        eventually("the workers to be refused", async || refusals() > before).await;
         // Without `delete` they can take events, but cannot remove them.
-        assert!(early.is_none() || right == "delete", "without {right}");
+        let status = client.status(&run).await.expect("the stores answer");
+        assert!(status == Status::Running || right == "delete", "without {right}");
         server.ask(&format!("grant {right} on jl.events to runner"));
-        let got = timeout(TIMEOUT, client.result(&run)).await.expect("it ends");
-        assert_eq!(got.expect("it returns"), 9, "without {right}");
+        assert_eq!(in_time(client.result(&run)).await.expect("it returns"), 9, "without {right}");
         workers.stop().await;
     }
 }
@@ -156,10 +148,10 @@ async fn workers_that_lack_a_right_on_events_go_on_when_they_get_it() {
 /// Managed databases give out no superuser.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_owner_who_is_no_superuser_can_make_the_roles_and_one_of_them_runs_workflows() {
+    // Roles belong to the whole server.
     let server = Postgres::start(Disk::IsQuick);
     server.ask("create role admin login createrole; alter database postgres owner to admin");
-    let printed = Command::new(SUMS).arg("--schema").output().expect("it was built");
-    let schema = String::from_utf8(printed.stdout).expect("it is text");
+    let (schema, ..) = output(program("sums-server").arg("--schema"));
     // After an update it is run again.
     for _ in 0..2 {
         server.ask_as("admin", &schema);
@@ -202,7 +194,7 @@ async fn a_server_with_no_room_is_busy() {
 
 #[tokio::test]
 async fn functions_that_nobody_serves_are_denied_and_missing_tables_too() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let backend = connected::<Sums>(&server.address()).backend;
     let (key, new) = row();
     let Err(StoreError::Denied(why)) = backend.table.create(&key, new).await else {

@@ -1,19 +1,10 @@
 //! Statements that must stay cheap while tables grow. The tests count the pages that they read.
 
-use std::time::Duration;
-
 use jointlambda::runs::Which;
-use jointlambda_server::{SCHEMA, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{client, deployed, run, settings},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    workflows::count::Count,
-};
 
 use crate::{
     hand_off::{counting, sum},
-    held::{eventually, until},
+    prelude::*,
 };
 
 const PAGES: &str = "shared_blks_hit + shared_blks_read";
@@ -32,13 +23,10 @@ async fn plans_for_empty_tables_do_not_scan_full_ones() {
     let server = counting();
     let pooler = PgBouncer::before(&server, "pool_mode = transaction");
     // A sweep would pass over the rows of an insert that is not committed yet. A list makes its requests instead.
-    let never = Duration::from_secs(24 * 3600);
     server.ask(SCHEMA);
     for address in [server.address(), pooler.address()] {
         server.ask("truncate jl.rows, jl.events; analyze jl.rows, jl.events");
-        let workers = Workers::start::<Count>(settings(&address).concurrency(2).sweeps(never, never))
-            .await
-            .expect("they start");
+        let workers = serve::<Count>(settings(&address).concurrency(2).sweeps(NEVER, NEVER)).await;
         let list = async || client::<Count>(&address).list(Which::Open, 10).await.expect("it lists them");
         list().await;
         run(&client::<Count>(&address), "before", 20).await;
@@ -64,13 +52,13 @@ async fn plans_for_empty_tables_do_not_scan_full_ones() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn polls_skip_the_events_that_an_old_snapshot_keeps_and_find_a_late_commit() {
     let server = counting();
-    let (address, never) = (server.address(), Duration::from_secs(24 * 3600));
+    let address = server.address();
     server.ask(&format!("{SCHEMA} {}", burst(&address)));
-    let mut report = server.spawn("select pg_sleep(600)");
+    let _report = server.spawn("select pg_sleep(600)");
     until(&server, "select exists (select from pg_stat_activity where wait_event = 'PgSleep')").await;
     server.ask("delete from jl.events");
-    let workers = Workers::start::<Count>(settings(&address).sweeps(never, never)).await.expect("they start");
-    eventually("it polls", || sum(&server, "calls", POLLS) > 40).await;
+    let workers = serve::<Count>(settings(&address).sweeps(NEVER, NEVER)).await;
+    eventually("polls", async || sum(&server, "calls", POLLS) > 40).await;
     assert!(sum(&server, &format!("({PAGES}) / calls"), POLLS) < 500);
 
     let function = deployed::<Count>(&address).1.of("add");
@@ -79,20 +67,17 @@ async fn polls_skip_the_events_that_an_old_snapshot_keeps_and_find_a_late_commit
     ));
     until(&server, "select not exists (select from jl.events where visible_at < '2001-01-01')").await;
     workers.stop().await;
-    drop(server);
-    report.wait().expect("it was started here");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn expiry_passes_a_locked_row() {
+    // On the shared server, the holder would make the snapshots of other tests old.
     let server = Postgres::start(Disk::IsQuick);
     server.ask(SCHEMA);
     server.ask("insert into jl.rows (key, bytes, expires_at) select 'x/' || n, 0, 1 + n / 7 from generate_series(0, 30000) n");
-    let mut holder = server.spawn("select from jl.rows where key = 'x/0' for update; select pg_sleep(600)");
+    let _holder = server.spawn("select from jl.rows where key = 'x/0' for update; select pg_sleep(600)");
     until(&server, "select exists (select from pg_stat_activity where wait_event = 'PgSleep')").await;
-    let workers = Workers::start::<Count>(settings(&server.address())).await.expect("they start");
+    let workers = serve::<Count>(settings(&server.address())).await;
     until(&server, "select count(*) = 1 from jl.rows where key like 'x/%'").await;
     workers.stop().await;
-    drop(server);
-    holder.wait().expect("it was started here");
 }

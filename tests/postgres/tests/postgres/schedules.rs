@@ -1,11 +1,10 @@
 //! A schedule on workers, in real time.
 
-use jointlambda::runs::Which;
-use jointlambda_server::Workers;
-use jointlambda_postgres_tests::{
-    deployment::{AGAIN, client, settings},
-    postgres::{Disk, Postgres},
-};
+use std::time::UNIX_EPOCH;
+
+use jointlambda::runs::{ScheduleReport, Which};
+
+use crate::{leases::differ_by, prelude::*};
 
 macro_rules! version {
     ($name:ident $version:tt) => {
@@ -30,25 +29,22 @@ version!(new "new");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_schedule_follows_a_release_and_a_rollback() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
+    // The next minute of the database begins soon. A slow machine misses it, and waits for the one after.
+    differ_by(&server, &format!("{} s", 115 - UNIX_EPOCH.elapsed().unwrap().as_secs() % 60));
     let address = format!("{0}?schema=a {0}?schema=b", server.address());
-    let (workers, client) = (
-        Workers::start::<old::Minutely>(settings(&address)).await.unwrap(),
-        client::<old::Minutely>(&address),
-    );
-    let until = async |holds: &dyn Fn(&jointlambda::runs::ScheduleReport) -> bool| loop {
-        match client.schedule().await.unwrap() {
-            report if holds(&report) => break report,
-            _ => tokio::time::sleep(AGAIN).await,
-        }
+    let (workers, client) =
+        (serve::<old::Minutely>(settings(&address)).await, client::<old::Minutely>(&address));
+    let until = async |holds: &dyn Fn(&ScheduleReport) -> bool| {
+        eventually("a state of the schedule", async || Some(client.schedule().await.unwrap()).filter(holds))
+            .await
     };
     until(&|report| report.next.is_some()).await;
-    let released = Workers::start::<new::Minutely>(settings(&address)).await.unwrap();
+    let released = serve::<new::Minutely>(settings(&address)).await;
     let before = until(&|report| report.is_of_another_version).await.last;
     let key = until(&|report| report.last != before).await.last.unwrap();
-    while !client.list(Which::All, 9).await.unwrap().runs.iter().any(|run| run.key == key) {
-        tokio::time::sleep(AGAIN).await;
-    }
+    let runs = async || client.list(Which::All, 9).await.unwrap().runs;
+    eventually("the run of the tick", async || runs().await.iter().any(|run| run.key == key)).await;
     assert_eq!(client.result(&client.run_id(&key)).await.unwrap(), "new");
     released.stop().await;
     assert_eq!(until(&|report| !report.is_of_another_version).await.dropped, 0);

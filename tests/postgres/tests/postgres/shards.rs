@@ -2,16 +2,8 @@
 
 use futures_util::future::join_all;
 use jointlambda::{RunError, Status};
-use jointlambda_server::{Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{client, connected, of_tests, run, settings},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    workflows::{hazard::Hazard, odd::Odd, sums::Sums},
-};
-use jointlambda_testkit::conformance::{self, Subject};
 
-use crate::{crashes::all_end_under_kills, held::Held};
+use crate::{contract::keeps_all_contracts, crashes::all_end_under_kills, prelude::*};
 
 /// Shards that are schemas of one server.
 fn schemas(server: &Postgres, names: &str) -> String {
@@ -19,15 +11,9 @@ fn schemas(server: &Postgres, names: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn shards_keep_the_contracts_of_rows_and_objects() {
-    let server = Postgres::start(Disk::IsQuick);
-    let address = schemas(&server, "abc");
-    Workers::start::<Sums>(settings(&address)).await.expect("they start").stop().await;
-    let backend = connected::<Sums>(&address).backend;
-    backend.table.ask_time().await.expect("it answers");
-    let subject = Subject::new(backend, "shards");
-    conformance::run(conformance::table(), &subject).await.assert_passed();
-    conformance::run(conformance::objects(), &subject).await.assert_passed();
+async fn shards_keep_all_contracts() {
+    let server = Postgres::shared();
+    keeps_all_contracts(&server, &schemas(&server, "abc"), &["a", "b", "c"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -35,7 +21,7 @@ async fn runs_end_once_while_workers_and_both_servers_are_killed_also_behind_pgb
     let mut servers = [(); 2].map(|()| Postgres::start(Disk::Waits));
     let pooler = PgBouncer::before(&servers[1], "pool_mode = transaction\nserver_login_retry = 1");
     let address = format!("{} {}", servers[0].address(), pooler.address());
-    all_end_under_kills(&mut servers, address, 600).await;
+    all_end_under_kills(&mut servers, &address, 600).await;
     let runs = servers.each_ref().map(|server| {
         server
             .ask("select count(*) from jl.rows where inc is not null")
@@ -45,12 +31,32 @@ async fn runs_end_once_while_workers_and_both_servers_are_killed_also_behind_pgb
     assert!(runs[0] + runs[1] == 600 && runs.iter().all(|&runs| runs > 250), "{runs:?}");
 }
 
+#[tokio::test]
+async fn warming_opens_connections() {
+    let server = Postgres::shared();
+    let backend = |name: &str| {
+        let shards =
+            ["a", "b"].map(|schema| format!("{}?schema={schema}&application_name={name}", server.address()));
+        connected::<Sums>(&shards.join(" ")).backend
+    };
+    let (functions, table) = (backend("functions").functions, backend("table").table);
+    tokio::join!(functions.warm(), table.warm());
+    assert_eq!(
+        server.ask(&format!("select distinct application_name {SESSIONS} order by 1")),
+        "functions\npsql\ntable"
+    );
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_needs_only_its_own_shard() {
-    let mut servers = [(); 2].map(|()| Postgres::start(Disk::IsQuick));
-    let text = format!("clouds.HOME.database = {:?}", servers.each_ref().map(Postgres::address));
-    let workers = Workers::start::<Odd>(of_tests(Settings::toml(&text))).await.expect("they start");
-    servers[0].crash();
+    let server = Postgres::shared();
+    let proxy = server.proxy();
+    let text = format!(
+        "clouds.HOME.database = {:?}",
+        [server.address_through(proxy.address) + "?schema=a", schemas(&server, "b")]
+    );
+    let workers = serve::<Odd>(of_tests(Settings::toml(&text))).await;
+    proxy.shut();
     let client = jointlambda::client::<Odd>(&text).expect("workers have read the same");
     // A chain, a wait, and a value that is an object.
     let kinds = ["text".to_owned(), "sleep".to_owned(), "x".repeat(2_000_000)];
@@ -72,9 +78,9 @@ async fn a_run_needs_only_its_own_shard() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_redriven_run_continues_on_any_shard() {
-    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let (server, held) = (Postgres::shared(), Held::new());
     let address = schemas(&server, "abc");
-    let workers = Workers::start::<Hazard>(settings(&address)).await.expect("they start");
+    let workers = serve::<Hazard>(settings(&address)).await;
     let client = client::<Hazard>(&address);
     let runs = join_all((0..10).map(async |key| {
         let run = client.start(&key.to_string(), held.input()).await.expect("it starts");
@@ -92,7 +98,7 @@ async fn a_redriven_run_continues_on_any_shard() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_list_of_shards_is_refused() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let start = async |names| Workers::start::<Sums>(settings(&schemas(&server, names))).await;
     for names in ["ab", "o"] {
         start(names).await.expect("they start").stop().await;

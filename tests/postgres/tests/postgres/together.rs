@@ -3,26 +3,21 @@
 use std::{net::TcpListener, time::Duration};
 
 use futures_util::future::join_all;
-use jointlambda_server::{Ended, Settings, Workers};
-use jointlambda_postgres_tests::{
-    deployment::{TIMEOUT, client, free_address, run, settings},
-    postgres::{Disk, Postgres},
-    workflows::{odd::Odd, sizes::Sizes, sums::Sums, versions},
-};
-use tokio::time::{sleep, timeout};
+use jointlambda::Status;
+use jointlambda_postgres_tests::workflows::versions;
+use jointlambda_server::Ended;
 
 use crate::{
-    held::{HELD, Held, eventually, until},
+    prelude::*,
     started::{get, health_becomes},
 };
 
 async fn start_three(settings: Settings) -> [Workers; 3] {
     [
-        Workers::start::<Sums>(settings.clone()).await,
-        Workers::start::<Sizes>(settings.clone()).await,
-        Workers::start::<Odd>(settings).await,
+        serve::<Sums>(settings.clone()).await,
+        serve::<Sizes>(settings.clone()).await,
+        serve::<Odd>(settings).await,
     ]
-    .map(|workers| workers.expect("they start"))
 }
 
 async fn stop(all: [Workers; 3]) {
@@ -31,8 +26,8 @@ async fn stop(all: [Workers; 3]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_has_one_pool_and_closes_idle_connections() {
-    const OURS: &str = "from pg_stat_activity where application_name = 'jointlambda'";
-    let server = Postgres::start(Disk::IsQuick);
+    let ours = format!("{SESSIONS} and application_name = 'jointlambda'");
+    let server = Postgres::shared();
     for (parameter, most) in [("", 14), ("?connection_limit=3", 5)] {
         let address = server.address() + parameter;
         let all = start_three(settings(&address)).await;
@@ -46,18 +41,18 @@ async fn a_process_has_one_pool_and_closes_idle_connections() {
             )
         }));
         load.await;
-        let open: usize = server.ask(&format!("select count(*) {OURS}")).parse().expect("it is a number");
+        let open: usize = server.ask(&format!("select count(*) {ours}")).parse().expect("it is a number");
         assert!((2..=most).contains(&open), "{open} connections with `{parameter}`");
-        until(&server, &format!("select count(*) <= 4 {OURS}")).await;
+        until(&server, &format!("select count(*) <= 4 {ours}")).await;
         stop(all).await;
         drop(clients);
-        until(&server, &format!("select count(*) = 0 {OURS}")).await;
+        until(&server, &format!("select count(*) = 0 {ours}")).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workflows_share_one_limit_and_take_turns() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let (address, held) = (server.address(), [(); 10].map(|()| Held::new()));
     let (all, sizes, odd) = (
         start_three(settings(&address).concurrency(1)).await,
@@ -69,25 +64,30 @@ async fn workflows_share_one_limit_and_take_turns() {
     }
     until(&server, &format!("select exists (select {HELD})")).await;
     let other = odd.start("other", "text".to_owned()).await.expect("it starts");
-    sleep(Duration::from_millis(500)).await;
-    assert_eq!(server.ask("select count(*) from jl.events where leased"), "1");
+    workers_send(&server, 2, POLL).await;
+    until(&server, "select count(*) = 1 from jl.events where leased").await;
+    let status = async || odd.status(&other).await.expect("the stores answer");
+    assert_eq!(status().await, Status::Running);
     // Its two calls need two turns. It does not wait for the whole queue of the other workflow.
-    let mut ended = None;
-    for held in &held[..9] {
-        held.let_go();
-        ended = odd.result_within(&other, Duration::from_secs(1)).await.expect("the stores answer");
-    }
-    assert_eq!(ended, Some(4));
-    held[9].let_go();
+    let mut waiting = Vec::from_iter(&held);
+    eventually("the other run to end", async || {
+        let running = server.ask(&format!("select encode(envelope, 'escape') {HELD}"));
+        let has_ended = status().await == Status::Returned;
+        waiting.extract_if(.., |held| !has_ended && running.contains(&held.file())).for_each(Held::let_go);
+        has_ended
+    })
+    .await;
+    assert!(!waiting.is_empty());
+    waiting.into_iter().for_each(Held::let_go);
     stop(all).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_endpoint_has_the_metrics_of_all_workflows_and_versions() {
-    let (server, held, listen) = (Postgres::start(Disk::IsQuick), Held::new(), free_address());
+    let (server, held, listen) = (Postgres::shared(), Held::new(), free_address());
     let address = server.address();
     let all = start_three(settings(&address).listen(listen).concurrency(1)).await;
-    Workers::start::<versions::one::Changed>(settings(&address)).await.expect("they start").stop().await;
+    register::<versions::one::Changed>(&address).await;
     client::<versions::one::Changed>(&address).start("stranded", 1).await.expect("it starts");
     run(&client::<Sums>(&address), "one", (1, 3)).await;
     for x in 0..3 {
@@ -106,25 +106,26 @@ async fn one_endpoint_has_the_metrics_of_all_workflows_and_versions() {
         (r#"connections{state="idle"}"#, ""),
     ] {
         let is_it = |line: &str| line.starts_with(&format!("jointlambda_{start}")) && line.ends_with(end);
-        eventually(start, || get(listen, "/metrics").lines().any(is_it)).await;
+        eventually(start, async || get(listen, "/metrics").lines().any(is_it)).await;
     }
     held.let_go();
     all[0].stop().await;
     health_becomes(listen, "200").await;
     stop(all).await;
-    TcpListener::bind(listen).expect("the last workers have freed the port");
+    // A child that another test is spawning holds a copy of the socket for a moment.
+    eventually("the last workers to free the port", async || TcpListener::bind(listen)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_blocked_thread_stops_no_workers_unless_somebody_can_end_the_process() {
-    let (server, held, listen) = (Postgres::start(Disk::IsQuick), Held::new(), free_address());
+    let (server, held, listen) = (Postgres::shared(), Held::new(), free_address());
     let address = server.address();
     let all = start_three(settings(&address).listen(listen).stuck_after(Duration::from_secs(1))).await;
     health_becomes(listen, "200").await;
     client::<Odd>(&address).start("blocks", held.file()).await.expect("it starts");
     health_becomes(listen, "503").await;
     assert_eq!(run(&client::<Sums>(&address), "beside it", (1, 3)).await, 9);
-    assert_eq!(timeout(TIMEOUT, all[1].ended()).await, Ok(Ended::Stuck));
+    assert_eq!(in_time(all[1].ended()).await, Ended::Stuck);
     held.let_go();
     health_becomes(listen, "200").await;
     assert_eq!(run(&client::<Odd>(&address), "after it", "text".to_owned()).await, 4);

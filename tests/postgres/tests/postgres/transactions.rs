@@ -1,21 +1,13 @@
 //! `start_in` and `#[function(transaction)]`, with both drivers.
 
-use std::{cell::Cell, time::Duration};
+use std::{cell::Cell, slice};
 
 use futures_util::{StreamExt as _, stream};
 use jointlambda::{Client, Error, Result, RunError, StartError, Status, runs::Which, transaction};
-use jointlambda_postgres_tests::{
-    bank::{Driver, Pools, Scripts},
-    basket::Basket,
-    deployment::{AGAIN, client},
-    pgbouncer::PgBouncer,
-    postgres::{Disk, Postgres},
-    program::Program,
-    proxy::Proxy,
-};
-use tokio::time::sleep;
+use jointlambda_postgres_tests::bank::{Driver, Pools, Scripts};
+use jointlambda_shapes::basket::Basket;
 
-use crate::held::eventually;
+use crate::{crashes::under_kills, prelude::*};
 
 const DRIVERS: [Driver; 2] = [Driver::Sqlx, Driver::Tokio];
 const TABLES: &str = "
@@ -31,13 +23,9 @@ struct Bank {
     client: Client<Scripts>,
 }
 
-fn worker(runs: &str, bank: &str) -> Program {
-    Program::start_where(
-        env!("CARGO_BIN_EXE_bank-server"),
-        runs,
-        &["--lease", "3s", "--concurrency", "16"],
-        &[("BANK", bank), ("RUST_LOG", "error")],
-    )
+fn bank_worker(runs: &str, bank: &str) -> Program {
+    let mut command = worker_command("bank-server", runs, &["--concurrency", "16"]);
+    Program::spawn(command.env("BANK", bank).env("RUST_LOG", "error"))
 }
 
 fn entry(key: &str) -> String {
@@ -45,15 +33,14 @@ fn entry(key: &str) -> String {
 }
 
 impl Bank {
-    fn open() -> Self {
-        let server = Postgres::start_with(Disk::IsQuick, &["max_connections=200"]);
+    fn open(server: Postgres) -> Self {
         server.ask(&format!("{}; {TABLES}", jointlambda_server::SCHEMA));
         Bank { pools: Pools::of(&server.address()).unwrap(), client: client(&server.address()), server }
     }
 
     async fn worker(&self, bank: &str) -> Program {
-        let worker = worker(&self.server.address(), bank);
-        eventually("it has registered", || self.count("jl.functions") == 5).await;
+        let worker = bank_worker(&self.server.address(), bank);
+        until(&self.server, "select count(*) = 5 from jl.functions").await;
         worker
     }
 
@@ -89,9 +76,10 @@ async fn order(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transfers_keep_their_sum_while_workers_and_the_database_are_killed() {
     let count: usize = std::env::var("TRANSFERS").map_or(1_000, |text| text.parse().unwrap());
-    let mut bank = Bank::open();
+    let mut bank = Bank::open(Postgres::start_with(Disk::IsQuick, &["max_connections=200"]));
     let (address, ordered) = (bank.server.address(), Cell::new(0));
-    let mut workers = [bank.worker(&address).await, bank.worker(&address).await];
+    // A run that starts before its functions are registered waits for a sweep.
+    drop(bank.worker(&address).await);
     let Bank { server, pools, client } = &mut bank;
     let transfers = stream::iter(0..count).for_each_concurrent(8, async |number| {
         let (key, level) = (number.to_string(), ["read committed", "repeatable read", "serializable"][number % 3]);
@@ -100,24 +88,12 @@ async fn transfers_keep_their_sum_while_workers_and_the_database_are_killed() {
         if number % 7 == 0 {
             _ = order(pools, client, &format!("rolled back {key}"), input.clone(), false).await;
         }
-        while order(pools, client, &key, input.clone(), true).await.is_err() {
-            sleep(AGAIN).await;
-        }
+        eventually("the order", async || order(pools, client, &key, input.clone(), true).await).await;
         ordered.set(ordered.get() + 1);
     });
-    let kills = async {
-        for round in 1..10 {
-            eventually("transfers are ordered", || ordered.get() >= count * round / 10).await;
-            if round % 4 == 0 {
-                server.crash();
-                server.begin();
-            } else {
-                workers[round % 2].kill();
-                workers[round % 2] = worker(&address, &address);
-            }
-        }
-    };
-    tokio::join!(transfers, kills);
+    let kills =
+        under_kills(slice::from_mut(server), || bank_worker(&address, &address), count, || ordered.get());
+    let ((), _workers) = tokio::join!(transfers, kills);
     for number in 0..count {
         assert_eq!(
             bank.client.result(&bank.client.run_id(&number.to_string())).await.unwrap(),
@@ -137,7 +113,7 @@ async fn transfers_keep_their_sum_while_workers_and_the_database_are_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sql_takes_effect_only_with_an_ok() {
-    let bank = Bank::open();
+    let bank = Bank::open(Postgres::shared());
     let pooler = PgBouncer::before(
         &bank.server,
         "pool_mode = transaction\nignore_startup_parameters = extra_float_digits",
@@ -174,21 +150,23 @@ async fn sql_takes_effect_only_with_an_ok() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cancelled_call_rolls_back_and_a_redrive_makes_only_that_one() {
-    let bank = Bank::open();
+    let bank = Bank::open(Postgres::shared());
     let _worker = bank.worker(&bank.server.address()).await;
     for (before, driver) in [0, 2].into_iter().zip(DRIVERS) {
         let mut lock = bank.pools.0.begin().await.unwrap();
         sqlx::raw_sql("lock late").execute(&mut *lock).await.unwrap();
-        // It waits only when its row has been read.
-        let input = (driver, entry("first"), entry("second") + "select pg_sleep(0.5); lock late");
+        let input = (driver, entry("first"), entry("second") + "lock late");
         let run = bank.client.start(&before.to_string(), input).await.unwrap();
-        eventually("the call waits", || {
-            bank.count("pg_locks where not granted and relation = 'late'::regclass") > 0
-        })
+        until(
+            &bank.server,
+            "select exists (select from pg_locks where not granted and relation = 'late'::regclass)",
+        )
         .await;
+        // Meanwhile the worker reads the call's row, so only its commit can notice the cancellation.
+        workers_send(&bank.server, 3, POLL).await;
         assert_eq!(bank.client.cancel(&run).await.unwrap(), Status::Cancelled);
         lock.commit().await.unwrap();
-        eventually("the call has ended", || bank.count("pg_locks where relation = 'late'::regclass") == 0)
+        until(&bank.server, "select not exists (select from pg_locks where relation = 'late'::regclass)")
             .await;
         assert_eq!(bank.count("entries"), before + 1);
         bank.client.redrive(&run).await.unwrap();
@@ -198,9 +176,9 @@ async fn a_cancelled_call_rolls_back_and_a_redrive_makes_only_that_one() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_response_is_no_error_and_repeats_no_effect() {
-    let bank = Bank::open();
-    let proxy = Proxy::to(bank.server.port()).await;
-    let _worker = bank.worker(&jointlambda_postgres_tests::postgres::at(proxy.port, "postgres")).await;
+    let bank = Bank::open(Postgres::shared());
+    let proxy = bank.server.proxy();
+    let _worker = bank.worker(&bank.server.address_through(proxy.address)).await;
     for (number, (driver, lost)) in
         (1..).zip(DRIVERS.into_iter().flat_map(|driver| {
             ["BEGIN", "INSERT 0 1", "SET CONSTRAINTS", "COMMIT"].map(|lost| (driver, lost))
@@ -211,15 +189,19 @@ async fn a_lost_response_is_no_error_and_repeats_no_effect() {
             bank.client.run(&number.to_string(), (driver, entry("a"), entry("b"))).await.unwrap(),
             Ok(())
         );
-        assert_eq!((proxy.lost(), bank.count("entries") as u64), (number, 2 * number), "{driver:?} {lost}");
+        assert_eq!(
+            (proxy.counts().lost, bank.count("entries") as u64),
+            (number, 2 * number),
+            "{driver:?} {lost}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_on_a_copy_of_the_database_changes_nothing() {
-    let bank = Bank::open();
-    let copy = bank.server.restore_as("copy");
-    let (_worker, pools) = (bank.worker(&copy).await, Pools::of(&copy).unwrap());
+    let bank = Bank::open(Postgres::shared());
+    let copy = bank.server.restored();
+    let (_worker, pools) = (bank.worker(&copy.address()).await, Pools::of(&copy.address()).unwrap());
     for driver in DRIVERS {
         let (key, input) = (format!("{driver:?}"), (driver, entry("a"), entry("b")));
         let refused = order(&pools, &bank.client, &key, input.clone(), true).await.unwrap_err();
@@ -238,7 +220,7 @@ async fn a_transaction_on_a_copy_of_the_database_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_exists_exactly_if_its_transaction_commits() {
-    let bank = Bank::open();
+    let bank = Bank::open(Postgres::shared());
     let (_worker, pool) = (bank.worker(&bank.server.address()).await, &bank.pools.0);
     let baskets = client::<Basket>(&bank.server.address()).tagged("shop", 1);
     // The input is stored as an object, and the run begins with a wait.
@@ -266,8 +248,9 @@ async fn a_run_exists_exactly_if_its_transaction_commits() {
     // A repeated start locks nothing, and the run needs no sweep.
     let mut open = pool.begin().await.unwrap();
     baskets.start_in(&mut open, "a", (String::new(), 1)).await.unwrap_err();
+    bank.server.ask("update jl.rows set check_at = check_at + 3600000");
     baskets.send_json("a", "items", "1", r#"["tea", 3]"#).await.unwrap();
-    assert_eq!(baskets.result_within(&run, Duration::from_secs(50)).await.unwrap(), Some(Ok(3)));
+    assert_eq!(in_time(baskets.result(&run)).await.unwrap(), Ok(3));
 
     bank.server.ask("update jl.rows set expires_at = 1 where inc is not null");
     baskets.start_in(&mut open, "a", (String::new(), 0)).await.unwrap();

@@ -1,28 +1,19 @@
 //! Several workflows, and several versions of one, share a database. Each has its own functions.
 
-use std::{fs, process::Command, time::Duration};
+use std::fs;
 
 use jointlambda::{Client, RunError, RunId, StartError, Status, runs::Which};
-use jointlambda_server::Workers;
-use jointlambda_postgres_tests::{
-    deployment::{TIMEOUT, client, settings},
-    postgres::{Disk, Postgres},
-    workflows::{
-        hazard::Hazard,
-        sums::Sums,
-        versions::{self, asks},
-    },
-};
+use jointlambda_postgres_tests::workflows::versions::{self, asks};
 
-use crate::held::{Held, eventually, until};
+use crate::prelude::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_versions_live_side_by_side() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
-    let old = Workers::start::<versions::one::Changed>(settings(&address)).await.expect("they start");
-    let new = Workers::start::<versions::two::Changed>(settings(&address)).await.expect("they start");
-    let other = Workers::start::<Sums>(settings(&address)).await.expect("they start");
+    let old = serve::<versions::one::Changed>(settings(&address)).await;
+    let new = serve::<versions::two::Changed>(settings(&address)).await;
+    let other = serve::<Sums>(settings(&address)).await;
     let (first, second) =
         (client::<versions::one::Changed>(&address), client::<versions::two::Changed>(&address));
     for x in 0..20 {
@@ -36,9 +27,9 @@ async fn two_versions_live_side_by_side() {
     // If there are no workers of its version, a run waits for them.
     old.stop().await;
     let run = first.start("late", 7).await.expect("it starts");
-    let waited = first.result_within(&run, Duration::from_millis(500)).await.expect("the stores answer");
-    assert_eq!(waited, None);
-    let old = Workers::start::<versions::one::Changed>(settings(&address)).await.expect("they start");
+    workers_send(&server, 10, POLL).await;
+    assert_eq!(first.status(&run).await.expect("the stores answer"), Status::Running);
+    let old = serve::<versions::one::Changed>(settings(&address)).await;
     assert_eq!(first.result(&run).await.expect("it returns"), 8);
     for workers in [old, new, other] {
         workers.stop().await;
@@ -47,15 +38,9 @@ async fn two_versions_live_side_by_side() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_a_release_the_tools_name_the_runs_that_no_worker_serves() {
-    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let (server, held) = (Postgres::shared(), Held::new());
     let address = server.address();
-    let command_of = |program: &str, words: &[&str]| {
-        let mut command = Command::new(program);
-        let done = command.args(words).args(["--target", "server", "--database", &address]).output();
-        let done = done.expect("it was built");
-        (done.status.success(), String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned())
-    };
-    let command = |words: &[&str]| command_of(env!("CARGO_BIN_EXE_hazard-command"), words);
+    let command = |words: &[&str]| operate("hazard", &address, words);
     let open = async || {
         let list = client::<Hazard>(&address).list(Which::Open, 10).await.expect("the stores answer");
         list.runs
@@ -63,11 +48,11 @@ async fn after_a_release_the_tools_name_the_runs_that_no_worker_serves() {
             .map(|run| (run.key, run.is_of_another_version, run.has_no_worker))
             .collect::<Vec<_>>()
     };
-    let old = Workers::start::<asks::Hazard>(settings(&address)).await.expect("they start");
+    let old = serve::<asks::Hazard>(settings(&address)).await;
     waiting(&server, &client(&address), "order 17", &held).await;
-    Workers::start::<Sums>(settings(&address)).await.expect("they start").stop().await;
+    register::<Sums>(&address).await;
     client::<Sums>(&address).start("of another workflow", (1, 3)).await.expect("it starts");
-    let new = Workers::start::<Hazard>(settings(&address)).await.expect("they start");
+    let new = serve::<Hazard>(settings(&address)).await;
     assert_eq!(open().await, [("order 17".to_owned(), true, false)]);
     let (is_well, said) = command(&["doctor"]);
     assert!(is_well && said.contains("order 17") && !said.contains("no run is open"), "{said}");
@@ -78,8 +63,7 @@ async fn after_a_release_the_tools_name_the_runs_that_no_worker_serves() {
     assert!(!is_well && said.contains("have no worker: order 17"), "{said}");
     assert!(command(&["list", "--json"]).1.contains(r#""has_no_worker":true"#));
     let ticket = fs::read_to_string(held.file()).expect("the run has written it");
-    let (is_taken, said) =
-        command_of(env!("CARGO_BIN_EXE_asks-command"), &["signal", &ticket, "--value", "7"]);
+    let (is_taken, said) = operate("asks", &address, &["signal", &ticket, "--value", "7"]);
     assert!(is_taken && said.contains("warning: no worker"), "{said}");
     new.stop().await;
 }
@@ -93,10 +77,10 @@ async fn waiting(server: &Postgres, client: &Client<asks::Hazard>, key: &str, he
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_version_shows_and_cancels_the_runs_of_an_old_one() {
-    let (server, held) = (Postgres::start(Disk::IsQuick), Held::new());
+    let (server, held) = (Postgres::shared(), Held::new());
     let address = server.address();
     let (old, new) = (client::<asks::Hazard>(&address), client::<Hazard>(&address));
-    let workers = Workers::start::<asks::Hazard>(settings(&address)).await.expect("they start");
+    let workers = serve::<asks::Hazard>(settings(&address)).await;
     let served = waiting(&server, &old, "served", &held).await;
     let report = new.report_any_version(&served).await.expect("the stores answer");
     assert_eq!(
@@ -113,32 +97,32 @@ async fn a_new_version_shows_and_cancels_the_runs_of_an_old_one() {
     assert_eq!(new.list(Which::Open, 10).await.expect("the stores answer").runs, []);
 
     // Its own version can take that back.
-    let workers = Workers::start::<asks::Hazard>(settings(&address)).await.expect("they start");
+    let workers = serve::<asks::Hazard>(settings(&address)).await;
     old.redrive(&stranded).await.expect("it was cancelled");
-    eventually("its first call runs", || fs::exists(never_written.file()).is_ok_and(|is| is)).await;
+    eventually("its first call to run", async || fs::exists(never_written.file()).is_ok_and(|is| is)).await;
     workers.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_version_fails_the_runs_of_an_old_one_at_their_deadline() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
-    Workers::start::<versions::one::Changed>(settings(&address)).await.expect("they start").stop().await;
+    register::<versions::one::Changed>(&address).await;
     let file = format!("deadline = \"2s\"\n[clouds.HOME]\ndatabase = \"{address}\"");
     let old = jointlambda::client::<versions::one::Changed>(&file).expect("they are settings");
     let run = old.start("stranded", 1).await.expect("it starts");
-    let workers = Workers::start::<versions::two::Changed>(settings(&address)).await.expect("they start");
-    let ended = client::<versions::two::Changed>(&address).result_within(&run, TIMEOUT).await;
+    let workers = serve::<versions::two::Changed>(settings(&address)).await;
+    let ended = in_time(client::<versions::two::Changed>(&address).result(&run)).await;
     assert!(matches!(&ended, Err(RunError::Failed(why)) if why.cause.contains("no worker")), "{ended:?}");
     workers.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_can_be_repeated_on_a_new_version_while_the_old_one_has_workers() {
-    let server = Postgres::start(Disk::IsQuick);
+    let server = Postgres::shared();
     let address = server.address();
     let only_sweeps = settings(&address).memory_mb(1);
-    let workers = Workers::start::<versions::one::Changed>(only_sweeps).await.expect("they start");
+    let workers = serve::<versions::one::Changed>(only_sweeps).await;
     let run = client::<versions::one::Changed>(&address).start("key", 1).await.expect("it starts");
     let new = client::<versions::two::Changed>(&address);
     assert_eq!(new.start("key", 1).await.expect("it is the same run"), run);

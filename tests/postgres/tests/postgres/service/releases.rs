@@ -9,19 +9,13 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream};
-use jointlambda::{Client, prelude::Ticket};
-use jointlambda_postgres_tests::{
-    deployment::client,
-    postgres::{Disk, Postgres},
-};
+use jointlambda::{Client, Options, prelude::Ticket};
 use serde_json::Value;
 use shop::Order;
 use tempfile::TempDir;
 
-use super::{FIRST, Service};
-use crate::held::{eventually, until};
-
-const RELEASES: &str = env!("CARGO_BIN_EXE_shop-releases");
+use super::{SECRET, Service, shop as command};
+use crate::prelude::*;
 
 struct Shop {
     server: Postgres,
@@ -31,31 +25,23 @@ struct Shop {
 
 impl Shop {
     fn new() -> Self {
-        let server = Postgres::start(Disk::IsQuick);
-        Shop {
-            orders: client(&server.address()),
-            server,
-            outbox: tempfile::tempdir().expect("there is room"),
-        }
+        let server = Postgres::shared();
+        // Workers drop events that are not signed with their keys, and only a sweep would continue the runs.
+        let options = Options::default().keys(SECRET.parse().expect("it is a secret"));
+        let orders = Client::new(vec![connected::<Order>(&server.address()).backend], options);
+        Shop { orders, server, outbox: tempfile::tempdir().expect("there is room") }
     }
 
     async fn release(&self, name: &str) -> Service {
         assert!(command(name).args(["lock", "--check"]).output().expect("it was built").status.success());
-        Service::of(RELEASES, name, &self.server.address(), self.outbox.path()).await
+        Service::start(name, &self.server, self.outbox.path()).await
     }
 
     fn upgrade(&self, release: &str, flag: &str) -> Command {
         let mut command = command(release);
-        command.args([
-            "upgrade",
-            "order",
-            flag,
-            "--json",
-            "--target",
-            "server",
-            "--database",
-            &self.server.address(),
-        ]);
+        command
+            .args(["upgrade", "order", flag, "--json", "--target", "server"])
+            .args(["--database", &self.server.address()]);
         command
     }
 
@@ -93,9 +79,9 @@ impl Shop {
 
     async fn until_waiting(&self, ids: Range<u64>) {
         for id in ids {
-            eventually("the order asks for its payment", || self.ticket(id).is_some()).await;
+            eventually("the order to ask for its payment", async || self.ticket(id).is_some()).await;
         }
-        until(&self.server, "select not exists (select from jl.events)").await;
+        is_drained(&self.server).await;
     }
 
     fn ticket(&self, id: u64) -> Option<Ticket> {
@@ -124,19 +110,12 @@ impl Shop {
     }
 }
 
-fn command(release: &str) -> Command {
-    let mut command = Command::new(RELEASES);
-    command.env("JOINTLAMBDA_KEYS", super::SECRET);
-    command.env("SHOP_RELEASE", release);
-    command
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn orders_stay_open_through_three_releases_and_a_rollback() {
     let shop = Shop::new();
-    let mut service = Service::start(FIRST, &shop.server.address(), shop.outbox.path()).await;
+    let mut service = Service::start("shop-first", &shop.server, shop.outbox.path()).await;
     for (round, (release, moved, carrier)) in
-        (0..).zip([("second", 0, ""), ("third", 9, " by van"), ("fourth", 13, " by van")])
+        (0..).zip([("shop-second", 0, ""), ("shop-third", 9, " by van"), ("shop-fourth", 13, " by van")])
     {
         shop.order(&service, round * 5..round * 5 + 5).await;
         assert_eq!((shop.moved(release, "--dry-run"), shop.blocking_a_prune(release)), (moved, moved));
@@ -150,7 +129,7 @@ async fn orders_stay_open_through_three_releases_and_a_rollback() {
     // Nobody runs `upgrade` after the rollback, so the workers move each order when it is paid.
     shop.order(&service, 15..20).await;
     assert!(service.program.terminate().success());
-    let service = shop.release("rollback").await;
+    let service = shop.release("shop-rollback").await;
     for (id, result) in
         (3..).zip(futures_util::future::join_all((3..20).map(|id| shop.pay(&service, id))).await)
     {
@@ -167,7 +146,8 @@ async fn orders_stay_open_through_three_releases_and_a_rollback() {
 async fn no_payment_is_lost_and_no_order_ships_twice_while_processes_are_killed() {
     let (shop, count) =
         (&Shop::new(), env::var("UPGRADE_RUNS").map_or(200, |count| count.parse().expect("it is a number")));
-    let (mut services, began) = ([shop.release("second").await, shop.release("third").await], Instant::now());
+    let (mut services, began) =
+        ([shop.release("shop-second").await, shop.release("shop-third").await], Instant::now());
     stream::iter(0..count)
         .for_each_concurrent(64, async |id| {
             _ = shop.orders.start(&id.to_string(), id).await.expect("it starts")
@@ -179,15 +159,18 @@ async fn no_payment_is_lost_and_no_order_ships_twice_while_processes_are_killed(
         shop.orders.signal(&shop.ticket(id).expect("it was sent"), id).await.expect("it is accepted")
     };
     let moving = async {
-        let mut killed = shop.upgrade("third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
+        let mut killed =
+            shop.upgrade("shop-third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
         until(&shop.server, &format!("select count(*) > {count} + 9 from jl.rows where inc is not null"))
             .await;
         killed.kill().and_then(|()| killed.wait()).expect("it was started here");
-        let mut mover = shop.upgrade("third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
-        for (service, release) in services.iter_mut().zip(["second", "third"]) {
+        let mut mover =
+            shop.upgrade("shop-third", "--wait").stdout(Stdio::null()).spawn().expect("it was built");
+        for (service, release) in services.iter_mut().zip(["shop-second", "shop-third"]) {
             service.program.kill();
             *service = shop.release(release).await;
         }
+        expire_leases(&shop.server);
         assert!(
             tokio::task::spawn_blocking(move || mover.wait())
                 .await

@@ -1,7 +1,4 @@
-//! The example `shop` after a release that has changed the workflow `order`.
-
-#[path = "../../../../examples/shop/src/service.rs"]
-mod service;
+//! The release that has changed the workflow `order`, and has no lock file.
 
 use jointlambda::prelude::*;
 use shop::{Mailing, Reminder};
@@ -23,8 +20,4 @@ jointlambda::workflow! {
 }
 
 jointlambda::app!(Shop = [Order, Mailing, Reminder]);
-
-#[tokio::main]
-async fn main() -> std::result::Result<(), Box<dyn std::error::Error>> {
-    service::serve().await
-}
+service!();

@@ -1,14 +1,23 @@
-//! Later releases of the example `shop`. Each lock file is that of the release before it, after `lock`.
+//! Releases of the example `shop`. Each lock file is that of the release before it, after `lock`.
 #![expect(clippy::duplicate_mod, reason = "each release has the example's service")]
 
-use std::process::ExitCode;
+/// The example's service, for the `Shop` of the module that this is in.
+macro_rules! service {
+    () => {
+        #[path = "../../../../examples/shop/src/service.rs"]
+        mod service;
+
+        #[tokio::main]
+        pub(crate) async fn serve() -> std::process::ExitCode {
+            service::serve().await.expect("it serves");
+            std::process::ExitCode::SUCCESS
+        }
+    };
+}
 
 /// The shop with another workflow `order`.
 macro_rules! release {
     ($($order:tt)*) => {
-        #[path = "../../../../examples/shop/src/service.rs"]
-        mod service;
-
         use jointlambda::prelude::*;
         use shop::{Mailing, Reminder};
 
@@ -32,32 +41,22 @@ macro_rules! release {
 
         jointlambda::app!(Shop = [Order, Mailing, Reminder]);
         jointlambda::main!(Shop);
+        service!();
 
-        pub(super) fn run() -> std::process::ExitCode {
+        /// Runs the release's command if there are arguments, and otherwise its service.
+        pub(crate) fn run() -> std::process::ExitCode {
             if std::env::args().any(|word| word == "--open-runs") {
                 jointlambda::serve!(Shop, server);
                 return main();
             }
-            if std::env::args().len() > 1 {
-                return main();
-            }
-            tokio::runtime::Runtime::new().expect("threads start").block_on(service::serve()).expect("it serves");
-            std::process::ExitCode::SUCCESS
+            if std::env::args().len() > 1 { main() } else { serve() }
         }
     };
 }
 
-mod fourth;
-mod rollback;
-mod second;
-mod third;
-
-/// Runs the release `$SHOP_RELEASE`: its command if there are arguments, and otherwise its service.
-fn main() -> ExitCode {
-    match &*std::env::var("SHOP_RELEASE").unwrap_or_default() {
-        "second" => second::run(),
-        "third" => third::run(),
-        "fourth" => fourth::run(),
-        _ => rollback::run(),
-    }
-}
+pub(crate) mod first;
+pub(crate) mod fourth;
+pub(crate) mod next;
+pub(crate) mod rollback;
+pub(crate) mod second;
+pub(crate) mod third;

@@ -1,29 +1,21 @@
 //! The command of a workflow, with a server's database. It needs no other program.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path};
 
-use jointlambda_postgres_tests::postgres::{Disk, Postgres};
+use crate::prelude::*;
 
 /// The commands of the examples, each with the input of a short run. Their workflows use two clouds.
 const EXAMPLES: [(&str, &[&str]); 4] = [
-    (env!("CARGO_BIN_EXE_iot-pipeline-command"), &["--length", "6"]),
-    (env!("CARGO_BIN_EXE_monte-carlo-command"), &["--draws", "10000", "--branches", "8"]),
-    (env!("CARGO_BIN_EXE_question-answering-command"), &["--question", "When was penicillin discovered?"]),
-    (env!("CARGO_BIN_EXE_video-analytics-command"), &["--chunks", "4"]),
+    ("iot-pipeline", &["--length", "6"]),
+    ("monte-carlo", &["--draws", "10000", "--branches", "8"]),
+    ("question-answering", &["--question", "When was penicillin discovered?"]),
+    ("video-analytics", &["--chunks", "4"]),
 ];
 
-/// Runs a command. Returns its stdout, its stderr and its exit code.
-fn said(program: &str, arguments: &[&str]) -> (String, String, Option<i32>) {
+/// Runs a command in an empty folder. Returns its stdout, its stderr and its exit code.
+fn said(name: &str, arguments: &[&str]) -> (String, String, Option<i32>) {
     let folder = tempfile::tempdir().expect("there is room for a folder");
-    let mut command = Command::new(program);
-    command.args(arguments).current_dir(folder.path()).env_remove("JOINTLAMBDA_SETTINGS");
-    let Output { stdout, stderr, status } = command.output().expect("it was built");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (text(&stdout), text(&stderr), status.code())
+    output(program(name).args(arguments).current_dir(folder.path()))
 }
 
 #[test]
@@ -51,13 +43,11 @@ fn the_documents_have_the_pictures_that_plan_draws() {
     let documents = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/plans");
     let read =
         |path: &Path| fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    for (program, _) in EXAMPLES {
-        let name = Path::new(program).file_stem().and_then(|name| name.to_str()?.strip_suffix("-command"));
-        let name = name.expect("it is called after its example");
+    for (name, _) in EXAMPLES {
         let folder = tempfile::tempdir().expect("there is room for a folder");
         let (given, drawn) = (documents.join(format!("{name}.json")), folder.path().join("plan.svg"));
         let [given, svg] = [&given, &drawn].map(|path| path.to_str().expect("it is UTF-8"));
-        let (_, errors, code) = said(program, &["plan", "--given", given, "--svg", svg]);
+        let (_, errors, code) = said(name, &["plan", "--given", given, "--svg", svg]);
         assert_eq!(code, Some(0), "{name}: {errors}");
         let kept = read(&documents.join(format!("{name}.svg")));
         assert!(read(&drawn) == kept, "docs/plans/{name}.svg is another picture: run docs/plans/update");

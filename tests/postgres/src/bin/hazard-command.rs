@@ -1,3 +1,0 @@
-//! The command of `hazard`.
-
-jointlambda::main!(jointlambda_postgres_tests::workflows::hazard::Hazard);

@@ -1,0 +1,5 @@
+//! The example as it is.
+
+use shop::{Mailing, Order, Reminder, Shop};
+
+service!();

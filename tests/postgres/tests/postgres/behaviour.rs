@@ -1,0 +1,37 @@
+//! The shapes on PostgreSQL: whatever the shape, the distributed run gives what the direct call gives.
+//!
+//! Time is real here, so the group `long_waits` is left out. `short_waits` has waits of a second instead.
+
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
+use jointlambda::{Client, Options};
+use jointlambda_deploy::{Names, on_database};
+use jointlambda_server::backend;
+use jointlambda_trials::trial::Runs;
+
+use crate::prelude::*;
+
+jointlambda_shapes::test_shapes!(agrees in real time: agree);
+
+thread_local! {
+    /// The shapes of one test share a database.
+    static SERVER: Postgres = Postgres::shared();
+}
+
+#[tokio::main(worker_threads = 2)]
+async fn agree(runs: Runs<'static>) {
+    // Different shapes have workflows of one name.
+    static KEYS: AtomicU32 = AtomicU32::new(0);
+    let (address, definition) = (SERVER.with(Postgres::address), runs.workflow.definition);
+    let workers = Workers::start_any(runs.workflow.into(), settings(&address)).await.expect("they start");
+    let clouds = on_database(definition, &address).expect("it is an address");
+    let backend = backend(&clouds[0], Names::of_deployment(definition, &clouds)).expect("it is an address");
+    let client = Client::of(runs.workflow, vec![backend; clouds.len()], Options::default());
+    for number in 0..runs.count {
+        let key = KEYS.fetch_add(1, Relaxed).to_string();
+        let run = client.start_any(&key, (runs.input)(number)).await.expect("it starts");
+        let output = in_time(client.any_result(&run)).await.expect("it returns");
+        assert_eq!((runs.check)(number, &output), Ok(()));
+    }
+    workers.stop().await;
+}
