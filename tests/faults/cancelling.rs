@@ -305,7 +305,7 @@ where
     }
     let fault_free = fault_free::<W>(&input, &expected);
     let mut random = jointlambda_trials::schedules::random(seed);
-    for _ in 0..count {
+    for _ in sample(W::definition().name, 0..count) {
         let (at, trial) = &fault_free[random.usize(0..fault_free.len())];
         let schedule = drawn_survivable(&mut random, &trial.operations, trial.from.unwrap_or(0));
         if let Err(why) = cancel_at::<W>(&sound, &input, &expected, *at, &schedule) {

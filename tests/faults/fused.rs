@@ -8,7 +8,7 @@ use jointlambda::{Embedded, Options, RunError, Status, Workflow};
 use jointlambda_local::{Config, Profile, Usage, virtual_time};
 use jointlambda_trials::{
     deployments::Fused,
-    faulty::{MakeParts, Parts, Runs, Subject, pairs_of, random_of},
+    faulty::{MakeParts, Runs, Subject, pairs_of, random_of},
     unfused,
 };
 use tokio::time::Instant;

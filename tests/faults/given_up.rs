@@ -15,7 +15,7 @@ use jointlambda::{Fusion, RunId, Workflow};
 use jointlambda_local::virtual_time;
 use jointlambda_runtime::{
     Cause, Fault,
-    backend::{Backend, Handler, Table},
+    backend::{Backend, Handler},
     envelope::Envelope,
 };
 use jointlambda_testkit::{

@@ -31,3 +31,4 @@ mod stores_down;
 mod sweeping;
 mod ties;
 mod versions;
+mod workers;

@@ -12,7 +12,7 @@ use std::{
 
 use jointlambda::Workflow;
 use jointlambda_local::virtual_time;
-use jointlambda_runtime::backend::{Backend, Invoked, StoreError, Table};
+use jointlambda_runtime::backend::{Backend, Invoked, StoreError};
 use jointlambda_testkit::{
     fault::{Operation, Schedule},
     layer::{self, Event, Layer},

@@ -13,7 +13,7 @@ use jointlambda::{Client, Embedded, Workflow};
 use jointlambda_local::{LocalClouds, Profile, virtual_time};
 use jointlambda_runtime::{
     Runtime,
-    backend::{Backend, StoreError, Table, Timestamp},
+    backend::{Backend, StoreError, Timestamp},
 };
 use jointlambda_testing::harness::deploy;
 use jointlambda_testkit::{

@@ -22,7 +22,7 @@ use self::shapes::{
 use jointlambda_trials::{
     faulty::{Harness, MakeParts, Parts, count_schedule, report, say, sound},
     replay::{Moment, Replay},
-    schedules::{Pairs, drawn_survivable, pairs_from, singles, stride},
+    schedules::{Pairs, drawn_survivable, pairs_from, sample, singles, stride},
 };
 
 use crate::{
@@ -199,7 +199,8 @@ where
     }
     let attempt = |schedule: &Schedule| attempt::<W>(&input, &expected, (after, times), schedule);
     let fault_free = attempt(&Schedule::default()).unwrap_or_else(|why| panic!("{why}"));
-    let schedules = singles(&fault_free.operations, fault_free.from).into_iter();
+    let schedules =
+        sample(W::definition().name, singles(&fault_free.operations, fault_free.from)).into_iter();
     report::<W>(&schedules.filter_map(|schedule| attempt(&schedule).err()).collect::<Vec<_>>());
     Some(fault_free)
 }
@@ -259,7 +260,8 @@ where
     let moments = (0..MOMENTS).map(Duration::from_millis);
     let mut failures = Vec::new();
     for (after, fault_free) in at_moments::<W>(&input, &expected, moments) {
-        let schedules = singles(&fault_free.operations, fault_free.from).into_iter();
+        let schedules =
+            sample(W::definition().name, singles(&fault_free.operations, fault_free.from)).into_iter();
         failures.extend(
             schedules.filter_map(|schedule| attempt::<W>(&input, &expected, (after, 1), &schedule).err()),
         );
@@ -325,7 +327,7 @@ where
         return;
     }
     let mut random = jointlambda_trials::schedules::random(seed);
-    for _ in 0..count {
+    for _ in sample(W::definition().name, 0..count) {
         let after = Duration::from_millis(random.u64(0..=longest.as_millis() as u64));
         let attempt = |schedule: &Schedule| {
             let trial = attempt::<W>(&input, &expected, (after, 1), schedule);

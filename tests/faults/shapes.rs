@@ -1,9 +1,8 @@
 //! Each shape under faults. As it is written, it gets every single fault. In other deployments it gets some of each kind.
 
-use jointlambda::Fusion;
 use jointlambda_shapes::test_shapes;
 use jointlambda_trials::{
-    deployments::{Elsewhere, Fused, Workers},
+    deployments::{Elsewhere, Fused, on_workers},
     faulty::Subject,
     quorum::survive_some_outages,
 };
@@ -22,7 +21,7 @@ test_shapes!(survive_faults_where_a_plan_has_them in virtual time: |runs| {
 });
 
 test_shapes!(survive_faults_on_workers in virtual time: |runs| {
-    Subject::of_parts(&|| Box::new(Workers { concurrency: 8, fusion: Fusion::Off }), runs).survive_about(100);
+    on_workers(8, || Subject::new(runs).survive_about(100));
 });
 
 test_shapes!(survive_outages_on_a_quorum in virtual time: |runs| survive_some_outages(&runs));

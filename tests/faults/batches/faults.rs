@@ -10,7 +10,7 @@ use std::{
 };
 
 use jointlambda_runtime::{
-    backend::{Arrival, ArrivalMode, Arrived, Backend, Invoked, StoreError, Table},
+    backend::{Arrival, ArrivalMode, Arrived, Backend, Invoked, StoreError},
     envelope::{Envelope, Task},
     id::RowKey,
 };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    backend::{Backend, IndexPart, Row, StoreError, Table, Timestamp},
+    backend::{Backend, IndexPart, Row, StoreError, Timestamp},
     envelope::Envelope,
     id::{DeploymentId, RowKey},
 };

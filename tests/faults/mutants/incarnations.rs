@@ -9,7 +9,7 @@ use jointlambda::{RunId, Workflow};
 use jointlambda_runtime::{
     backend::{
         Arrival, ArrivalMode, Arrived, Backend, Created, IndexPart, Invocation, Look, NewRow, Row, Sent,
-        StoreError, Table, Timestamp,
+        StoreError, Timestamp,
     },
     id::{Incarnation, ObjectsOf, RowKey},
 };

@@ -10,7 +10,7 @@ use std::{
 };
 
 use jointlambda_runtime::{
-    backend::{Arrival, Arrived, Backend, Created, Invocation, NewRow, Row, Sent, StoreError, Table},
+    backend::{Arrival, Arrived, Backend, Created, Invocation, NewRow, Row, Sent, StoreError},
     id::RowKey,
 };
 use jointlambda_testkit::layer::{self, Layer};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jointlambda::{Options, RunError, Status, Workflow};
 use jointlambda_runtime::{
-    backend::{Backend, Row, StoreError, Table},
+    backend::{Backend, Row, StoreError},
     id::RowKey,
 };
 use jointlambda_testkit::{

@@ -4,7 +4,7 @@
 
 use std::fmt::Debug;
 
-use jointlambda::{Embedded, Fusion, Options, Workflow};
+use jointlambda::{Embedded, Options, Workflow};
 use jointlambda_local::{Config, LocalClouds, Profile, embedded::config_of, virtual_time};
 use jointlambda_runtime::untyped::AnyOutput;
 use jointlambda_test_support::seed;
@@ -12,8 +12,8 @@ use jointlambda_testing::harness::{Harness, Parts};
 use jointlambda_testkit::fault::Schedule;
 
 use crate::{
-    deployments::{OneCloud, Workers, moved},
-    trial::Runs,
+    deployments::{OneCloud, moved, on_workers},
+    trial::{Runs, sound},
     unfused,
 };
 
@@ -52,8 +52,7 @@ pub fn compare(runs: &Runs<'_>) {
         });
     };
     embedded("in order", 1, config_of(definition), unfused::options());
-    let workers = Workers { concurrency: 1_000, fusion: Fusion::On };
-    for (how, parts) in [("on one cloud", &OneCloud as &dyn Parts), ("on workers", &workers)] {
+    let deployed = |how: &str, parts: &dyn Parts| {
         virtual_time(1, async {
             let harness = Harness::of_any(workflow, parts, &Schedule::default(), Options::default()).unwrap();
             let run = harness.start_any("key", &|| (runs.input)(0)).await.unwrap();
@@ -61,7 +60,9 @@ pub fn compare(runs: &Runs<'_>) {
             drained(&harness.clouds).await;
             harness.check().unwrap();
         });
-    }
+    };
+    deployed("on one cloud", &OneCloud);
+    on_workers(1_000, || unfused::with_fusion(|| deployed("on workers", &*sound())));
     let placed = moved(definition);
     embedded("elsewhere", 1, config_of(placed), Options::default().placed(placed));
     let unfused = (0..3).map(|run| (seed() + run, unfused::options()));

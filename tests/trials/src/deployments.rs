@@ -1,6 +1,7 @@
 //! Other ways to deploy a workflow. None may change its result.
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
     sync::{Mutex, PoisonError},
 };
@@ -34,33 +35,27 @@ impl Parts for Fused {
     }
 }
 
-/// Each cloud has a queue like that of PostgreSQL workers, with leases, hand-offs and presence.
-pub struct Workers {
-    /// How many events a cloud handles at once. With few, wide runs have a backlog.
-    pub concurrency: usize,
-    /// Whether processes continue with the next call.
-    pub fusion: Fusion,
+thread_local! {
+    /// The concurrency of each cloud, while trials run [`on_workers`].
+    static WORKERS: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-impl Parts for Workers {
-    fn config(&self, mut config: Config) -> Config {
+/// Does trials of the [sound](crate::trial::sound) protocol with queues like that of PostgreSQL workers: with leases,
+/// hand-offs and presence. Each cloud handles `concurrency` events at once, so that wider runs have a backlog.
+pub fn on_workers(concurrency: usize, trials: impl FnOnce()) {
+    WORKERS.set(Some(concurrency));
+    trials();
+    WORKERS.set(None);
+}
+
+/// Gives the clouds the queues that this trial asks for.
+pub(crate) fn with_queues(mut config: Config) -> Config {
+    if let Some(concurrency) = WORKERS.get() {
         for cloud in &mut config.clouds {
-            (cloud.queue_mode, cloud.concurrency) = (QueueMode::Database, self.concurrency);
+            (cloud.queue_mode, cloud.concurrency) = (QueueMode::Database, concurrency);
         }
-        config
     }
-
-    fn fusion(&self) -> Fusion {
-        self.fusion
-    }
-
-    fn sweeps_when_idle(&self) -> bool {
-        false
-    }
-
-    fn counts(&self) -> bool {
-        true
-    }
+    config
 }
 
 /// A deployment on the first cloud alone, as with `same_as` in the settings.

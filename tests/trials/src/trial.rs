@@ -10,7 +10,7 @@ use std::{
 };
 
 use jointlambda::{Fusion, RunError, Travel, Workflow};
-use jointlambda_local::{Holdings, virtual_time};
+use jointlambda_local::{Config, Holdings, virtual_time};
 use jointlambda_runtime::{
     envelope::Failure,
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
@@ -20,6 +20,7 @@ use jointlambda_testkit::fault::{Faults, Operation, Schedule};
 
 use crate::{
     deliveries::{Deliveries, active},
+    deployments::with_queues,
     unfused,
 };
 
@@ -51,6 +52,10 @@ pub struct Sound {
 }
 
 impl Parts for Sound {
+    fn config(&self, config: Config) -> Config {
+        with_queues(config)
+    }
+
     fn sweeps(&self) -> bool {
         self.sweeps
     }

@@ -9,7 +9,7 @@ use jointlambda_testkit::fault::{Action, Operation, Schedule};
 use super::{super::HOUR, GONE, Reuse, Trial, twice};
 use jointlambda_trials::{
     faulty::{MakeParts, report, say, sound},
-    schedules::{is_tried, singles, stride},
+    schedules::{is_tried, sample, singles, stride},
 };
 
 use crate::{
@@ -94,7 +94,7 @@ where
     };
     let freezes = freezes(&attempt(&Schedule::default(), None));
     let mut random = jointlambda_trials::schedules::random(seed);
-    for _ in 0..count {
+    for _ in sample(W::definition().name, 0..count) {
         let mut schedule = freezes[random.usize(..freezes.len())].clone();
         let frozen = attempt(&schedule, None);
         let of_second = frozen.from..frozen.operations.len() as u64;
