@@ -114,7 +114,8 @@ fn kill_and_check() {
 
 fn spawn_child(directory: &Path, round: u64) -> Child {
     let mut command = Command::new(env::current_exe().expect("the test's own path"));
-    command.args(["--exact", "what_is_acknowledged_survives_a_kill_at_any_moment", "--nocapture"]);
+    // The harness names the thread after its test.
+    command.args(["--exact", std::thread::current().name().expect("the name of this test"), "--nocapture"]);
     command.env(CHILD, directory).env(ROUND, round.to_string());
     command.stdout(Stdio::piped()).spawn().expect("a child")
 }
