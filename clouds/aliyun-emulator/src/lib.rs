@@ -153,6 +153,12 @@ impl Emulator {
         self.world.requests()
     }
 
+    /// How many asynchronous invocations were accepted and have not ended. Delayed events, retries and duplicates
+    /// count, so a test can wait for 0 before it checks that nothing more has happened.
+    pub fn events_in_flight(&self) -> usize {
+        self.functions.events_in_flight()
+    }
+
     /// Sets the request counts to 0.
     pub fn forget_requests(&self) {
         self.world.forget_requests();

@@ -104,6 +104,10 @@ impl Task {
 }
 
 impl FunctionCompute {
+    pub(crate) fn events_in_flight(&self) -> usize {
+        self.queue.events.load(Ordering::SeqCst)
+    }
+
     /// Accepts an event. From now on its delivery does not depend on the sender.
     pub(super) fn enqueue(self: &Arc<Self>, event: Event) -> Result<(), Refusal> {
         let function = self.function(&event.function)?;
@@ -178,8 +182,10 @@ impl FunctionCompute {
                         if let Some(Action::Duplicate { copies }) = fault {
                             for _ in 0..copies {
                                 let (this, function, event) = (self.clone(), function.clone(), event.clone());
+                                this.queue.events.fetch_add(1, Ordering::SeqCst);
                                 tokio::spawn(async move {
                                     this.run(&function, &event.request_id, event.body).await;
+                                    this.queue.events.fetch_sub(1, Ordering::SeqCst);
                                 });
                             }
                         }

@@ -1,18 +1,16 @@
 //! The emulator checks the sender of a request before it reads the body.
 
-use std::time::Duration;
-
 use aliyun_emulator::{Emulator, Options};
+use jointlambda_test_support::in_time;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
 
-/// Far more than can arrive within the time limit.
+/// Far more than is sent.
 const ANNOUNCED: usize = 100 * 1024 * 1024;
 /// One byte more than is read of a refused request.
 const SENT: usize = 1024 * 1024 + 1;
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_request_that_nobody_signed_is_refused_before_it_has_come() {
@@ -28,8 +26,7 @@ async fn a_request_that_nobody_signed_is_refused_before_it_has_come() {
         connection.write_all(head.as_bytes()).await.unwrap();
         connection.write_all(&vec![0; SENT]).await.unwrap();
         let mut answer = [0; 12];
-        let read = tokio::time::timeout(TIMEOUT, connection.read_exact(&mut answer)).await;
-        read.unwrap_or_else(|_| panic!("{asked} is not answered")).unwrap();
+        in_time(connection.read_exact(&mut answer)).await.unwrap();
         assert_eq!(String::from_utf8_lossy(&answer), format!("HTTP/1.1 {status}"), "{asked}");
     }
 }

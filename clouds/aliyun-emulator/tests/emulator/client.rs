@@ -4,7 +4,6 @@
 use std::{
     io::{self, Cursor, Write as _},
     path::Path,
-    time::Duration,
 };
 
 use aliyun_emulator::{Emulator, clock::Clock};
@@ -29,9 +28,6 @@ use zip::{ZipWriter, write::SimpleFileOptions};
 pub(crate) const ROLE: &str = "acs:ram::1234567890123456:role/worker";
 const REGION: &str = "cn-hongkong";
 const FUNCTIONS: &str = "/2023-03-30/functions";
-/// How often [`until`] checks its condition: for a minute at most.
-const LOOKS: u32 = 3000;
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A client of an emulator.
 #[derive(Clone)]
@@ -303,15 +299,4 @@ pub(crate) fn noted(log: &Path) -> Vec<Json> {
 pub(crate) fn endings(log: &Path) -> Vec<Json> {
     let events = noted(log).into_iter().map(|note| note["event"].clone());
     events.filter(|event| event.get("requestContext").is_some()).collect()
-}
-
-/// Waits until `holds` returns true.
-pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..LOOKS {
-        if holds() {
-            return;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    panic!("it did not come about that {what}");
 }

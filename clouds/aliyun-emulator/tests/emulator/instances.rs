@@ -4,9 +4,10 @@
 use std::{os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
 
 use aliyun_emulator::{Emulator, Options};
+use jointlambda_test_support::eventually;
 use serde_json::{Value as Json, json};
 
-use crate::client::{Answer, Client, endings, noted, until};
+use crate::client::{Answer, Client, endings, noted};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -80,11 +81,11 @@ async fn an_instance_that_cannot_be_initialized_gets_no_request() {
     }
     let pids: Vec<u64> =
         asked(log.path(), "/initialize").iter().map(|note| note["pid"].as_u64().unwrap()).collect();
-    until("both have ended", || pids.iter().all(|pid| state(*pid).is_none())).await;
+    eventually("both to end", async || pids.iter().all(|pid| state(*pid).is_none())).await;
     // It counts as a failure of the function, so it is retried, each time with a new instance.
     client.configure("fails", json!({ "maxAsyncRetryAttempts": 1 })).await;
     client.submit("fails", "t", &json!({ "mark": "fails" })).await;
-    until("it ends", || {
+    eventually("the end", async || {
         emulator.clock().advance(Duration::from_secs(1));
         endings(log.path()).len() == 1
     })
@@ -114,10 +115,10 @@ async fn an_instance_is_told_that_it_ends_and_ends_whatever_it_says() {
                 _ => {}
             }
             if why != "deleted" {
-                until("it has ended", || state(pid).is_none()).await;
+                eventually("the process to end", async || state(pid).is_none()).await;
             }
             client.functions("DELETE", "DeleteFunction", &below, &[], b"").await.unwrap();
-            until("it has ended", || state(pid).is_none()).await;
+            eventually("the process to end", async || state(pid).is_none()).await;
             told += 1;
             let asked = asked(log.path(), "/pre-stop");
             assert_eq!(asked.len(), told, "{name} {why}");
@@ -139,14 +140,14 @@ async fn a_request_is_done_before_the_instance_of_an_older_version_ends() {
         let (client, event) = (client.clone(), json!({ "mark": "old", "do": "wait", "for": open }));
         tokio::spawn(async move { client.invoke("worker", "Sync", &event).await })
     };
-    until("it runs", || noted(log.path()).len() == 1).await;
+    eventually("the event to begin", async || noted(log.path()).len() == 1).await;
     client.functions("PUT", "UpdateFunction", "/worker", &[], b"{\"timeout\": 31}").await.unwrap();
     let new = pid(&invoke(&client, "worker", json!({})).await);
     assert!(asked(log.path(), "/pre-stop").is_empty());
     std::fs::write(&open, "").unwrap();
     let old = pid(&holding.await.unwrap().unwrap());
     assert_ne!(old, new);
-    until("it has ended", || state(old).is_none()).await;
+    eventually("the process to end", async || state(old).is_none()).await;
     assert_eq!(asked(log.path(), "/pre-stop").len(), 1);
     assert!(state(new).is_some());
 }
@@ -157,10 +158,10 @@ async fn an_instance_that_takes_long_to_end_ends_with_the_emulator() {
     create(&client, "worker", log.path(), pre_stop(90), &[("PRE_STOP", "60")]).await;
     let pid = pid(&invoke(&client, "worker", json!({})).await);
     client.functions("DELETE", "DeleteFunction", "/worker", &[], b"").await.unwrap();
-    until("it is told", || asked(log.path(), "/pre-stop").len() == 1).await;
+    eventually("the hook", async || asked(log.path(), "/pre-stop").len() == 1).await;
     assert!(state(pid).is_some());
     drop(emulator);
-    until("it has ended", || state(pid).is_none()).await;
+    eventually("the process to end", async || state(pid).is_none()).await;
 }
 
 fn health(settings: Json) -> Json {
@@ -185,14 +186,8 @@ async fn an_instance_that_does_not_pass_its_first_check_gets_no_request() {
 
 /// Calls the function until another instance answers. A health check counts only once its answer was read.
 async fn other_than(client: &Client, one: u64) -> u64 {
-    for _ in 0..1000 {
-        let pid = pid(&invoke(client, "worker", json!({})).await);
-        if pid != one {
-            return pid;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("all requests go to {one}");
+    let other = async || Some(pid(&invoke(client, "worker", json!({})).await)).filter(|pid| *pid != one);
+    eventually("another instance", other).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -213,14 +208,17 @@ async fn requests_go_to_another_instance_while_one_is_ill() {
         let (client, event) = (client.clone(), json!({ "mark": "holds", "do": "wait", "for": open }));
         tokio::spawn(async move { client.invoke("worker", "Sync", &event).await })
     };
-    until("it runs", || noted(log.path()).iter().any(|note| note["event"]["mark"] == "holds")).await;
+    eventually("the event to begin", async || {
+        noted(log.path()).iter().any(|note| note["event"]["mark"] == "holds")
+    })
+    .await;
     let first = pid(&invoke(&client, "worker", json!({ "do": "ill", "checks": 3 })).await);
     let checks = |count: usize| {
         let (emulator, log) = (&emulator, log.path());
         async move {
             emulator.clock().advance(Duration::from_secs(3));
             let of_first = || asked(log, "/ready").iter().filter(|note| note["pid"] == first).count();
-            until("it is checked", || of_first() == count).await;
+            eventually("the health check", async || of_first() == count).await;
         }
     };
     checks(2).await;
@@ -241,14 +239,14 @@ async fn an_instance_has_as_many_requests_as_it_takes_and_is_stopped_between_the
     let (_emulator, client, log) = start(Options::default()).await;
     create(&client, "worker", log.path(), json!({ "instanceConcurrency": 3 }), &[]).await;
     let first = pid(&invoke(&client, "worker", json!({})).await);
-    until("it is stopped", || state(first) == Some('T')).await;
+    eventually("the instance to stop", async || state(first) == Some('T')).await;
     let gate = tempfile::tempdir().unwrap();
     let open = gate.path().join("open");
     let mut running = tokio::task::JoinSet::new();
     for n in 1..=3 {
         let (client, event) = (client.clone(), json!({ "mark": "shares", "do": "wait", "for": open }));
         running.spawn(async move { pid(&client.invoke("worker", "Sync", &event).await.unwrap()) });
-        until("it runs", || {
+        eventually("the event to begin", async || {
             noted(log.path()).iter().filter(|note| note["event"]["mark"] == "shares").count() == n
         })
         .await;
@@ -256,11 +254,11 @@ async fn an_instance_has_as_many_requests_as_it_takes_and_is_stopped_between_the
     assert_ne!(state(first), Some('T'));
     let fourth = pid(&invoke(&client, "worker", json!({})).await);
     assert_ne!(fourth, first);
-    until("only the other is stopped", || state(fourth) == Some('T')).await;
+    eventually("the other instance to stop", async || state(fourth) == Some('T')).await;
     assert_ne!(state(first), Some('T'));
     std::fs::write(&open, "").unwrap();
     assert_eq!(running.join_all().await, [first; 3]);
-    until("it is stopped again", || state(first) == Some('T')).await;
+    eventually("the instance to stop again", async || state(first) == Some('T')).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

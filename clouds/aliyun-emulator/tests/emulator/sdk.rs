@@ -3,10 +3,8 @@
 use std::{path::PathBuf, process::Stdio, sync::OnceLock};
 
 use aliyun_emulator::{Emulator, Options};
+use jointlambda_test_support::in_time;
 use tokio::process::Command;
-
-/// Longer than any script takes on a slow machine. A script that hangs is killed.
-const BOUND_S: u64 = 180;
 
 fn scripts() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/sdk")
@@ -54,9 +52,7 @@ async fn run(script: &str, options: Options) {
         .kill_on_drop(true)
         .spawn()
         .expect("the script starts");
-    let bound = std::time::Duration::from_secs(BOUND_S);
-    let output = tokio::time::timeout(bound, child.wait_with_output()).await;
-    let output = output.unwrap_or_else(|_| panic!("{script} did not end within {BOUND_S} s")).unwrap();
+    let output = in_time(child.wait_with_output()).await.unwrap();
     let text = [output.stdout, output.stderr].concat();
     assert!(output.status.success(), "{script} failed:\n{}", String::from_utf8_lossy(&text));
 }

@@ -21,10 +21,11 @@ use aliyun_wire::{
     },
     time,
 };
+use jointlambda_test_support::eventually;
 use prost::Message as _;
 use serde_json::{Value as Json, json};
 
-use crate::client::{Answer, Client, noted, until};
+use crate::client::{Answer, Client, noted};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -213,15 +214,15 @@ async fn events_overtake_those_that_are_held_up() {
         assert_eq!(client.invoke("worker", "Async", &json!({ "n": n })).await.unwrap().status, 202);
         // Waits for each event, so that it is under way before the next.
         if n != 1 && n != 3 {
-            until("it is delivered", || order().contains(&json!(n))).await;
+            eventually("the delivery", async || order().contains(&json!(n))).await;
         } else {
             let left = || emulator.faults().iter().filter(|rule| rule.times == Some(1)).count();
-            until("it is held up", || left() == usize::from(n == 1)).await;
+            eventually("the delay", async || left() == usize::from(n == 1)).await;
         }
     }
     for (delivered, last) in [(4, 3), (5, 1)] {
         emulator.clock().advance(Duration::from_millis(HOUR_MS));
-        until("the next is delivered", || order().len() == delivered).await;
+        eventually("the next delivery", async || order().len() == delivered).await;
         assert_eq!(order().last(), Some(&json!(last)));
     }
     assert_eq!(order(), [2, 4, 5, 3, 1]);

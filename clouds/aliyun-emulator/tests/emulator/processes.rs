@@ -7,9 +7,10 @@ use aliyun_emulator::{
     Emulator, Options,
     fault::{Action, Rule, Service},
 };
+use jointlambda_test_support::eventually;
 use serde_json::json;
 
-use crate::client::{Client, until};
+use crate::client::Client;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -33,7 +34,7 @@ async fn functions_end_with_the_emulator() {
     let pids = [one, other].map(|answer| answer.json()["pid"].as_u64().unwrap());
     assert!(pids.into_iter().any(runs));
     drop(emulator);
-    until("no function outlives the emulator", || !pids.into_iter().any(runs)).await;
+    eventually("the functions to end", async || !pids.into_iter().any(runs)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -61,15 +62,10 @@ async fn what_is_held_up_is_done_also_when_nobody_waits_for_the_answer() {
     let asked = client.create("worker", Path::new("/dev/null"), json!({}));
     tokio::select! {
         answer = asked => panic!("it is not held up: {answer:?}"),
-        () = until("it has been received", || emulator.faults()[0].times == Some(0)) => {}
+        () = eventually("the request", async || emulator.faults()[0].times == Some(0)) => {}
     }
     assert_eq!(client.invoke("worker", "Sync", &json!({})).await.unwrap().status, 404);
     emulator.clock().advance(Duration::from_millis(HOUR_MS));
-    for _ in 0..200 {
-        if client.invoke("worker", "Sync", &json!({})).await.unwrap().status == 200 {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("the function was not made");
+    let exists = async || client.invoke("worker", "Sync", &json!({})).await.unwrap().status == 200;
+    eventually("the function to be created", exists).await;
 }

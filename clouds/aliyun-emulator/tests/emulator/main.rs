@@ -1,6 +1,7 @@
 //! The services, tested through their wire formats, and the emulator around them.
 
 mod client;
+mod command;
 mod credentials;
 mod faults;
 mod functions;
@@ -8,4 +9,5 @@ mod instances;
 mod official_tests;
 mod official_writes;
 mod processes;
+mod sdk;
 mod senders;

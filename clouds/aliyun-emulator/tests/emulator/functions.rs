@@ -7,9 +7,10 @@ use aliyun_emulator::{
     Emulator, Options,
     fault::{Action, Answer, Rule, Service},
 };
+use jointlambda_test_support::eventually;
 use serde_json::{Value as Json, json};
 
-use crate::client::{Client, endings, noted, until};
+use crate::client::{Client, endings, noted};
 
 /// An emulator with the functions `worker` and `told`.
 async fn with_functions(options: Options, settings: Json) -> (Emulator, Client, tempfile::NamedTempFile) {
@@ -25,7 +26,7 @@ async fn with_functions(options: Options, settings: Json) -> (Emulator, Client, 
 
 /// Moves the clock forward in steps until `holds` returns true. That takes hardly any real time.
 async fn later(emulator: &Emulator, step: Duration, what: &str, mut holds: impl FnMut() -> bool) {
-    until(what, || {
+    eventually(what, async || {
         emulator.clock().advance(step);
         holds()
     })
@@ -55,7 +56,7 @@ async fn an_event_that_fails_is_retried_and_its_destination_told() {
         assert_eq!(client.task("worker", &format!("t{n}")).await["status"], "Failed");
     }
     client.submit("worker", "t2", &json!({ "mark": "works" })).await;
-    until("it ends", || endings(log.path()).len() == 3).await;
+    eventually("the end", async || endings(log.path()).len() == 3).await;
     let ending = &endings(log.path())[2];
     assert_eq!(
         (&ending["requestContext"]["condition"], &ending["responseContext"]["functionError"]),
@@ -71,7 +72,7 @@ async fn an_event_over_its_age_is_not_delivered_again() {
     let settings = json!({ "maxAsyncRetryAttempts": 8, "maxAsyncEventAgeInSeconds": 60, "asyncTask": true });
     client.configure("worker", settings).await;
     client.submit("worker", "aged", &json!({ "mark": "aged", "do": "fail" })).await;
-    until("it was delivered", || times(log.path(), "aged") >= 1).await;
+    eventually("the delivery", async || times(log.path(), "aged") >= 1).await;
     later(&emulator, Duration::from_secs(61), "it ends", || endings(log.path()).len() == 1).await;
     let context = &endings(log.path())[0]["requestContext"];
     assert_eq!(context["condition"], "EventAgeExceeded");
@@ -82,7 +83,7 @@ async fn an_event_over_its_age_is_not_delivered_again() {
     let settings = json!({ "maxAsyncRetryAttempts": 0, "maxAsyncEventAgeInSeconds": 60 });
     client.configure("worker", settings).await;
     client.submit("worker", "young", &json!({ "mark": "young", "do": "fail" })).await;
-    until("it ends", || endings(log.path()).len() == 2).await;
+    eventually("the end", async || endings(log.path()).len() == 2).await;
     assert_eq!(endings(log.path())[1]["requestContext"]["condition"], "RetriesExhausted");
 }
 
@@ -91,21 +92,16 @@ async fn a_task_that_is_stopped_is_not_delivered_again_and_its_id_stays_taken() 
     let (emulator, client, log) = with_functions(Options::default(), json!({})).await;
     client.configure("worker", json!({ "maxAsyncRetryAttempts": 8, "asyncTask": true })).await;
     client.submit("worker", "stopped", &json!({ "mark": "stopped", "do": "fail" })).await;
-    until("it was delivered", || times(log.path(), "stopped") >= 1).await;
+    eventually("the delivery", async || times(log.path(), "stopped") >= 1).await;
     let stop = client.functions("PUT", "StopAsyncTask", "/worker/async-tasks/stopped/stop", &[], b"");
     assert_eq!(stop.await.unwrap().status, 204);
-    for _ in 0..1000 {
+    eventually("the task to stop", async || {
         emulator.clock().advance(Duration::from_secs(60));
-        if client.task("worker", "stopped").await["status"] == "Stopped" {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        client.task("worker", "stopped").await["status"] == "Stopped"
+    })
+    .await;
     let delivered = times(log.path(), "stopped");
-    for _ in 0..10 {
-        emulator.clock().advance(Duration::from_secs(600));
-        client.invoke("worker", "Sync", &json!({})).await.unwrap();
-    }
+    eventually("the event to end", async || emulator.events_in_flight() == 0).await;
     assert_eq!(client.task("worker", "stopped").await["status"], "Stopped");
     assert_eq!(times(log.path(), "stopped"), delivered);
     let again = client.submit("worker", "stopped", &json!({ "mark": "again" })).await;
@@ -113,7 +109,7 @@ async fn a_task_that_is_stopped_is_not_delivered_again_and_its_id_stays_taken() 
     // A task id belongs to one function. Without tasks, the same id can be used again.
     assert_eq!(client.submit("told", "stopped", &json!({ "mark": "again" })).await.status, 202);
     assert_eq!(client.submit("told", "stopped", &json!({ "mark": "again" })).await.status, 202);
-    until("both are delivered", || times(log.path(), "again") == 2).await;
+    eventually("both deliveries", async || times(log.path(), "again") == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -122,7 +118,7 @@ async fn a_delivery_over_the_timeout_is_a_failure_and_ends_the_instance() {
     client.configure("worker", json!({ "maxAsyncRetryAttempts": 0 })).await;
     let before = client.invoke("worker", "Sync", &json!({})).await.unwrap().json()["pid"].clone();
     client.submit("worker", "t", &json!({ "do": "sleep", "seconds": 60 })).await;
-    until("it ends", || endings(log.path()).len() == 1).await;
+    eventually("the end", async || endings(log.path()).len() == 1).await;
     let ending = &endings(log.path())[0];
     assert_eq!(ending["responseContext"]["functionError"], "UnhandledInvocationError");
     assert!(ending["responsePayload"].as_str().unwrap().contains("timed out after 1 seconds"), "{ending}");
@@ -146,7 +142,7 @@ async fn errors_of_the_system_use_up_no_retries_and_are_given_up_in_their_time()
     emulator.fault(rule().times(5)).unwrap();
     client.submit("worker", "t1", &json!({ "mark": "late" })).await;
     later(&emulator, Duration::from_secs(10), "it is delivered", || times(log.path(), "late") == 1).await;
-    until("it ends", || endings(log.path()).len() == 1).await;
+    eventually("the end", async || endings(log.path()).len() == 1).await;
     assert_eq!(endings(log.path())[0]["requestContext"]["condition"], "");
     emulator.fault(rule()).unwrap();
     client.submit("worker", "t2", &json!({ "mark": "never" })).await;
@@ -167,14 +163,14 @@ async fn what_finds_no_instance_is_throttled_and_events_are_delivered_later() {
         let (client, event) = (client.clone(), json!({ "mark": "holds", "do": "wait", "for": open }));
         tokio::spawn(async move { client.invoke("worker", "Sync", &event).await })
     };
-    until("the instance is taken", || times(log.path(), "holds") == 1).await;
+    eventually("the instance to be busy", async || times(log.path(), "holds") == 1).await;
     let refused = client.invoke("worker", "Sync", &json!({})).await.unwrap();
     assert_eq!(refused.refusal(), (429, "ResourceExhausted".to_owned()));
     client.submit("worker", "waits", &json!({ "mark": "waits" })).await;
     std::fs::write(&open, "").unwrap();
     assert_eq!(holding.await.unwrap().unwrap().status, 200);
     later(&emulator, Duration::from_secs(1), "it is delivered", || times(log.path(), "waits") == 1).await;
-    until("it ends", || endings(log.path()).len() == 1).await;
+    eventually("the end", async || endings(log.path()).len() == 1).await;
     assert_eq!(endings(log.path())[0]["requestContext"]["condition"], "");
 }
 
