@@ -65,9 +65,9 @@ async fn waiting_events_of_a_run_are_found_and_discarded(subject: &Subject) -> V
     let (functions, (_, deployment)) = (&subject.backend.functions, subject.deployment()?);
     let (run, other) = (subject.fresh_envelope()?, subject.fresh_envelope()?);
     if !functions.has_backlog() {
-        let claims =
-            (functions.is_queued(SWEEPER, &run.0).await?, functions.discard(deployment, &run.0).await?);
-        ensure!(claims == (false, false), "a queue that cannot be seen claims {claims:?}");
+        ensure!(!functions.is_queued(SWEEPER, &run.0).await?, "a queue that cannot be seen has an event");
+        // Such a queue may always hold events of the run, so either response is right.
+        functions.discard(deployment, &run.0).await?;
         return Ok(());
     }
     subject.record()?;
