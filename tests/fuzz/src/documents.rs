@@ -30,13 +30,13 @@ pub(crate) fn terraform(bytes: &[u8]) -> bool {
 }
 
 /// All expressions in the texts of the documents.
-fn expressions(documents: &[String]) -> Vec<String> {
+pub fn expressions(documents: &[String]) -> Vec<String> {
     let texts = documents.iter().flat_map(|document| texts(document));
     texts.flat_map(|text| expressions_in(&text)).collect()
 }
 
 /// The quoted strings of a document.
-fn texts(document: &str) -> Vec<String> {
+pub fn texts(document: &str) -> Vec<String> {
     let (mut texts, mut rest) = (Vec::new(), document);
     while let Some(start) = rest.find('"') {
         let mut text = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<String>();
@@ -54,21 +54,4 @@ fn expressions_in(text: &str) -> Vec<String> {
     };
     let braces = text.match_indices('{').filter(|(at, _)| begins(&text[..*at]));
     braces.map(|(at, _)| text[at..].split('}').next().unwrap_or_default().to_owned()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn expressions_are_found_in_texts() {
-        let document = r#"{ "a": "x ${var.a} $${b} %%{c}", "${d}": ["{e}", "\"$$${f} %{g}"] }"#;
-        assert_eq!(expressions(&[document.to_owned()]), ["{var.a", "{d", "{g"]);
-    }
-
-    #[test]
-    #[should_panic(expected = "another one ends it")]
-    fn a_text_without_an_end_is_found() {
-        texts(r#"{ "a": "b }"#);
-    }
 }

@@ -2,7 +2,7 @@
 //! must not panic, hang, or take much more memory than the input has. `tests/holds.rs` tries some inputs, and
 //! `run` searches for more.
 
-mod documents;
+pub mod documents;
 mod requests;
 pub mod seeds;
 mod values;

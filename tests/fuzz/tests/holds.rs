@@ -7,7 +7,11 @@ use std::{
 };
 
 use fastrand::Rng;
-use jointlambda_fuzz::{TARGETS, seeds};
+use jointlambda_fuzz::{
+    TARGETS,
+    documents::{expressions, texts},
+    seeds,
+};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]
@@ -49,7 +53,7 @@ fn change(bytes: &mut Vec<u8>, random: &mut Rng) {
 fn no_input_takes_a_decoder_down() {
     for (name, target) in TARGETS {
         let seeds: Vec<_> = corpus(name).into_values().collect();
-        let mut random = Rng::with_seed(1);
+        let mut random = Rng::with_seed(jointlambda_test_support::seed());
         let changed = (0..CHANGED).map(|_| {
             let mut bytes = random.choice(&seeds).unwrap().clone();
             change(&mut bytes, &mut random);
@@ -84,4 +88,16 @@ fn the_corpus_is_in_todays_formats() {
             "nothing in corpus/{name} is read: set SEEDS=1"
         );
     }
+}
+
+#[test]
+fn expressions_are_found_in_texts() {
+    let document = r#"{ "a": "x ${var.a} $${b} %%{c}", "${d}": ["{e}", "\"$$${f} %{g}"] }"#;
+    assert_eq!(expressions(&[document.to_owned()]), ["{var.a", "{d", "{g"]);
+}
+
+#[test]
+#[should_panic(expected = "another one ends it")]
+fn a_text_without_an_end_is_found() {
+    texts(r#"{ "a": "b }"#);
 }

@@ -1,6 +1,7 @@
 //! What the suites share. Everything that listens does so on loopback, and ends when its value is dropped.
 
 pub mod certificates;
+pub mod emulator;
 pub mod pgbouncer;
 mod ports;
 pub mod postgres;

@@ -24,9 +24,11 @@ use jointlambda_runtime::{
 };
 use jointlambda_testing::harness::{Harness, Parts};
 use jointlambda_testkit::{
-    fault::{Action, Faults, Operation, Schedule},
+    fault::{Faults, Operation, Schedule},
     layer::{self, Layer},
 };
+
+use crate::schedules::{sample, singles};
 
 /// How often a client checks whether a run has ended. Each check is a real request.
 const POLL_INTERVAL: Duration = Duration::from_secs(20);
@@ -295,25 +297,22 @@ where
         fault_free
     }
 
-    /// Tries every single fault.
+    /// Tries every single fault, or the sample of them.
     ///
     /// # Panics
     /// If a run goes wrong, or if a fault does not happen.
     pub fn survives_single_faults(&self) {
         let name = W::definition().name;
         let fault_free = self.fault_free();
-        let (mut failures, mut tried, mut happened) = (Vec::new(), 0, 0);
-        for (number, &operation) in (0..).zip(&fault_free.operations) {
-            for action in Action::at(operation) {
-                let schedule = Schedule(vec![(number, action)]);
-                tried += 1;
-                match self.attempt(&format!("{name} {:?} {schedule}", self.expected), &schedule) {
-                    Ok(trial) if trial.rows > fault_free.rows => {
-                        failures.push(format!("{schedule}: {} rows, not {}", trial.rows, fault_free.rows));
-                    }
-                    Ok(trial) => happened += trial.happened,
-                    Err(why) => failures.push(format!("{schedule}: {why}")),
+        let schedules = sample(name, singles(&fault_free.operations, 0));
+        let (mut failures, tried, mut happened) = (Vec::new(), schedules.len(), 0);
+        for schedule in schedules {
+            match self.attempt(&format!("{name} {:?} {schedule}", self.expected), &schedule) {
+                Ok(trial) if trial.rows > fault_free.rows => {
+                    failures.push(format!("{schedule}: {} rows, not {}", trial.rows, fault_free.rows));
                 }
+                Ok(trial) => happened += trial.happened,
+                Err(why) => failures.push(format!("{schedule}: {why}")),
             }
         }
         let on = self.services.name;

@@ -13,6 +13,3 @@ mod release;
 mod schema;
 mod server;
 mod terraform;
-// The tests of clouds also read such documents with this module.
-#[path = "../../../../tests/clouds/src/artefacts/yaml.rs"]
-mod yaml;

@@ -9,9 +9,10 @@
 
 use std::{collections::BTreeSet, path::Path, sync::LazyLock};
 
+use jointlambda_test_support::yaml;
 use serde_json::{Map, Value, json};
 
-use crate::{alicloud, first_apply::check_order, harness::Project, yaml};
+use crate::{alicloud, first_apply::check_order, harness::Project};
 
 static SCHEMA: LazyLock<Value> =
     LazyLock::new(|| serde_json::from_str(include_str!("schema.json")).expect("the schema is JSON"));

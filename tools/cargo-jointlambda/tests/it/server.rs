@@ -8,7 +8,9 @@ use std::{
     process::{Command, Output},
 };
 
-use crate::{harness::Project, yaml};
+use jointlambda_test_support::yaml;
+
+use crate::harness::Project;
 
 const OUT: &str = "target/jointlambda/two-seas";
 /// Puts both clouds of the workflow on one server, whatever the workflow declares.

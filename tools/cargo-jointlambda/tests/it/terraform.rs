@@ -1,4 +1,4 @@
-//! Runs Terraform on the documents. It validates them, applies them to a stand-in for AWS
+//! Runs Terraform on the documents. It validates them, applies them to an emulator for AWS
 //! on loopback, finds nothing more to do, and destroys what it created.
 
 use std::{
@@ -6,10 +6,11 @@ use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::{TcpListener, TcpStream},
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output},
     thread,
-    time::Duration,
 };
+
+use jointlambda_test_support::emulator::Emulator;
 
 use crate::harness::Project;
 
@@ -27,10 +28,8 @@ const PROVIDER: &str = "registry.terraform.io/hashicorp/aws";
 const OLDEST: &str = "5.100.";
 /// What says where the workflow is.
 const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
-/// How often a server is asked whether it is there, 50 ms apart.
-const LOOKS: u32 = 400;
 
-/// Terraform in a folder, with a provider from a mirror and the address of the stand-in.
+/// Terraform in a folder, with a provider from a mirror and the address of the emulator.
 struct Terraform {
     program: PathBuf,
     folder: PathBuf,
@@ -41,7 +40,7 @@ struct Terraform {
 }
 
 impl Terraform {
-    /// For the files that `build` wrote for AWS; the stand-in's address comes later.
+    /// For the files that `build` wrote for AWS; the emulator's address comes later.
     fn of(project: &Project, program: PathBuf, mirror: &Path) -> Self {
         let config = project.path("terraform.rc");
         let text = format!("provider_installation {{\n  filesystem_mirror {{ path = {mirror:?} }}\n}}\n");
@@ -133,53 +132,6 @@ fn mirror(provider: &str, version: &str) -> PathBuf {
     })
 }
 
-/// The stand-in for AWS. Dropping it stops the server.
-struct Ministack {
-    child: Child,
-    endpoint: String,
-}
-
-impl Ministack {
-    /// Starts the stand-in from where `tests/clouds/install` puts it.
-    fn start(state: &Path) -> Result<Self, String> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
-        let python = find([target], "cloud/python/bin/python");
-        let python = python.ok_or("ministack is not installed: run tests/clouds/install")?;
-        let listener = TcpListener::bind("127.0.0.1:0").map_err(|error| error.to_string())?;
-        let address = listener.local_addr().map_err(|error| error.to_string())?;
-        drop(listener);
-        let endpoint = format!("http://{address}");
-        let log = fs::File::create(state.join("ministack.log")).map_err(|error| error.to_string())?;
-        let mut command = Command::new(python);
-        command.arg(root.join("tests/clouds/launch-ministack.py"));
-        command.env("GATEWAY_PORT", address.port().to_string()).env("BIND_HOST", "127.0.0.1");
-        command.env("MINISTACK_HOST", "127.0.0.1").env("AWS_ENDPOINT_URL", &endpoint);
-        command.env("STATE_DIR", state.join("state")).env("S3_DATA_DIR", state.join("s3"));
-        command.stdin(Stdio::null()).stderr(log.try_clone().map_err(|error| error.to_string())?).stdout(log);
-        let child = command.spawn().map_err(|error| error.to_string())?;
-        let mut ministack = Ministack { child, endpoint };
-        for _ in 0..LOOKS {
-            if TcpStream::connect(address).is_ok() {
-                return Ok(ministack);
-            }
-            assert!(
-                ministack.child.try_wait().is_ok_and(|status| status.is_none()),
-                "ministack ended at once"
-            );
-            thread::sleep(Duration::from_millis(50));
-        }
-        panic!("ministack does not listen on {address}");
-    }
-}
-
-impl Drop for Ministack {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 #[test]
 fn terraform_takes_what_is_built_for_alibaba_cloud() {
     const PROVIDER: &str = "registry.terraform.io/aliyun/alicloud";
@@ -245,11 +197,11 @@ fn validates(project: &Project, version: &str) -> Terraform {
 }
 
 /// Applies them too. Then nothing is left to do.
-fn applies(project: &Project, version: &str) -> (Terraform, Ministack) {
+fn applies(project: &Project, version: &str) -> (Terraform, Emulator) {
     let mut terraform = validates(project, version);
-    let ministack = Ministack::start(&project.path("")).unwrap();
-    terraform.endpoint.clone_from(&ministack.endpoint);
-    terraform.proxy = proxy_to(ministack.endpoint.trim_start_matches("http://").to_owned());
+    let ministack = Emulator::ministack(&[]);
+    terraform.endpoint.clone_from(&ministack.url);
+    terraform.proxy = proxy_to(ministack.address.to_string());
     terraform.ok(&["apply", "-auto-approve", "-input=false", "-var=keep_data=false"]);
     nothing_to_do(&terraform);
     (terraform, ministack)
@@ -374,7 +326,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     let state = terraform.ok(&["state", "list"]);
     assert!(state.contains("12345678") && !state.contains("01234567"), "{state}");
     nothing_to_do(&terraform);
-    // The stand-in does not return all attributes of alarms.
+    // The emulator does not return all attributes of alarms.
     let alarms = r#"-var=alarm_arns=["arn:aws:sns:us-east-1:000000000000:alarms"]"#;
     let applied = terraform.ok(&["apply", "-auto-approve", "-input=false", keep, alarms]);
     assert!(applied.contains(" added, 0 changed, 0 destroyed."), "{applied}");
