@@ -9,22 +9,22 @@ use std::{
     process::{Child, Command, Stdio},
     sync::mpsc::{Receiver, channel},
     thread,
-    time::Duration,
 };
 
-use jointlambda_test_support::postgres::{Disk, Postgres};
+use jointlambda_test_support::{
+    PATIENCE,
+    postgres::{Disk, Postgres},
+};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");
-/// How long the shell may print nothing.
-const PATIENCE: Duration = Duration::from_secs(600);
 
 /// Runs the binaries of this package, which are compiled from the same blocks. Its unit tests are the tutorial's.
 const PREBUILT: &str = r#"
 [[ $1 == run ]] || exit 0
 binary=orders
 while (($#)) && [[ $1 != -- ]]; do [[ $1 == orders-server ]] && binary=$1; shift; done
-exec "$BINARIES/$binary" "${@:2}""#;
+exec -a "$binary" "$BINARIES/guide-$binary" "${@:2}""#;
 
 /// Compiles the new package, with the versions that the workspace is tested with.
 const COMPILED: &str = r#"
@@ -65,7 +65,7 @@ struct Shell {
 
 impl Shell {
     fn start(folder: &Path, cargo: &str, database: &str) -> Self {
-        let binaries = Path::new(env!("CARGO_BIN_EXE_orders")).parent().expect("it is in a folder");
+        let binaries = Path::new(env!("CARGO_BIN_EXE_guide-orders")).parent().expect("it is in a folder");
         assert!(binaries.join("cargo-jointlambda").is_file(), "add `--test package`, which builds the tool");
         let tool = r#"[[ $1 == jointlambda ]] && exec "$BINARIES/cargo-jointlambda" "$@""#;
         let script = folder.join("cargo");
