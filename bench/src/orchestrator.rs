@@ -14,7 +14,6 @@ use jointlambda_runtime::{
     Fault, GivenUp,
     backend::{Arrival, Backend, Delivery, Handler, Invoked, NewRow, StoreError},
     id::{Incarnation, RowKey},
-    timing::TARGET,
 };
 
 /// The most requests that the orchestrator has in flight. jointlambda has the same limit.
@@ -98,11 +97,6 @@ impl Event {
     }
 }
 
-/// Reports a timing point, as jointlambda does.
-fn point(point: &str) {
-    tracing::trace!(target: TARGET, point);
-}
-
 fn id(run: &str) -> RunId {
     RunId::derive("central", run)
 }
@@ -134,7 +128,6 @@ impl Central {
         let (table, run) = (&self.clouds[0].table, id(&event.run));
         let expires_at = table.now() + KEPT_MS;
         let write_down = async || {
-            point("committing");
             let row = NewRow { body: event.encode(), expires_at, ..NewRow::default() };
             table.create(&RowKey::instance(&Incarnation::of(&run, 0), 0, &[event.step]), row).await
         };
@@ -164,7 +157,6 @@ impl Central {
                     let key = RowKey::join(&Incarnation::of(&run, 0), 0, &[], 0, 0);
                     let arrival =
                         Arrival { value: event.encode(), ..Arrival::at(step - 2, branches, expires_at) };
-                    point("committing");
                     if table.arrive(&key, arrival).await?.filled == branches {
                         self.invoke(0, STEP, &Event { step: branches + 2, ..event.clone() }).await;
                     }
@@ -176,12 +168,10 @@ impl Central {
     }
 
     async fn end(&self, run: &RunId, expires_at: u64) -> Result<(), StoreError> {
-        point("committing");
         self.clouds[0].table.arrive(&RowKey::run(run), Arrival::at(0, 1, expires_at)).await.map(drop)
     }
 
     async fn invoke(&self, cloud: usize, function: &str, event: &Event) {
-        point("invoking");
         let invoked = self.clouds[cloud].functions.invoke(function, event.encode()).await;
         assert_eq!(invoked, Invoked::Accepted);
     }
