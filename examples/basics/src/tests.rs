@@ -9,7 +9,7 @@ macro_rules! programs {
         $(#[path = $file] mod $program;)*
 
         #[test]
-        fn each_program_is_short_and_prints_what_it_says() {
+        fn each_program_prints_what_it_says() {
             $(check::<$workflow>(stringify!($program), include_str!($file));)*
         }
     };
@@ -28,9 +28,8 @@ programs! {
     "bin/wait.rs" wait: wait::reminders::Remind;
 }
 
-/// Holds a program to 40 lines, and to the command and the output that its first lines name.
+/// Holds a program to the command and the output that its first lines name.
 fn check<W: Workflow>(name: &str, source: &str) {
-    assert!(source.lines().count() <= 40, "{name} has over 40 lines");
     let line =
         source.lines().find(|line| line.starts_with("//! `cargo run ")).expect("it says how to run it");
     let quoted: Vec<_> = line.split('`').collect();

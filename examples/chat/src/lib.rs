@@ -1,6 +1,8 @@
 //! An agent that books a table. It asks its user until it knows enough, and uses a tool when the user agrees.
 
 mod model;
+#[cfg(test)]
+mod tests;
 
 pub use workflow::{Chat, USER};
 

@@ -6,6 +6,8 @@ mod flags;
 mod http;
 mod page;
 pub mod site;
+#[cfg(test)]
+mod tests;
 
 pub use flags::CrawlerFlags;
 pub use page::Page;

@@ -7,6 +7,8 @@ mod filter;
 #[cfg(feature = "cli")]
 mod flags;
 mod reading;
+#[cfg(all(test, feature = "cli"))]
+mod tests;
 
 #[cfg(feature = "cli")]
 pub use flags::IotPipelineFlags;

@@ -5,6 +5,8 @@ use jointlambda::prelude::*;
 #[cfg(feature = "cli")]
 mod flags;
 pub mod random;
+#[cfg(all(test, feature = "cli"))]
+mod tests;
 
 #[cfg(feature = "cli")]
 pub use flags::MonteCarloFlags;

@@ -11,6 +11,8 @@ mod folder;
 pub mod models;
 mod rank;
 mod reader;
+#[cfg(all(test, feature = "cli"))]
+mod tests;
 
 mod text;
 

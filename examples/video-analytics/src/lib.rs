@@ -12,6 +12,8 @@ pub mod image;
 pub mod model;
 #[cfg(feature = "models")]
 pub mod models;
+#[cfg(all(test, feature = "cli"))]
+mod tests;
 
 #[cfg(feature = "cli")]
 pub use flags::VideoAnalyticsFlags;

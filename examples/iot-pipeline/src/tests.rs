@@ -1,8 +1,11 @@
-//! The workflow as plain Rust, with the example's own reading.
+//! The workflow as plain Rust, and on embedded clouds.
 
 use clap::Parser;
-use iot_pipeline::{Chain, IotPipelineFlags, Length, Reading, Unit, iot_pipeline, record_ali, record_aws};
-use jointlambda::{Error, Result};
+use jointlambda::{Embedded, Error, Result};
+
+use crate::{
+    Chain, IotPipeline, IotPipelineFlags, Length, Reading, Unit, iot_pipeline, record_ali, record_aws,
+};
 
 #[derive(Parser)]
 struct Command {
@@ -113,4 +116,24 @@ fn text_that_is_no_reading_is_refused() {
         assert!(error.contains(said), "{error}");
     }
     assert!(input_of(&["--reading", "/no/such/file"]).unwrap_err().to_string().contains("/no/such/file"));
+}
+
+#[tokio::test]
+async fn every_length_gives_the_same_reading() {
+    let Chain { reading, .. } = IotPipelineFlags { length: 1, reading: None }.try_into().unwrap();
+    for length in [1, 2, 10, 100] {
+        let chain = Chain { length: Length::try_from(length).unwrap(), reading: reading.clone() };
+        let clouds = Embedded::<IotPipeline>::in_memory();
+        let distributed = clouds.run("key", chain.clone()).await.unwrap();
+        assert_eq!(distributed, iot_pipeline(chain).await, "{length} stages");
+        // One write for each stage, and one for the run's own row.
+        let writes: u64 = clouds
+            .clouds()
+            .meter()
+            .clouds
+            .iter()
+            .map(|cloud| cloud.table_creates + cloud.table_arrives)
+            .sum();
+        assert_eq!(writes, u64::from(length) + 1 + u64::from(length > 0), "{length} stages");
+    }
 }

@@ -1,10 +1,11 @@
-//! The workflow as plain Rust, with the example's own documents.
+//! The workflow as plain Rust, and on embedded clouds.
 
 use clap::Parser;
-use jointlambda::{Error, Result};
-use question_answering::{
-    Answer, Document, Found, QuestionAnsweringFlags, Ranking, Request, answer, document_sort,
-    question_answering,
+use jointlambda::{Embedded, Error, Result};
+
+use crate::{
+    Answer, Document, Found, QuestionAnswering, QuestionAnsweringFlags, Ranking, Request, answer,
+    document_sort, question_answering,
 };
 
 #[derive(Parser)]
@@ -103,4 +104,15 @@ fn flags_become_the_input() {
     assert_eq!(input_of(&["--documents", directory]).unwrap(), input_of(&[]).unwrap());
     assert!(input_of(&["--documents", "/no/such"]).unwrap_err().to_string().contains("/no/such"));
     assert!(input_of(&["--question", ""]).unwrap_err().to_string().contains("without a word"));
+}
+
+#[tokio::test]
+async fn the_answers_are_the_same() {
+    let request: Request =
+        QuestionAnsweringFlags { questions: Vec::new(), documents: None }.try_into().unwrap();
+    let clouds = Embedded::<QuestionAnswering>::in_memory();
+    let distributed = clouds.run("key", request.clone()).await.unwrap();
+    let plain = question_answering(request).await;
+    assert_eq!(distributed, plain);
+    assert_eq!(plain.unwrap().len(), 4);
 }

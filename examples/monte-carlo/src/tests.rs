@@ -1,9 +1,10 @@
-//! The workflow as plain Rust.
+//! The workflow as plain Rust, and on embedded clouds.
 
 use clap::Parser;
-use jointlambda::{Error, Result};
-use monte_carlo::{
-    Count, MonteCarloFlags, Simulation, data_aggregation, data_map, data_process, monte_carlo,
+use jointlambda::{Embedded, Error, Result};
+
+use crate::{
+    Count, MonteCarlo, MonteCarloFlags, Simulation, data_aggregation, data_map, data_process, monte_carlo,
 };
 
 const MILLION: Simulation = Simulation { draws: 1_000_000, branches: 32, seed: 1 };
@@ -90,4 +91,25 @@ fn flags_become_the_input() {
     let flags = ["--draws", "5000", "--branches", "2", "--seed", "9"];
     assert_eq!(input_of(&flags).unwrap(), Simulation { draws: 5_000, branches: 2, seed: 9 });
     assert!(input_of(&["--branches", "1"]).unwrap_err().to_string().contains("2 to 1024"));
+}
+
+#[tokio::test]
+async fn branches_on_another_cloud_give_the_same_estimate() {
+    for branches in [2, 32, 1024] {
+        let simulation = Simulation { draws: 100_000, branches, seed: 7 };
+        let clouds = Embedded::<MonteCarlo>::in_memory();
+        let distributed = clouds.run("key", simulation.clone()).await.unwrap();
+        assert_eq!(distributed, monte_carlo(simulation).await, "{branches} branches");
+        let usage = clouds.clouds().meter();
+        assert_eq!(usage.clouds[1].cloud, "ALI");
+        assert!(usage.clouds[1].deliveries >= u64::from(branches));
+    }
+}
+
+#[tokio::test]
+async fn the_estimate_survives_a_cloud_that_is_down() {
+    let simulation = Simulation { draws: 10_000, branches: 8, seed: 7 };
+    let clouds = Embedded::<MonteCarlo>::in_memory();
+    clouds.clouds().set_available(1, false);
+    assert_eq!(clouds.run("key", simulation.clone()).await.unwrap(), monte_carlo(simulation).await);
 }

@@ -1,7 +1,8 @@
 //! The conversation under every fault.
 
-use chat::{Chat, USER};
 use jointlambda::testing::{Conditions, run};
+
+use crate::{Chat, USER};
 
 #[test]
 fn the_agent_hears_each_message_once() {

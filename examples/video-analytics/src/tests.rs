@@ -1,10 +1,11 @@
-//! The workflow as plain Rust, with the example's own clip.
+//! The workflow as plain Rust, and on embedded clouds.
 
 use clap::Parser;
-use jointlambda::{Error, Result};
-use video_analytics::avi::Movie;
-use video_analytics::{
-    Clip, Frames, VideoAnalyticsFlags, View, extract, image_process, split, video_analytics,
+use jointlambda::{Embedded, Error, Result};
+
+use crate::{
+    Clip, Frames, VideoAnalytics, VideoAnalyticsFlags, View, avi::Movie, extract, image_process, split,
+    video_analytics,
 };
 
 #[derive(Parser)]
@@ -138,4 +139,12 @@ fn flags_become_the_input() {
     let clip = input_of(&["--clip", path, "--chunks", "5"]).unwrap();
     assert_eq!((clip.file.len(), clip.chunks), (std::fs::read(path).unwrap().len(), 5));
     assert!(input_of(&["--clip", "/no/such"]).unwrap_err().to_string().contains("/no/such"));
+}
+
+#[tokio::test]
+async fn what_is_seen_is_the_same() {
+    let shipped: Clip = VideoAnalyticsFlags { clip: None, chunks: 4 }.try_into().unwrap();
+    let clouds = Embedded::<VideoAnalytics>::in_memory();
+    let distributed = clouds.run("key", shipped.clone()).await.unwrap();
+    assert_eq!(distributed, video_analytics(shipped).await);
 }

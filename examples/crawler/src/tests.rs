@@ -1,7 +1,8 @@
 //! The workflow on the example's own site.
 
-use crawler::{Crawl, Crawler, crawler, site};
 use jointlambda::{Embedded, testing};
+
+use crate::{Crawl, Crawler, crawler, site};
 
 /// The input for a new site, which answers at most `places` requests at once.
 fn crawl(places: usize) -> Crawl {

@@ -1,5 +1,0 @@
-//! Runs the approval.
-
-use approval::{Approval, ApprovalFlags};
-
-jointlambda::main!(Approval, ApprovalFlags);

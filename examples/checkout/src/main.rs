@@ -1,5 +1,0 @@
-//! Runs the checkout.
-
-use checkout::{Checkout, CheckoutFlags};
-
-jointlambda::main!(Checkout, CheckoutFlags);
