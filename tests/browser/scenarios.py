@@ -1,5 +1,5 @@
-"""Tests the pages about runs in a browser: `scenarios.py PROGRAM`, where PROGRAM is the tests' `word_count`.
-The other programs of the tests are beside it.
+"""Tests the pages about runs in a browser: `scenarios.py FOLDER`, where FOLDER has the helper binaries of the suites
+`quick` and `postgres`, as `target/debug` does.
 
 Each scenario is a function, and its docstring says what it checks. The screenshots go to the folder `pictures` beside
 the Python that runs this.
@@ -22,7 +22,22 @@ from pathlib import Path
 
 from playwright.sync_api import expect, sync_playwright
 
-PROGRAM = str(Path(sys.argv[1]).resolve())
+BINARIES = Path(sys.argv[1]).resolve()
+LINKS = tempfile.TemporaryDirectory()
+
+
+def linked(program):
+    """`quick-programs` is several programs. The name of a link to it chooses one."""
+    link = Path(LINKS.name) / program
+    link.symlink_to(BINARIES / "quick-programs")
+    return str(link)
+
+
+PROGRAM, ORDERS = linked("word_count"), linked("orders")
+# `TEST_PROGRAM` chooses one of its programs.
+SHOP = str(BINARIES / "postgres-helper")
+# How long anything may take. It only ends a scenario that hangs.
+PATIENCE_MS = 300_000
 PICTURES = Path(sys.prefix).parent / "pictures"
 BAD = "<script>document.title = 'bad'</script><img src=x onerror=\"document.title = 'bad'\">\u202eevil"
 WIDTHS = (400, 800, 1600)
@@ -36,9 +51,8 @@ PAGES = {
     "start": "/start",
     "bulk": "/bulk?action=redrive",
 }
-ORDERS, SHOP, RELEASES = (str(Path(PROGRAM).with_name(name)) for name in ("orders", "shop-command", "shop-releases"))
 MARKUP = "</textarea></pre><img src=x onerror=document.title='bad'>"
-expect.set_options(timeout=60_000)
+expect.set_options(timeout=PATIENCE_MS)
 
 
 class Ui:
@@ -69,13 +83,14 @@ def run(store, key, pages=("one page", "and another"), pause_ms=0, flags=(), cod
     assert ended.returncode == code, ended.stderr
 
 
-def begin(store, key, pause_ms):
-    """Starts the workflow, and returns while its first function is running."""
-    given = json.dumps({"pages": ["one", "two"], "pause_ms": pause_ms})
+def begin(store, key):
+    """Starts the workflow, and returns while its first function is held."""
+    given = json.dumps({"pages": ["one", "two"], "pause_ms": 0})
     command = [PROGRAM, "run", "--store", store, "--id", key, "--input", given]
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.DEVNULL, "stderr": subprocess.PIPE}
+    process = subprocess.Popen(command, env=os.environ | {"HOLD": "clean"}, text=True, **pipes)
     for line in process.stderr:
-        if "clean: started" in line:
+        if "clean is held" in line:
             return process
     raise AssertionError("it has ended")
 
@@ -91,7 +106,7 @@ def list_changes_by_itself(new_page, store):
         for key in ("monday", "tuesday", "wednesday"):
             run(store, key)
         for key in ("monday", "tuesday", "wednesday"):
-            expect(page.get_by_role("link", name=key)).to_be_visible(timeout=30_000)
+            expect(page.get_by_role("link", name=key)).to_be_visible()
         assert page.evaluate("window.isFirst"), "the page was loaded again"
         page.get_by_label("Which runs").select_option("failed")
         page.get_by_role("button", name="Show").click()
@@ -140,7 +155,7 @@ def failed_run_is_redriven(new_page, store):
         fcntl.flock(reader, fcntl.LOCK_SH)
         threading.Timer(0.3, reader.close).start()
         page.get_by_role("button", name="Redrive the run").click()
-        expect(page.locator(".badge")).to_have_text("returned", timeout=60_000)
+        expect(page.locator(".badge")).to_have_text("returned")
         expect(page.get_by_text("redriven", exact=True)).to_be_visible()
 
 
@@ -240,14 +255,16 @@ def many_runs_are_cancelled_in_two_goes(new_page, store):
 
 def waiting_runs_are_upgraded(new_page, store):
     """The page of a later release moves a waiting run, and then answers it."""
-    os.environ.update(SHOP_OUTBOX=str(Path(store).parent), SHOP_RELEASE="third")
+    os.environ.update(SHOP_OUTBOX=str(Path(store).parent), TEST_PROGRAM="shop")
     command = [SHOP, "run", "order", "--store", store, "--id", MARKUP, "--input", "17"]
     with subprocess.Popen(command, stderr=subprocess.PIPE) as first:
         first.stderr.readline()
         while b"waiting" not in subprocess.check_output([SHOP, "list", "--store", store]):
+            assert first.poll() is None, "it has ended"
             time.sleep(0.1)
         first.terminate()
-    with Ui(store, "--show-values", program=RELEASES) as ui:
+    os.environ.update(TEST_PROGRAM="shop-third")
+    with Ui(store, "--show-values", program=SHOP) as ui:
         page = new_page()
         page.goto(ui.address)
         click(page, "Upgrade all…", "Upgrade 1 run")
@@ -276,18 +293,17 @@ def wide_map_is_a_small_page(new_page, store):
 def page_outlives_the_process_that_runs(new_page, store):
     """If the process that runs the functions dies, the page still shows what was committed. If the server dies, the
     page says so."""
-    process = begin(store, "long", 60_000)
+    process = begin(store, "long")
     with Ui(store) as ui:
         page = new_page()
         page.goto(ui.address)
         page.get_by_role("link", name="long").click()
         expect(page.locator(".badge")).to_have_text("working")
         process.send_signal(signal.SIGKILL)
-        process.wait()
-        process.stderr.close()
+        process.communicate()
         page.reload()
         expect(page.locator(".badge")).to_have_text("working")
-    expect(page.get_by_text("The command does not answer")).to_be_visible(timeout=30_000)
+    expect(page.get_by_text("The command does not answer")).to_be_visible()
     expect(page.locator(".badge")).to_have_text("working")
 
 
@@ -504,6 +520,7 @@ def main():
 
             def new_page():
                 page = browser.new_context().new_page()
+                page.set_default_timeout(PATIENCE_MS)
                 page.on("pageerror", lambda error: errors.append(str(error)))
                 return page
 

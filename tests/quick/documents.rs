@@ -138,10 +138,10 @@ fn each_message_of_the_macros_is_explained() {
 #[test]
 fn the_program_of_the_readme_prints_what_is_written_there() {
     let (readme, source) = (read("README.md"), read("tests/quick/programs/letters.rs"));
-    let (_, program) = source.split_once("\n\n").expect("it begins with what it is for");
+    let (_, program) = source.split_once(" = main;\n\n").expect("the program follows its export");
     assert!(readme.contains(program), "README.md shows another program than tests/quick/programs/letters.rs");
     let run = |arguments: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_letters")).args(arguments).output();
+        let output = crate::command::command("letters").args(arguments).output();
         String::from_utf8(output.expect("it starts").stdout).expect("it is text")
     };
     let counted = run(&["run", "--input", "\"no orchestrator anywhere\""]);

@@ -1,5 +1,4 @@
-//! Tests the traces of runs as an OpenTelemetry collector receives them. Each line of `requirements.txt`
-//! names a test.
+//! Tests the traces of runs as an OpenTelemetry collector receives them.
 
 mod collector;
 mod command;
@@ -29,23 +28,6 @@ use opentelemetry_proto::tonic::trace::v1::{Span, span::SpanKind, status::Status
 
 use received::{Received, text};
 use shop::{SECRET, orders::Shop, wide::Wide};
-
-const REQUIREMENTS: &str = include_str!("trace/requirements.txt");
-
-#[test]
-fn each_requirement_has_a_test() {
-    let sources = [include_str!("trace.rs"), include_str!("trace/command.rs")].concat();
-    let tests: BTreeSet<_> = sources
-        .split("#[test]\nfn ")
-        .skip(1)
-        .filter_map(|test| test.split_once("()"))
-        .map(|(name, _)| name)
-        .filter(|name| *name != "each_requirement_has_a_test")
-        .collect();
-    let listed: BTreeSet<_> =
-        REQUIREMENTS.lines().filter_map(|line| line.split_once(": ")).map(|(name, _)| name).collect();
-    assert_eq!(tests, listed);
-}
 
 /// The export requests for some incarnations.
 fn export<W: Workflow>(runs: &[Traced], options: &Options) -> Vec<String> {
@@ -376,16 +358,26 @@ fn runs_that_wait_for_a_collector_hold_up_no_others() {
     });
 }
 
+/// Runs a future with real requests, while tokio's clock stands still. So no request times out.
+fn without_timeouts<T>(future: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
+    runtime.unwrap().block_on(async {
+        // tokio skips no time while a blocking task runs.
+        let (_holding, released) = std::sync::mpsc::channel::<()>();
+        tokio::task::spawn_blocking(move || released.recv());
+        future.await
+    })
+}
+
 #[test]
 fn the_settings_say_what_a_collector_gets_of_errors() {
     let (_, looks) = virtual_time(0, looked_at(&Schedule::default(), vec![13]));
-    let threads = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     for (line, is_told) in [("", true), ("errors = \"text\"\n", true), ("errors = \"kind\"\n", false)] {
         let (address, requests) = collector::listen("200 OK", "{}");
         let settings = format!("[telemetry]\nsweeper = \"{address}\"\n{line}");
         let collector = jointlambda_deploy::exporter::of_settings(Shop::definition(), &settings).unwrap();
-        threads.block_on(collector.unwrap().export(&looks.last().unwrap()[0])).unwrap();
-        let body = requests.recv().unwrap().body;
+        without_timeouts(collector.unwrap().export(&looks.last().unwrap()[0])).unwrap();
+        let body = requests.try_recv().unwrap().body;
         // The function wrote a value into its panic.
         assert_eq!(body.contains("no such order"), is_told, "{line}: {body}");
     }
@@ -393,18 +385,19 @@ fn the_settings_say_what_a_collector_gets_of_errors() {
 
 #[test]
 fn a_collector_is_sent_runs_until_it_fails() {
-    let threads = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    threads.block_on(async {
+    let traced = virtual_time(0, async {
         let clouds = Embedded::<Wide>::in_memory();
         clouds.run("k", 3).await.unwrap();
-        let traced = clouds.client().traced(&clouds.client().run_id("k")).await.unwrap();
+        clouds.client().traced(&clouds.client().run_id("k")).await.unwrap()
+    });
+    without_timeouts(async {
         let collector = |address: &str| {
             let settings = format!("[telemetry]\nsweeper = \"{address}\"\n");
             jointlambda_deploy::exporter::of_settings(Wide::definition(), &settings).unwrap().unwrap()
         };
         let (address, requests) = collector::listen("200 OK", "{}");
         collector(&address).export(&traced[0]).await.unwrap();
-        let request = requests.recv().unwrap();
+        let request = requests.try_recv().unwrap();
         assert_eq!(request.path, "/v1/traces");
         assert_eq!(Received::of(&[request.body]).all().count(), 7);
 

@@ -6,14 +6,12 @@ fn with<'a>(store: &'a Path, args: &[&'a str]) -> Ran {
     run(WORD_COUNT, &[args, &["--store", store.to_str().unwrap()]].concat())
 }
 
-#[cfg(unix)]
 #[test]
 fn a_run_is_looked_at_and_cancelled_from_another_process() {
     let directory = tempfile::tempdir().unwrap();
     // Longer than the path of a socket may be.
     let store = directory.path().join("x".repeat(120));
-    let mut child = spawn(WORD_COUNT, &stored(&store, "k", &pages(2, 20_000)));
-    let stderr = wait_for(&mut child, "clean: started");
+    let mut running = Running::held_in("clean", &stored(&store, "k", &pages(2, 0)));
     let status = with(&store, &["status", "k"]);
     assert!(status.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{status:?}");
     assert!(with(&store, &["list"]).stdout.starts_with("  k  is running: working  started "));
@@ -26,15 +24,13 @@ fn a_run_is_looked_at_and_cancelled_from_another_process() {
     assert!(with(&store, &["redrive", "k"]).error().contains("is in use by another process"));
     let cancelled = with(&store, &["cancel", "k"]);
     assert_eq!((cancelled.code, &*cancelled.stderr), (Some(0), "run k was cancelled\n"), "{cancelled:?}");
-    assert_eq!(child.wait().unwrap().code(), Some(2), "the process that ran it has ended too");
-    drop(stderr);
+    assert_eq!(running.code(), Some(2), "the process that ran it has ended too");
     assert!(with(&store, &["status", "k"]).stdout.starts_with("run k was cancelled, "));
 }
 
-#[cfg(unix)]
 #[test]
 fn a_store_that_cannot_be_written_can_be_read() {
-    use std::os::unix::{fs::PermissionsExt as _, process::CommandExt as _};
+    use std::os::unix::fs::PermissionsExt as _;
     let directory = tempfile::tempdir().unwrap();
     let store = directory.path().join("runs");
     assert_eq!(run(WORD_COUNT, &stored(&store, "k", &pages(1, 0))).code, Some(0));
@@ -44,7 +40,7 @@ fn a_store_that_cannot_be_written_can_be_read() {
     // Root can write everywhere, so another user runs a copy of the program.
     let program = directory.path().join("word_count");
     // A file that this process writes may stay open in the child of another test, and then cannot be executed.
-    assert!(Command::new("cp").arg(WORD_COUNT).arg(&program).status().unwrap().success());
+    assert!(Command::new("cp").arg(PROGRAMS).arg(&program).status().unwrap().success());
     mode(&program, 0o755);
     mode(directory.path(), 0o755);
     for file in ["store.redb", "running"] {

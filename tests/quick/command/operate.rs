@@ -69,12 +69,8 @@ fn a_failed_run_is_shown_and_redriven_from_where_it_failed() {
 #[test]
 fn a_run_that_stopped_half_way_is_cancelled() {
     let directory = tempfile::tempdir().unwrap();
-    let input = pages(2, 10_000);
-    let mut child = spawn(WORD_COUNT, &stored(directory.path(), "k", &input));
-    let stderr = wait_for(&mut child, "clean: started");
-    child.kill().unwrap();
-    child.wait().unwrap();
-    drop(stderr);
+    let input = pages(2, 0);
+    Running::held_in("clean", &stored(directory.path(), "k", &input)).kill();
     let shown = run(WORD_COUNT, &of("status", directory.path(), "k"));
     assert!(shown.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{shown:?}");
     let cancelled = run(WORD_COUNT, &of("cancel", directory.path(), "k"));
@@ -88,11 +84,7 @@ fn a_run_that_stopped_half_way_is_cancelled() {
             && shown.stdout.contains("  clean  cancelled after "),
         "{shown:?}"
     );
-    // Both functions would take 10 s, so the program is killed first.
-    let mut redriven = spawn(WORD_COUNT, &of("redrive", directory.path(), "k"));
-    drop(wait_for(&mut redriven, "clean: started"));
-    redriven.kill().unwrap();
-    redriven.wait().unwrap();
+    Running::held_in("clean", &of("redrive", directory.path(), "k")).kill();
     let shown = run(WORD_COUNT, &of("status", directory.path(), "k"));
     assert!(shown.stdout.starts_with("run k is running: working; it was redriven 1 time"), "{shown:?}");
 }
@@ -209,10 +201,7 @@ fn runs_are_listed_the_open_ones_or_all() {
     assert_eq!(run(WORD_COUNT, &stored(&store, "fails", &bad_page("panic", &file))).code, Some(2));
     assert_eq!(run(WORD_COUNT, &stored(&store, "returns", &pages(1, 0))).code, Some(0));
     assert_eq!(list(&[]).stdout, "no run is open; `--all` lists those that have ended too\n");
-    let mut child = spawn(WORD_COUNT, &stored(&store, "stops", &pages(2, 10_000)));
-    drop(wait_for(&mut child, "clean: started"));
-    child.kill().unwrap();
-    child.wait().unwrap();
+    Running::held_in("clean", &stored(&store, "stops", &pages(2, 0))).kill();
 
     let open = list(&[]);
     assert!(open.stdout.starts_with("  stops  is running: working  started "), "{open:?}");
@@ -293,16 +282,13 @@ fn what_a_run_returned_is_printed_without_its_input() {
     );
 }
 
-#[cfg(unix)]
 #[test]
 fn ctrl_c_ends_a_run_whose_words_nobody_reads() {
     let directory = tempfile::tempdir().unwrap();
-    let input = pages(1, 60_000);
-    let mut child = spawn(WORD_COUNT, &stored(directory.path(), "k", &input));
-    drop(wait_for(&mut child, "clean: started"));
-    let sent = Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
-    assert!(sent.success());
-    assert_eq!(child.wait().unwrap().code(), Some(130));
+    let mut running = Running::held_in("clean", &stored(directory.path(), "k", &pages(1, 0)));
+    running.stderr = None;
+    running.signal("-INT");
+    assert_eq!(running.code(), Some(130));
 }
 
 #[test]

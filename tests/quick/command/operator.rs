@@ -1,11 +1,10 @@
 //! Values, activities, tags, and actions on many runs.
 
+use jointlambda_test_support::eventually_blocking;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::command::{Ran, run, spawn};
-
-const ORDERS: &str = env!("CARGO_BIN_EXE_orders");
+use super::{ORDERS, Ran, Running, run};
 
 struct Store(TempDir);
 
@@ -38,12 +37,9 @@ impl Store {
 
     /// Resumes a run until its status has this text.
     fn until(&self, key: &str, text: &str) -> Value {
-        let mut resumed = spawn(ORDERS, &["resume", key, "--store", &self.path("runs")]);
-        let _stderr = crate::command::wait_for(&mut resumed, "note:");
-        while !self.ask(&["status", key]).stdout.contains(text) {
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
-        resumed.kill().and_then(|()| resumed.wait()).unwrap();
+        let resumed = Running::until(ORDERS, &["resume", key, "--store", &self.path("runs")], "note:");
+        eventually_blocking(text, || self.ask(&["status", key]).stdout.contains(text));
+        resumed.kill();
         self.json(&["status", key])
     }
 }
@@ -167,4 +163,14 @@ fn counts_first_and_changes_each_run_of_a_filter_once() {
     assert!(store.ask(&["cancel", "--status", "failed"]).error().contains("no run with this status"));
     assert!(store.ask(&["cancel", "1", "--all"]).error().contains("cannot be used with"));
     assert!(store.ask(&["cancel"]).error().contains("<KEY>"));
+}
+
+#[test]
+fn skips_a_sleep_and_warns_of_a_deadline_before_its_end() {
+    let input = json!({ "customer": "ada", "plan": "sleep" }).to_string();
+    let skipped = |flags: &[&str]| run(ORDERS, &[&["run", "--skip-time", "--input", &input], flags].concat());
+    let whole = skipped(&[]);
+    assert!(whole.stdout.contains(" has returned, 24 h ") && !whole.stderr.contains("warning"), "{whole:?}");
+    let cut = skipped(&["--deadline", "1h"]);
+    assert!(cut.stderr.starts_with("warning: a run fails if it gets to its wait of 1d"), "{cut:?}");
 }

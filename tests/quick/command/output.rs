@@ -15,6 +15,7 @@ fn a_run_prints_its_result_a_timeline_and_a_line_of_cost() {
     {
         assert!(ran.stdout.contains(text), "{text} is missing in\n{}", ran.stdout);
     }
+    assert!(ran.stderr.contains("clean: started\n"), "{ran:?}");
     assert!(!ran.stdout.contains('\u{1b}') && !ran.stderr.contains('\u{1b}'), "{ran:?}");
 }
 
@@ -86,10 +87,18 @@ fn a_failed_run_ends_with_2_and_its_cause() {
 }
 
 #[test]
+fn a_log_line_names_its_run_and_call() {
+    let said = run(OFFICE, &["run", "invoice", "--input", "4"]).stderr;
+    let line = said.lines().find(|line| line.contains("doubling")).expect(&said);
+    assert!(line.contains("INFO") && line.contains(" run=") && line.ends_with("call=double"), "{line}");
+}
+
+#[test]
 fn a_wide_fan_out_does_not_flood() {
     let ran = run(WORD_COUNT, &["run", "--input", &pages(2_000, 0)]);
     assert_eq!(ran.code, Some(0), "{}", ran.stderr);
-    assert!(ran.stderr.lines().count() < 10, "{}", ran.stderr);
+    // A slow machine adds a line of progress every ten seconds.
+    assert!(ran.stderr.lines().filter(|line| !line.starts_with("after ")).count() < 10, "{}", ran.stderr);
     assert!(ran.stdout.lines().count() < 60, "{}", ran.stdout);
 }
 
@@ -165,7 +174,7 @@ fn the_version_is_that_of_the_package() {
 
 #[test]
 fn a_reader_that_goes_away_is_no_error() {
-    let mut child = spawn(WORD_COUNT, &["definition", "--json"]);
+    let mut child = spawn(command(WORD_COUNT).args(["definition", "--json"]));
     drop(child.stdout.take());
     let output = child.wait_with_output().unwrap();
     assert_eq!((output.status.code(), output.stderr.len()), (Some(0), 0));

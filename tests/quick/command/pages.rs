@@ -49,7 +49,7 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) fn by(program: &str, store: &str) -> Self {
-        let mut child = spawn(program, &["ui", "--store", store, "--port", "0"]);
+        let mut child = spawn(command(program).args(["ui", "--store", store, "--port", "0"]));
         let mut address = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut address).unwrap();
         let (host, path) =

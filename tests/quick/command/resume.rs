@@ -1,20 +1,12 @@
 //! A run in a store can be resumed by its key, at whatever point it was killed.
 
-use std::{thread::sleep, time::Duration};
-
 use super::*;
-
-/// How long each function takes, in runs that are killed.
-const PAUSE_MS: u64 = 60;
 
 #[test]
 fn a_run_goes_on_without_its_input() {
-    let input = pages(2, PAUSE_MS);
+    let input = pages(2, 0);
     let directory = tempfile::tempdir().unwrap();
-    let mut child = spawn(WORD_COUNT, &stored(directory.path(), "k", &input));
-    drop(wait_for(&mut child, "clean: started"));
-    child.kill().unwrap();
-    child.wait().unwrap();
+    Running::held_in("clean", &stored(directory.path(), "k", &input)).kill();
     let resumed = resume(&["resume", "k", "--store", directory.path().to_str().unwrap()]);
     assert_eq!((&resumed["result"], &resumed["resumed"]), (&result(&input), &true.into()));
 }
@@ -33,45 +25,39 @@ fn resume(args: &[&str]) -> serde_json::Value {
 
 #[test]
 fn a_run_that_was_killed_is_resumed_with_the_same_outcome() {
-    let input = pages(4, PAUSE_MS);
+    let input = pages(4, 0);
     let expected = result(&input);
     let directory = tempfile::tempdir().unwrap();
-    let mut unfinished = 0;
-    // A run takes six pauses, and a little more.
-    for kill_after_ms in [0, 35, 90, 150, 210, 270, 330, 390] {
-        let key = format!("killed after {kill_after_ms} ms");
-        let args = stored(directory.path(), &key, &input);
-        let mut child = spawn(WORD_COUNT, &args);
-        let stderr = wait_for(&mut child, "started; the same command with this key resumes it");
-        sleep(Duration::from_millis(kill_after_ms));
-        child.kill().unwrap();
-        let status = child.wait().unwrap();
-        drop(stderr);
-        let json = resume(&args);
-        assert_eq!(json["result"], expected, "killed after {kill_after_ms} ms ({status})");
-        unfinished += u32::from(json["timeline"]["spans"].as_array().is_some_and(|spans| !spans.is_empty()));
+    for point in ["the start", "clean", "split", "count", "sum", "longest", "publish"] {
+        let args = stored(directory.path(), point, &input);
+        match point {
+            "the start" => {
+                Running::until(WORD_COUNT, &args, "started; the same command with this key resumes it")
+            }
+            function => Running::held_in(function, &args),
+        }
+        .kill();
+        assert_eq!(resume(&args)["result"], expected, "killed in {point}");
         let again = resume(&args);
         assert_eq!((&again["result"], &again["resumed"]), (&expected, &true.into()));
         assert_eq!(again["timeline"]["spans"].as_array().map(Vec::len), Some(0), "nothing is executed again");
     }
-    assert!(unfinished >= 4, "only {unfinished} runs were killed in the middle");
 }
 
-#[cfg(unix)]
 #[test]
 fn a_run_that_is_ended_again_and_again_gets_to_its_end() {
-    let input = pages(3, PAUSE_MS);
+    let input = pages(3, 0);
     let directory = tempfile::tempdir().unwrap();
     let args = stored(directory.path(), "k", &input);
-    for signal in ["-TERM", "-HUP"].iter().cycle().take(8) {
-        let mut child = spawn(WORD_COUNT, &args);
-        let stderr = wait_for(&mut child, "run k in ");
-        sleep(Duration::from_millis(2 * PAUSE_MS));
-        // The process was ended on purpose, so no function is blamed.
-        assert!(Command::new("kill").args([signal, &*child.id().to_string()]).status().unwrap().success());
-        let code = child.wait().unwrap().code();
-        assert!(matches!(code, Some(0 | 129 | 143)), "{signal}: {code:?}");
-        drop(stderr);
+    // Under `nohup`, programs ignore SIGHUP.
+    let ignores_hang_up = Command::new("sh").args(["-c", "kill -HUP $$"]).status().unwrap().success();
+    let signals = [("-TERM", 143), if ignores_hang_up { ("-TERM", 143) } else { ("-HUP", 129) }];
+    // So many crashes in `clean` would fail the run. A process that is ended on purpose blames no function.
+    let functions = ["clean"; 5].into_iter().chain(["split", "count", "publish"]);
+    for (function, (signal, code)) in functions.zip(signals.into_iter().cycle()) {
+        let mut running = Running::held_in(function, &args);
+        running.signal(signal);
+        assert_eq!(running.code(), Some(code), "{signal} in {function}");
     }
     let json = resume(&args);
     assert_eq!(json["result"], result(&input));
@@ -104,19 +90,15 @@ fn an_err_and_a_failure_are_outcomes_like_others() {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn ctrl_c_says_how_to_resume() {
-    let input = pages(2, 10_000);
+    let input = pages(2, 0);
     let directory = tempfile::tempdir().unwrap();
     let args = [&stored(directory.path(), "it's mine", &input)[..], &["--retention", "720h"]].concat();
-    let mut child = spawn(WORD_COUNT, &args);
-    let mut stderr = wait_for(&mut child, "clean: started");
-    let sent = Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
-    assert!(sent.success());
-    assert_eq!(child.wait().unwrap().code(), Some(130));
-    let mut said = String::new();
-    std::io::Read::read_to_string(&mut stderr, &mut said).unwrap();
+    let mut running = Running::held_in("clean", &args);
+    running.signal("-INT");
+    assert_eq!(running.code(), Some(130));
+    let said = std::io::read_to_string(running.stderr.take().unwrap()).unwrap();
     let hint = said.lines().find_map(|line| line.strip_prefix("interrupted; resume it: "));
     // A shell must read the printed command as the same words.
     let words = format!("printf '%s\\n' {}", hint.unwrap_or_else(|| panic!("{said}")));
@@ -138,7 +120,7 @@ fn a_run_is_kept_for_as_long_as_it_is_told() {
 
 #[test]
 fn a_run_fails_at_its_deadline() {
-    let args = ["run", "--deadline", "2s", "--input", &pages(1, 40_000)];
+    let args = ["run", "--deadline", "2s", "--input", &pages(1, 3_600_000)];
     let failed = run(WORD_COUNT, &args);
     let why = "the run had not ended 2 s after its start";
     assert!(failed.code == Some(2) && failed.stderr.contains(why), "{failed:?}");

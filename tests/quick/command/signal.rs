@@ -1,61 +1,52 @@
 //! Answers from another process to a run that waits.
 
-use std::{rc::Rc, thread, time::Duration};
+use std::rc::Rc;
 
 use super::*;
 
 const YES: &str = r#"{"by": "Ann", "yes": true}"#;
 const NO: &str = r#"{"by": "Ann", "yes": false}"#;
 
-/// A run that waits, in a process that has its store open.
+/// A run that waits.
 struct Waits {
     directory: Rc<tempfile::TempDir>,
     key: &'static str,
-    child: Child,
-    _stderr: BufReader<ChildStderr>,
+    /// The process that has its store open.
+    running: Option<Running>,
     ticket: String,
-}
-
-impl Drop for Waits {
-    /// Kills the process, which would otherwise wait for days.
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Waits {
     fn start() -> Self {
-        let waits = Waits::start_in(Rc::new(tempfile::tempdir().unwrap()), "k", &[]);
-        waits.wait_for_status("waits for a signal");
-        waits
+        Waits::start_in(Rc::new(tempfile::tempdir().unwrap()), "k")
     }
 
-    /// Starts a run in a store that no process has open, and waits for its ticket.
-    fn start_in(directory: Rc<tempfile::TempDir>, key: &'static str, times: &[&str]) -> Self {
+    /// Starts a run in a store that no process has open.
+    fn start_in(directory: Rc<tempfile::TempDir>, key: &'static str) -> Self {
         let (store, file) = (directory.path().join("runs"), directory.path().join(key));
         let input = serde_json::json!(file).to_string();
-        let mut child = spawn(ASKING, &[&stored(&store, key, &input)[..], times].concat());
-        let stderr = wait_for(&mut child, &format!("run {key} in "));
-        let mut waits = Waits { directory, key, child, _stderr: stderr, ticket: String::new() };
-        while waits.ticket.is_empty() {
-            assert_eq!(waits.child.try_wait().unwrap(), None, "it ended without a ticket");
-            thread::sleep(Duration::from_millis(20));
-            waits.ticket = std::fs::read_to_string(&file).unwrap_or_default();
-        }
+        let running = Some(Running::until(ASKING, &stored(&store, key, &input), &format!("run {key} in ")));
+        let ticket = eventually_blocking("the ticket", || {
+            std::fs::read_to_string(&file).ok().filter(|ticket| !ticket.is_empty())
+        });
+        let waits = Waits { directory, key, running, ticket };
+        eventually_blocking("the run to wait", || {
+            waits.with(&["status", key], "").stdout.contains("waits for a signal")
+        });
         waits
     }
 
-    fn wait_for_status(&self, text: &str) {
-        while !self.with(&["status", self.key], "").stdout.contains(text) {
-            thread::sleep(Duration::from_millis(20));
-        }
+    /// A run whose process died some hours ago. `args` are the hours and the answer, for `asking_earlier`.
+    fn left_in(directory: Rc<tempfile::TempDir>, key: &'static str, args: &[&str]) -> Self {
+        let [store, file] = ["runs", key].map(|name| directory.path().join(name).display().to_string());
+        let left = run("asking_earlier", &[&[&store, key, &file], args].concat());
+        assert_eq!(left.code, Some(0), "{left:?}");
+        Waits { directory, key, running: None, ticket: std::fs::read_to_string(file).unwrap() }
     }
 
     /// Kills the run's process with `SIGKILL`.
     fn kill(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.running = None;
     }
 
     fn store(&self) -> std::path::PathBuf {
@@ -71,7 +62,6 @@ impl Waits {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn a_run_is_answered_from_another_process() {
     let mut waits = Waits::start();
@@ -94,9 +84,7 @@ fn a_run_is_answered_from_another_process() {
 
     let answered = waits.with(&["signal", &waits.ticket, "--value", "-", "--json"], YES);
     assert_eq!((answered.code, &answered.json()["answered"]), (Some(0), &true.into()), "{answered:?}");
-    // This is long before the next sweep.
-    let ended = waits.child.wait().unwrap();
-    assert_eq!(ended.code(), Some(0));
+    assert_eq!(waits.running.take().unwrap().code(), Some(0));
     assert!(waits.with(&["result", "k"], "").stdout.starts_with("\"Ann said yes\""));
 
     assert_eq!(waits.answer(YES).code, Some(0), "the same answer again");
@@ -108,7 +96,6 @@ fn a_run_is_answered_from_another_process() {
     assert_eq!((no.code, &no.json()["why"]), (Some(2), &"answered_before".into()), "{no:?}");
 }
 
-#[cfg(unix)]
 #[test]
 fn a_run_that_no_process_has_open_is_answered_and_resumed() {
     let mut waits = Waits::start();
@@ -122,43 +109,32 @@ fn a_run_that_no_process_has_open_is_answered_and_resumed() {
     assert!(resumed.code == Some(0) && resumed.stdout.starts_with("\"Ann said yes\""), "{resumed:?}");
 }
 
-#[cfg(unix)]
 #[test]
 fn runs_whose_processes_were_killed_while_they_waited_all_go_on() {
     let mut asks = Waits::start();
     asks.kill();
-    let mut sleeps = Waits::start_in(asks.directory.clone(), "sleeps", &[]);
-    assert_eq!(sleeps.answer(NO).code, Some(0));
-    sleeps.wait_for_status("waits until ");
-    sleeps.kill();
+    // Its sleep of a day has ended while no process had the store open.
+    let sleeps = Waits::left_in(asks.directory.clone(), "sleeps", &["25", "no"]);
 
     let open = asks.with(&["list"], "").stdout;
     assert_eq!(open.matches("  is running: ").count(), 2, "{open}");
     assert_eq!(asks.answer(YES).code, Some(0));
-    // The sleep ends while no process has the store open.
-    thread::sleep(Duration::from_secs(3));
     for (run, result) in [(&sleeps, "\"Ann said no\""), (&asks, "\"Ann said yes\"")] {
         let resumed = run.with(&["resume", run.key], "");
         assert!(resumed.code == Some(0) && resumed.stdout.starts_with(result), "{resumed:?}");
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn an_answer_that_does_not_count_is_refused_in_a_line() {
     let mut answered = Waits::start();
     answered.kill();
     assert_eq!(answered.answer(YES).code, Some(0));
-    let start = |key, times: &[&str]| {
-        let mut run = Waits::start_in(answered.directory.clone(), key, times);
-        run.kill();
-        run
-    };
-    let ended = start("ended", &[]);
+    let mut ended = Waits::start_in(answered.directory.clone(), "ended");
+    ended.kill();
     assert_eq!(ended.with(&["cancel", "ended"], "").code, Some(0));
-    // The process was killed before the run's deadline, so nothing has ended the run.
-    let late = start("late", &["--deadline", "10s"]);
-    thread::sleep(Duration::from_secs(10));
+    // Its process died before its deadline of seven days, so nothing has ended the run.
+    let late = Waits::left_in(answered.directory.clone(), "late", &["169"]);
 
     let first = if answered.ticket.starts_with('A') { "B" } else { "A" };
     let altered = format!("{first}{}", &answered.ticket[1..]);
@@ -187,10 +163,8 @@ fn it_says_what_it_needs() {
     // The program warns about a run in memory before the run waits for ever.
     let directory = tempfile::tempdir().unwrap();
     let file = serde_json::json!(directory.path().join("ticket")).to_string();
-    let mut child = spawn(ASKING, &["run", "--input", &file]);
-    drop(wait_for(&mut child, "no other process can signal a run in memory: use `--store DIR`"));
-    child.kill().unwrap();
-    child.wait().unwrap();
+    let warning = "no other process can signal a run in memory: use `--store DIR`";
+    Running::until(ASKING, &["run", "--input", &file], warning).kill();
 }
 
 #[test]

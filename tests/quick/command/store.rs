@@ -18,24 +18,16 @@ fn the_same_key_with_another_input_is_refused_and_nothing_is_lost() {
     assert_eq!(run(WORD_COUNT, &stored(directory.path(), "k", &input)).code, Some(0));
 }
 
-#[cfg(unix)]
 #[test]
 fn a_store_in_use_is_refused_and_nothing_is_lost() {
     let directory = tempfile::tempdir().unwrap();
-    let input = pages(2, 300);
+    let input = pages(2, 0);
     let args = stored(directory.path(), "k", &input);
-    let mut first = spawn(WORD_COUNT, &args);
-    let stderr = wait_for(&mut first, "run k in ");
-    let signal = |name| {
-        assert!(Command::new("kill").args([name, &*first.id().to_string()]).status().unwrap().success())
-    };
-    signal("-STOP");
+    let mut first = Running::held_in("clean", &args);
     let ran = run(WORD_COUNT, &args);
-    signal("-CONT");
     assert!(ran.error().contains("store.redb is in use by another process\nhint: "), "{ran:?}");
-    let first = first.wait_with_output().unwrap();
-    drop(stderr);
-    assert_eq!(first.status.code(), Some(0));
+    first.release();
+    assert_eq!(first.code(), Some(0));
 }
 
 #[test]
@@ -52,13 +44,9 @@ fn a_store_of_another_workflow_is_refused() {
 #[test]
 fn a_run_of_another_version_is_not_continued_but_is_listed_and_can_be_cancelled() {
     let directory = tempfile::tempdir().unwrap();
-    let input = pages(2, 10_000);
+    let input = pages(2, 0);
     let args = stored(directory.path(), "k", &input);
-    let mut child = spawn(WORD_COUNT, &args);
-    let stderr = wait_for(&mut child, "clean: started");
-    child.kill().unwrap();
-    child.wait().unwrap();
-    drop(stderr);
+    Running::held_in("clean", &args).kill();
     let ran = run(WORD_COUNT_2, &args);
     assert!(ran.error().starts_with("error: the key `k` names a run of another deployment"), "{ran:?}");
     let ran = run(WORD_COUNT_2, &stored(directory.path(), "k2", &input));
@@ -86,7 +74,6 @@ fn what_is_no_store_is_refused_and_left_as_it_is() {
     assert!(ran.error().starts_with("error: failed to open the store "), "{ran:?}");
 }
 
-#[cfg(unix)]
 #[test]
 fn a_full_disk_ends_the_run_with_its_cause_and_loses_nothing() {
     let directory = tempfile::tempdir().unwrap();
@@ -95,10 +82,7 @@ fn a_full_disk_ends_the_run_with_its_cause_and_loses_nothing() {
     std::fs::write(&input, serde_json::json!({ "pages": pages, "pause_ms": 0 }).to_string()).unwrap();
     let args = stored(&store, "k", input.to_str().unwrap());
     // Writes beyond this many blocks fail, as on a full disk.
-    let with_room = |blocks: u32| {
-        let limited = format!("trap '' XFSZ; ulimit -f {blocks}; exec '{WORD_COUNT}' \"$@\"");
-        run("sh", &[vec!["-c", &limited, "sh"], args.clone()].concat())
-    };
+    let with_room = |blocks: u32| run_after(&format!("trap '' XFSZ; ulimit -f {blocks}"), &args);
     let full = with_room(8);
     assert!(full.error().contains("File too large"), "there is no room for a store: {full:?}");
     let full = with_room(3000);
@@ -135,13 +119,25 @@ fn a_damaged_store_is_refused_in_a_line() {
 fn a_store_whose_making_was_interrupted_is_made_again() {
     let directory = tempfile::tempdir().unwrap();
     let input = pages(1, 0);
-    for after_ms in 0..12 {
-        let store = directory.path().join(after_ms.to_string());
-        let mut child = spawn(WORD_COUNT, &stored(&store, "k", &input));
-        std::thread::sleep(std::time::Duration::from_millis(after_ms));
-        child.kill().unwrap();
-        child.wait().unwrap();
+    let [before, during, after] = ["before", "during", "after"].map(|name| directory.path().join(name));
+    std::fs::create_dir(&before).unwrap();
+    // The system kills the process when its new file grows.
+    let killed = run_after("ulimit -c 0; ulimit -f 8", &stored(&during, "k", &input));
+    assert!(killed.code.is_none() && during.read_dir().unwrap().count() > 0, "{killed:?}");
+    // The file has its name before it has tables.
+    std::fs::create_dir(&after).unwrap();
+    redb::Database::create(after.join("store.redb")).unwrap();
+    for store in [before, during, after] {
         let made = run(WORD_COUNT, &stored(&store, "k", &input));
-        assert_eq!(made.code, Some(0), "killed after {after_ms} ms: {made:?}");
+        assert_eq!(made.code, Some(0), "{}: {made:?}", store.display());
     }
+}
+
+/// Runs `word_count` in a shell, after commands that set its limits.
+fn run_after(limits: &str, args: &[&str]) -> Ran {
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join(WORD_COUNT);
+    std::os::unix::fs::symlink(PROGRAMS, &program).unwrap();
+    let script = format!(r#"{limits}; exec "$0" "$@""#);
+    finish(spawn(Command::new("sh").args(["-c", &script]).arg(program).args(args)), b"")
 }

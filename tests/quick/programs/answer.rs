@@ -19,3 +19,5 @@ jointlambda::workflow! {
 }
 
 jointlambda::main!(Answer);
+
+pub(crate) const MAIN: crate::Main = main;

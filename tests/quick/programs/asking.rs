@@ -7,22 +7,21 @@ use jointlambda::prelude::*;
 /// What is answered.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Reply {
-    by: String,
-    yes: bool,
+    pub(crate) by: String,
+    pub(crate) yes: bool,
 }
 
 jointlambda::workflow! {
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
 
-    /// Asks, and waits for a while after a no.
+    /// Asks, and waits for a day after a no.
     #[workflow]
     pub async fn asking(file: PathBuf) -> String {
         let (ticket, reply) = callback::<Reply>();
         send(file, ticket).await;
         let reply = reply.await;
         if !reply.yes {
-            // Longer than a wait that happens in place, so this wait has a row.
-            sleep("3s").await;
+            sleep("1 day").await;
         }
         close(reply).await
     }
@@ -40,3 +39,5 @@ jointlambda::workflow! {
 }
 
 jointlambda::main!(Asking);
+
+pub(crate) const MAIN: crate::Main = main;

@@ -50,3 +50,5 @@ jointlambda::workflow! {
 }
 
 jointlambda::main!(Greeter, Flags);
+
+pub(crate) const MAIN: crate::Main = main;

@@ -1,5 +1,7 @@
 //! The program in README.md. A test checks that both are the same, and runs it.
 
+pub(crate) const MAIN: crate::Main = main;
+
 /// Counts the letters of a text, on two clouds.
 #[jointlambda::workflow_mod]
 pub mod texts {

@@ -19,9 +19,12 @@ jointlambda::workflow! {
 
     #[function]
     async fn double(x: u64) -> Result<u64> {
+        tracing::info!(x, "doubling");
         if x == 0 { Err(Error::new("nothing to bill")) } else { Ok(2 * x) }
     }
 }
 
 jointlambda::app!(Office = [Invoice, Answer]);
 jointlambda::main!(Office);
+
+pub(crate) const MAIN: crate::Main = main;

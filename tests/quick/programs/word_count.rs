@@ -1,7 +1,7 @@
 //! A program with `jointlambda::main!`, for the tests of the command line. It has two parameters, every kind
-//! of outcome, and functions that take a given time.
+//! of outcome, and functions that take a given time. The function that `HOLD` names waits until stdin is closed.
 
-use std::time::Duration;
+use std::{env, io, thread, time::Duration};
 
 use jointlambda::prelude::*;
 
@@ -35,7 +35,7 @@ jointlambda::workflow! {
     /// Removes what surrounds a page.
     #[function(on = AWS, memory = 256)]
     async fn clean(pages: Vec<String>, pause_ms: u64) -> Result<Vec<String>> {
-        pause(pause_ms).await;
+        pause("clean", pause_ms).await;
         if pages.iter().any(|page| page == "refuse") {
             return Err(Error::new("the page is refused").context("failed to clean the pages"));
         }
@@ -49,7 +49,7 @@ jointlambda::workflow! {
     /// Splits a page into words.
     #[function(on = [ALI, AWS], failover = [AWS], memory = 512)]
     async fn split(page: String, pause_ms: u64) -> Result<Vec<String>> {
-        pause(pause_ms).await;
+        pause("split", pause_ms).await;
         assert_ne!(page, "panic", "this page is bad");
         // A page that names a file is bad as long as the file exists.
         if let Some(file) = page.strip_prefix("panic while ") {
@@ -70,32 +70,41 @@ jointlambda::workflow! {
 
     #[function(on = [ALI, AWS], memory = 512)]
     async fn count(words: Vec<String>, pause_ms: u64) -> Result<(usize, String)> {
-        pause(pause_ms).await;
+        pause("count", pause_ms).await;
         let longest = words.iter().max_by_key(|word| word.len()).cloned();
         Ok((words.len(), longest.unwrap_or_default()))
     }
 
     #[function(on = AWS, memory = 256)]
     async fn sum(counts: Vec<(usize, String)>, pause_ms: u64) -> Result<usize> {
-        pause(pause_ms).await;
+        pause("sum", pause_ms).await;
         Ok(counts.iter().map(|(words, _)| words).sum())
     }
 
     #[function(on = AWS, memory = 256)]
     async fn longest(counts: Vec<(usize, String)>, pause_ms: u64) -> Result<String> {
-        pause(pause_ms).await;
+        pause("longest", pause_ms).await;
         Ok(counts.into_iter().map(|(_, word)| word).max_by_key(String::len).unwrap_or_default())
     }
 
     #[function(on = [ALI, AWS], memory = 512)]
     async fn publish(words: usize, longest: String, pause_ms: u64) -> Result<Tally> {
-        pause(pause_ms).await;
+        pause("publish", pause_ms).await;
         Ok(Tally { words, longest })
     }
 }
 
-async fn pause(ms: u64) {
+async fn pause(function: &str, ms: u64) {
+    if env::var("HOLD").is_ok_and(|held| held == function) {
+        eprintln!("{function} is held");
+        let (release, released) = tokio::sync::oneshot::channel();
+        // The process would not end while a blocking task of tokio reads.
+        thread::spawn(|| release.send(io::copy(&mut io::stdin(), &mut io::sink())));
+        _ = released.await;
+    }
     tokio::time::sleep(Duration::from_millis(ms)).await;
 }
 
 jointlambda::main!(WordCount);
+
+pub(crate) const MAIN: crate::Main = main;

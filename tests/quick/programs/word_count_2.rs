@@ -25,3 +25,5 @@ jointlambda::workflow! {
 }
 
 jointlambda::main!(WordCount);
+
+pub(crate) const MAIN: crate::Main = main;

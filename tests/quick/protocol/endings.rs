@@ -1,11 +1,40 @@
 //! Runs that end in unusual ways: code that never awaits, code that fails from the start, and options without
 //! a limit.
 
-use std::time::Duration;
+use std::{
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use jointlambda::{Embedded, EmbeddedError, RunError, Status, runs::InstanceState};
 use jointlambda_local::virtual_time;
+use jointlambda_test_support::in_time;
 use jointlambda_trials::unfused;
+
+/// Locked while a test with blocking functions runs.
+static GATE: Mutex<()> = Mutex::new(());
+
+/// Keeps the thread until the test has ended.
+fn block() {
+    drop(GATE.lock());
+}
+
+/// The same, and another thread takes over the worker. If that is the only worker, no timer can fire between the start
+/// of a call and this point, however slow the machine is.
+fn block_and_hand_over() {
+    tokio::task::block_in_place(block);
+}
+
+/// Runs a test in real time, and then releases the functions that block.
+fn on_workers(workers: usize, test: impl Future<Output = ()>) {
+    // The runtime counts blocked threads for the whole process.
+    static ALONE: Mutex<()> = Mutex::new(());
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build().unwrap();
+    let _gate = GATE.lock().unwrap_or_else(PoisonError::into_inner);
+    runtime.block_on(in_time(test));
+}
 
 mod blocking {
     use jointlambda::prelude::*;
@@ -14,25 +43,22 @@ mod blocking {
         const AWS: Cloud = Cloud::aws("ap-northeast-1");
 
         #[workflow]
-        pub(crate) async fn blocking(ms: u64) -> u64 { sleeps(ms).await }
+        pub(crate) async fn blocking() { sleeps().await }
 
         #[function(timeout = "100ms")]
-        async fn sleeps(ms: u64) -> u64 {
-            std::thread::sleep(std::time::Duration::from_millis(ms));
-            ms
-        }
+        async fn sleeps() { super::block_and_hand_over() }
     }
 }
 
 #[test]
 fn a_function_that_never_awaits_is_left_at_its_timeout() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(8).enable_all().build().unwrap();
-    let ended = runtime.block_on(unfused::in_memory::<blocking::Blocking>().run("key", 10_000));
-    let Err(EmbeddedError::Run(RunError::Failed(failure))) = ended else { panic!("{ended:?}") };
-    let cause = "sleeps was still running after 100 ms, and does not await: it keeps its thread";
-    assert_eq!(failure.cause, cause);
-    assert!(jointlambda_runtime::current::functions_left() > 0, "it still keeps a thread");
-    runtime.shutdown_background();
+    on_workers(1, async {
+        let ended = unfused::in_memory::<blocking::Blocking>().run("key", ()).await;
+        let Err(EmbeddedError::Run(RunError::Failed(failure))) = ended else { panic!("{ended:?}") };
+        let cause = "sleeps was still running after 100 ms, and does not await: it keeps its thread";
+        assert_eq!(failure.cause, cause);
+        assert!(jointlambda_runtime::current::functions_left() > 0, "it still keeps a thread");
+    });
 }
 
 mod blocks_later {
@@ -42,29 +68,33 @@ mod blocks_later {
         const AWS: Cloud = Cloud::aws("ap-northeast-1");
 
         #[workflow]
-        pub(crate) async fn blocks_later(ms: u64) -> u64 { waits_and_sleeps(ms).await }
+        pub(crate) async fn blocks_later() { waits_and_sleeps().await }
 
         /// After its wait, the function may run on the thread that handles all timers.
         #[function(timeout = "200ms")]
-        async fn waits_and_sleeps(ms: u64) -> u64 {
+        async fn waits_and_sleeps() {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-            std::thread::sleep(std::time::Duration::from_millis(ms));
-            ms
+            super::block();
         }
     }
 }
 
 #[test]
 fn timers_go_on_though_a_function_keeps_the_thread_that_saw_to_them() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    let ended = runtime.block_on(unfused::in_memory::<blocks_later::BlocksLater>().run("key", 20_000));
-    let Err(EmbeddedError::Run(RunError::Failed(failure))) = ended else { panic!("{ended:?}") };
-    assert!(failure.cause.contains("after 200 ms, and does not await"), "{failure}");
-    runtime.shutdown_background();
+    on_workers(2, async {
+        // Only a timer can end this run.
+        let ended = unfused::in_memory::<blocks_later::BlocksLater>().run("key", ()).await;
+        let Err(EmbeddedError::Run(RunError::Failed(failure))) = ended else { panic!("{ended:?}") };
+        assert!(failure.cause.contains("was still running after 200 ms"), "{failure}");
+    });
 }
 
 mod blocking_all {
+    use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
     use jointlambda::prelude::*;
+
+    static BLOCKED: AtomicU64 = AtomicU64::new(0);
 
     jointlambda::workflow! {
         const AWS: Cloud = Cloud::aws("ap-northeast-1");
@@ -74,14 +104,19 @@ mod blocking_all {
             first_ok(1, 0..n, async |x| if x + 1 < n { blocks(x).await } else { late(x).await }).await.unwrap()[0]
         }
 
-        #[function(timeout = "100ms")]
+        #[function(timeout = "10m")]
         async fn blocks(x: u64) -> Result<u64> {
-            std::thread::sleep(std::time::Duration::from_secs(3_600));
+            BLOCKED.fetch_add(1, SeqCst);
+            super::block();
             Ok(x)
         }
 
-        #[function]
+        /// Needs a timer when all `x` other branches block.
+        #[function(timeout = "10m")]
         async fn late(x: u64) -> Result<u64> {
+            while BLOCKED.load(SeqCst) < x {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
             tokio::time::sleep(std::time::Duration::from_millis(300)).await;
             Ok(x)
         }
@@ -90,10 +125,10 @@ mod blocking_all {
 
 #[test]
 fn clouds_go_on_though_functions_keep_all_threads() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(3).enable_all().build().unwrap();
-    let ended = runtime.block_on(unfused::in_memory::<blocking_all::BlockingAll>().run("key", 9));
-    assert!(matches!(ended, Ok(8)), "{ended:?}");
-    runtime.shutdown_background();
+    on_workers(3, async {
+        let ended = unfused::in_memory::<blocking_all::BlockingAll>().run("key", 9).await;
+        assert!(matches!(ended, Ok(8)), "{ended:?}");
+    });
 }
 
 #[test]
@@ -116,12 +151,12 @@ mod blocks_at_last {
         pub(crate) async fn asks_twice(x: u64) -> Result<u64> { asks(x).await }
 
         /// Returns an `Err` first, and hangs when it is called again.
-        #[function(timeout = "60s", retry(attempts = 2, backoff = "1ms", per_attempt = "100ms"))]
+        #[function(timeout = "10m", retry(attempts = 2, backoff = "1ms", per_attempt = "100ms"))]
         async fn asks(x: u64) -> Result<u64> {
             if jointlambda::call().attempt() == 1 {
                 return Err(Error::new("no"));
             }
-            std::thread::sleep(std::time::Duration::from_secs(3_600));
+            super::block_and_hand_over();
             Ok(x)
         }
     }
@@ -129,15 +164,13 @@ mod blocks_at_last {
 
 #[test]
 fn an_err_counts_though_the_last_attempt_keeps_its_thread() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(8).enable_all().build().unwrap();
-    runtime.block_on(async {
+    on_workers(1, async {
         let clouds = unfused::in_memory::<blocks_at_last::AsksTwice>();
         assert_eq!(clouds.run("key", 1).await.unwrap().unwrap_err().to_string(), "no");
         let report = clouds.client().report(&clouds.client().run_id("key")).await.unwrap();
         let state = &report.instances[0].state;
         assert!(matches!(state, InstanceState::Committed { ran: 2, is_err: true, .. }), "{state:?}");
     });
-    runtime.shutdown_background();
 }
 
 mod loud {

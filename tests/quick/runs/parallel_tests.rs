@@ -1,17 +1,29 @@
 //! Tests that share a process do not disturb each other.
 
-use std::{sync::Barrier, thread, time::Duration};
+use std::{
+    sync::{
+        Barrier,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    thread,
+    time::Duration,
+};
 
 use jointlambda::{init, state};
+use jointlambda_test_support::eventually_blocking;
 use jointlambda_testing::{Conditions, run};
 
 struct Model;
 
 static LOADING: Barrier = Barrier::new(2);
+/// How many calls have asked for the model.
+static ASKED: AtomicUsize = AtomicUsize::new(0);
 
 #[init]
 async fn model() -> jointlambda::Result<Model> {
     LOADING.wait();
+    eventually_blocking("all tests to ask for the model", || ASKED.load(SeqCst) >= 3);
+    // Nothing shows that a test does not skip its time. This gives the others the chance to, and no length fails them.
     thread::sleep(Duration::from_millis(300));
     Ok(Model)
 }
@@ -28,7 +40,7 @@ async fn pool() -> jointlambda::Result<Pool> {
 mod shared {
     use jointlambda::prelude::*;
 
-    use super::{Model, Pool, state};
+    use super::{ASKED, Model, Pool, SeqCst, state};
 
     const AWS: Cloud = Cloud::aws("us-east-1");
 
@@ -39,6 +51,7 @@ mod shared {
 
     #[function]
     async fn predict() -> bool {
+        ASKED.fetch_add(1, SeqCst);
         state::<Model>().await.is_ok()
     }
 

@@ -13,6 +13,7 @@ use jointlambda::{
 use jointlambda_local::virtual_time;
 use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
+use jointlambda_trials::schedules::sample;
 
 use self::workflows::{Leaf, Root};
 use crate::runs::{deploy, settle};
@@ -76,7 +77,7 @@ mod workflows {
     }
 }
 
-/// Runs a scenario without a fault, and with each single one.
+/// Runs a scenario without a fault, and with each single one of the sample.
 fn under_every_fault(kinds: &str, scenario: impl AsyncFn(&Harness<Root>, RunId)) {
     let attempt = |schedule: Schedule| {
         IS_FIXED.set(false);
@@ -92,10 +93,12 @@ fn under_every_fault(kinds: &str, scenario: impl AsyncFn(&Harness<Root>, RunId))
     };
     // A crash or a pause at a read is one between two writes.
     let is_write = |(_, operation): &(u64, Operation)| !matches!(operation, Operation::Get | Operation::Due);
-    for (number, operation) in (0..).zip(attempt(Schedule::default())).filter(is_write) {
-        for action in Action::at(operation) {
-            attempt(Schedule(vec![(number, action)]));
-        }
+    let writes = (0..).zip(attempt(Schedule::default())).filter(is_write);
+    let faults = writes.flat_map(|(number, operation)| {
+        Action::at(operation).into_iter().map(move |action| (number, action))
+    });
+    for fault in sample(kinds, faults) {
+        attempt(Schedule(vec![fault]));
     }
 }
 

@@ -84,9 +84,10 @@ fn serve(stream: impl Read + Write, taken: &Sender<Request>, status: &str, answe
     let length = headers.iter().find_map(|line| line.strip_prefix("content-length: "))?.parse().ok()?;
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
+    // A client that has its answer finds its request among those that were taken.
+    taken.send(Request { path, headers, body: String::from_utf8(body).ok()? }).ok()?;
     let length = answer.len();
     let head = format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
     let stream = reader.get_mut();
-    stream.write_all((head + answer).as_bytes()).and_then(|()| stream.flush()).ok()?;
-    taken.send(Request { path, headers, body: String::from_utf8(body).ok()? }).ok()
+    stream.write_all((head + answer).as_bytes()).and_then(|()| stream.flush()).ok()
 }

@@ -1,6 +1,6 @@
 //! The command `trace` of a program, and its formats for other tools.
 
-use std::{path::Path, process::Command, time::Duration};
+use std::{path::Path, process::Command};
 
 use serde_json::Value as Json;
 
@@ -8,7 +8,7 @@ use crate::trace::{collector, received::Received};
 
 /// The program with a run in a store.
 fn command(store: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_word_count"));
+    let mut command = crate::command::command("word_count");
     command.args(args).arg("--store").arg(store);
     command.env("OTEL_EXPORTER_OTLP_HEADERS", "x-key=abc, x-team=b");
     command
@@ -36,7 +36,7 @@ fn a_collector_is_sent_the_trace() {
     let (url, requests) = collector::listen("200 OK", "{}");
     let (code, stdout, stderr) = word_count(store.path(), &["trace", "k", "--otlp", &url]);
     assert_eq!((code, &*stdout), (Some(0), ""), "{stderr}");
-    let request = requests.recv_timeout(Duration::from_secs(60)).unwrap();
+    let request = requests.try_recv().unwrap();
     assert_eq!(request.path, "/v1/traces");
     for header in ["content-type: application/json", "x-key: abc", "x-team: b"] {
         assert!(request.headers.iter().any(|line| line == header), "{:?}", request.headers);
@@ -103,7 +103,7 @@ fn a_collector_may_take_https_alone() {
             .output();
         let sent = sent.unwrap();
         assert!(sent.status.success(), "{}", String::from_utf8_lossy(&sent.stderr));
-        let request = requests.recv_timeout(Duration::from_secs(60)).unwrap();
+        let request = requests.try_recv().unwrap();
         assert_eq!(request.path, "/v1/traces");
         assert!(request.headers.iter().any(|line| line == "x-key: abc"), "{:?}", request.headers);
         assert!(Received::of(&[request.body]).all().any(|span| span.parent_span_id.is_empty()));
@@ -133,10 +133,13 @@ fn no_collector_sends_the_trace_elsewhere() {
 #[test]
 fn a_trace_in_the_clear_stays_on_this_machine() {
     let store = with_run();
-    let mut trace = command(store.path(), &["trace", "k", "--otlp", "http://collector.invalid:4318"]);
+    let (url, requests) = collector::listen("200 OK", "{}");
+    // This is no address of loopback, but would reach the test's own collector.
+    let mut trace = command(store.path(), &["trace", "k", "--otlp", &url.replace("127.0.0.1", "0.0.0.0")]);
     let sent = trace.env_remove("JOINTLAMBDA_ALLOW_HTTP").output().unwrap();
     let stderr = String::from_utf8_lossy(&sent.stderr);
     assert!(!sent.status.success() && stderr.contains("JOINTLAMBDA_ALLOW_HTTP=true"), "{stderr}");
+    assert!(requests.try_recv().is_err());
 }
 
 #[test]
