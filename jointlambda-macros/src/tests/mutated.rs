@@ -1,6 +1,6 @@
 //! Damages workflows at random. The macro must expand each of them or report an error, and must never panic.
 //! `MUTANTS=1000000 cargo test --release -p jointlambda-macros mutated -- --nocapture` tries more, and
-//! `SEED=…` tries others.
+//! `JOINTLAMBDA_SEED=…` tries others.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use quote::{ToTokens as _, quote};
 
 use crate::{Form, expand_block, init, scan};
 
-/// How many mutants are tried, unless `MUTANTS` says otherwise.
+/// How many mutants are tried, unless `MUTANTS` says otherwise. `JOINTLAMBDA_SAMPLE=N` tries one in N.
 const MUTANTS: usize = 20_000;
 /// The size of the stack of rustc's threads, in bytes.
 const STACK: usize = 8 << 20;
@@ -241,7 +241,8 @@ fn try_mutants(count: usize, seed: u64) -> (usize, BTreeMap<String, usize>) {
 #[test]
 fn mutated_workflows_expand_or_are_refused() {
     let number = |name, usual| std::env::var(name).map_or(usual, |text| text.parse().expect("a number"));
-    let (count, first) = (number("MUTANTS", MUTANTS), number("SEED", 0) as u64 * 1000);
+    let count = number("MUTANTS", MUTANTS) / number("JOINTLAMBDA_SAMPLE", 1).max(1);
+    let first = u64::from(number("JOINTLAMBDA_SEED", 0) as u32) * 1000;
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let start = |seed| {
         let thread = thread::Builder::new().stack_size(STACK);

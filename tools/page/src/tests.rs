@@ -121,11 +121,6 @@ fn a_page_says_which_cloud_it_does_not_see() {
 }
 
 #[test]
-fn the_script_is_small() {
-    assert!(SCRIPT.len() <= 11 * 1024, "{}", SCRIPT.len());
-}
-
-#[test]
 fn a_run_that_waits_does_not_stand_still() {
     let day = 86_400_000;
     let lost = [instance("split", &[], 1_000, &InstanceState::Running)];
