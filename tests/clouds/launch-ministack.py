@@ -2,13 +2,16 @@
 themselves. The waits are: answers in two segments, which delayed acknowledgements hold up; a wait for the first line of
 a log; and a pause before each run of a state machine."""
 
+import os
 import signal
 import socketserver
+import threading
 import time
 import types
 
 import h11
 import ministack.core.lambda_runtime as runtimes
+import ministack.services.lambda_svc as functions
 import ministack.services.stepfunctions as machines
 from hypercorn.asyncio.tcp_server import TCPServer
 from hypercorn.events import RawData
@@ -63,6 +66,37 @@ async def send_whole(server, event, original=TCPServer.protocol_send):
 
 
 TCPServer.protocol_send = send_whole
+
+
+class CountedThread(threading.Thread):
+    """ministack delivers each asynchronous event in a thread. The file `events` says how many of these threads have
+    begun and ended, so that a test can wait until no event is in flight."""
+
+    lock, counts = threading.Lock(), [0, 0]
+
+    def count(self, which):
+        with self.lock:
+            self.counts[which] += 1
+            with open("events.new", "w") as file:
+                file.write("%d %d" % tuple(self.counts))
+            os.replace("events.new", "events")
+
+    def start(self):
+        names = (getattr(argument, "__qualname__", "") for argument in self._args)
+        self.delivers = any(name.startswith("invoke_async_with_retry.") for name in names)
+        if self.delivers:
+            self.count(0)
+        super().start()
+
+    def run(self):
+        try:
+            super().run()
+        finally:
+            if self.delivers:
+                self.count(1)
+
+
+functions.threading = types.SimpleNamespace(**{**vars(threading), "Thread": CountedThread})
 
 if __name__ == "__main__":
     from ministack.app import main

@@ -1,11 +1,12 @@
 //! Both workflows on PostgreSQL workers, and across the emulators of two clouds.
 
-use std::{fmt::Debug, path::Path, time::Duration};
+use std::fmt::Debug;
 
 use jointlambda::{Result, Status, Workflow, runs::InstanceState};
-use jointlambda_cloud_tests::{
+use jointlambda_cloud_tests::two_clouds::TwoClouds;
+use jointlambda_test_support::{
+    eventually,
     postgres::{Disk, Postgres},
-    two_clouds::TwoClouds,
 };
 use question_answering::models::QuestionAnswering;
 use tokio::process::Command;
@@ -40,21 +41,21 @@ async fn on_workers<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq 
     let _light = worker(false);
     let settings = format!("clouds.AWS.database = '{}'\nclouds.ALI.same_as = 'AWS'", server.address());
     let client = jointlambda::client::<W>(&settings).unwrap();
-    // The worker creates the tables.
-    while client.start("one", input.clone()).await.is_err() {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    let run = client.run_id("one");
-    while !client.report(&run).await.unwrap().instances.iter().any(|step| step.node == with_model::<W>()) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let run =
+        eventually("the worker to create the tables", async || client.start("one", input.clone()).await)
+            .await;
+    let steps = async || client.report(&run).await.unwrap().instances;
+    eventually("the call of the model", async || {
+        steps().await.iter().any(|step| step.node == with_model::<W>())
+    })
+    .await;
     assert_eq!(client.status(&run).await.unwrap(), Status::Running);
     let _heavy = worker(true);
     assert_eq!(client.result(&run).await.unwrap().unwrap(), expected);
 }
 
 async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq + Debug>(
-    [aws, ali]: [&str; 2],
+    binaries: [&str; 2],
     input: W::Input,
 ) {
     // This also fills the cache, which the functions share.
@@ -63,7 +64,9 @@ async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq +
     clouds.environment.extend(
         std::env::vars().filter(|(name, _)| matches!(&**name, "PATH" | "HOME" | "HF_HOME" | "HF_HUB_CACHE")),
     );
-    clouds.deploy::<W>(Path::new(aws), Path::new(ali)).await;
+    clouds.binaries = binaries.map(Into::into);
+    clouds.ali.tap().accept_at_once();
+    clouds.deploy::<W>().await;
     let client = clouds.client::<W>();
     let commits_on = async |cloud: &str, key: &str| {
         assert_eq!(client.run(key, input.clone()).await.unwrap().unwrap(), expected);
@@ -71,8 +74,7 @@ async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq +
         let step = steps.iter().find(|step| step.node == with_model::<W>()).unwrap();
         matches!(&step.state, InstanceState::Committed { on, .. } if on == cloud)
     };
-    // A call also fails over if a busy machine makes the emulator slow to accept it.
-    assert!(commits_on("ALI", "first").await || commits_on("ALI", "second").await);
+    assert!(commits_on("ALI", "first").await);
     clouds.gates.to_functions.shut();
     assert!(commits_on("AWS", "failed over").await);
 }

@@ -68,7 +68,7 @@ fn truncated_weights() {
 #[test]
 fn no_network() {
     let cache = tempfile::tempdir().unwrap();
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let closed = jointlambda_test_support::free_address();
     let mut command = run(env!("CARGO_BIN_EXE_qa-command"));
     refuses(
         command.env("HF_HUB_CACHE", cache.path()).env("HF_ENDPOINT", format!("http://{closed}")),

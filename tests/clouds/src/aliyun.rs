@@ -5,9 +5,13 @@ mod signed;
 mod stored;
 mod waits;
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
-use aliyun_emulator::{Emulator, Options, clock::Clock};
+use aliyun_emulator::{
+    Emulator, Options,
+    clock::Clock,
+    fault::{Action, Rule, Service},
+};
 use aliyun_wire::{
     AccessKey, digest, oss,
     tablestore::{
@@ -32,27 +36,14 @@ use serde_json::{Value as Json, json};
 
 use self::signed::Signed;
 use crate::{
+    Account, Deploy, Deployments, Variables,
     account::{archive, cloud_of, functions_on, own_functions},
-    names::DeployedNames,
+    tap::Tap,
+    variables,
 };
 
-/// Options for a deployment.
-#[derive(Clone, Debug)]
-pub struct AliyunDeploy<'a> {
-    /// Additional environment variables.
-    pub extra: &'a [(String, String)],
-    /// Whether failed events are lost. Otherwise they are delivered again, and at last go to the sweeper.
-    pub loses_events: bool,
-    /// Additional settings of each function, in the form of `CreateFunction`.
-    pub settings: Json,
-}
-
-impl Default for AliyunDeploy<'_> {
-    fn default() -> Self {
-        AliyunDeploy { extra: &[], loses_events: false, settings: json!({}) }
-    }
-}
-
+/// The region, unless a test says otherwise.
+const REGION: &str = "cn-hongkong";
 /// The instance of TableStore.
 const INSTANCE: &str = "rows-test";
 /// The table of rows; its run index is `rows_due`.
@@ -74,22 +65,49 @@ pub struct AliyunAccount {
     key: AccessKey,
     http: reqwest::Client,
     endpoints: Endpoints,
-    deployed: DeployedNames,
+    tap: Tap,
+    deployments: Deployments,
 }
 
 impl AliyunAccount {
-    /// Starts an account with a table, a run index and a bucket, in a region.
-    pub async fn start(region: &str) -> Self {
-        let mut options = Options::default();
-        options.retry_pause_ms = 100;
-        AliyunAccount::start_with(region, options).await
+    /// Starts an account with a table, a run index and a bucket. Its invocations pass through a tap.
+    pub async fn start() -> Self {
+        AliyunAccount::start_with(REGION, |_| {}).await
     }
 
-    /// Like [`start`](Self::start), with options for the emulator.
-    pub async fn start_with(region: &str, options: Options) -> Self {
-        let account = AliyunAccount::empty(region, options).await;
+    /// Like [`start`](Self::start), in a region, with changes to the emulator's options.
+    pub async fn start_with(region: &str, change: impl FnOnce(&mut Options)) -> Self {
+        let mut account = AliyunAccount::empty(region, change).await;
+        account.endpoints.function_compute.clone_from(&account.tap.url);
         account.create_store(INSTANCE, BUCKET).await;
         account
+    }
+
+    /// The backend of a workflow whose services are all at `url`.
+    pub fn backend_at<W: Workflow>(url: &str) -> Backend {
+        let text = format!("[clouds.{}]\n{}", cloud_of::<W>(Provider::ALIYUN), section());
+        let settings = from_toml(&text, W::definition()).expect("they are right");
+        let (names, [tablestore, oss, function_compute]) =
+            (Names::of_deployment(W::definition(), &settings), [url; 3].map(str::to_owned));
+        let endpoints = Endpoints { tablestore, oss, function_compute };
+        backend_with(&settings[0], names, AccessKey::new("id", "secret"), endpoints)
+            .expect("the table has an instance")
+    }
+
+    /// The tap before Function Compute.
+    pub fn tap(&self) -> &Tap {
+        &self.tap
+    }
+
+    /// From now on, delivers every event twice. The service would refuse a signed request that is sent again.
+    pub fn deliver_twice(&self) {
+        let rule = Rule::new(Service::FunctionCompute, Action::Duplicate { copies: 1 }).operation("Deliver");
+        self.emulator.fault(rule).expect("the rule is valid");
+    }
+
+    /// How many requests of each operation have reached the services.
+    pub fn requests(&self) -> BTreeMap<String, u64> {
+        self.emulator.requests().into_values().flatten().collect()
     }
 
     /// Creates a table with its run index, and a bucket.
@@ -106,8 +124,11 @@ impl AliyunAccount {
     }
 
     /// Starts an account that has nothing in it.
-    pub async fn empty(region: &str, mut options: Options) -> Self {
-        options.region = region.to_owned();
+    pub async fn empty(region: &str, change: impl FnOnce(&mut Options)) -> Self {
+        let (mut options, deployments) = (Options::default(), Deployments::default());
+        (options.region, options.retry_pause_ms) = (region.to_owned(), 100);
+        options.folder = Some(deployments.executions.folder().to_owned());
+        change(&mut options);
         let key = options.access_keys[0].clone();
         let emulator = Emulator::start(options).await.expect("loopback has free ports");
         let (region, http) = (region.to_owned(), reqwest::Client::new());
@@ -116,7 +137,8 @@ impl AliyunAccount {
             oss: format!("http://{}", emulator.oss()),
             function_compute: format!("http://{}", emulator.function_compute()),
         };
-        AliyunAccount { emulator, region, key, http, endpoints, deployed: DeployedNames::default() }
+        let tap = Tap::before(&endpoints.function_compute);
+        AliyunAccount { emulator, region, key, http, endpoints, tap, deployments }
     }
 
     /// The region of the account.
@@ -129,21 +151,12 @@ impl AliyunAccount {
     /// # Errors
     /// The reason why it failed.
     pub async fn fire(&self, function: &str) -> Result<String, String> {
-        let timer = json!({ "triggerTime": "2026-01-01T00:00:00Z", "triggerName": "sweep", "payload": "" });
-        self.invoke(function, &timer).await
+        self.invoke(function, Self::TIMER).await
     }
 
-    async fn invoke(&self, function: &str, event: &Json) -> Result<String, String> {
-        self.ask("POST", "InvokeFunction", &format!("functions/{function}/invocations"), event).await
-    }
-
-    /// Invokes a function of `W` with an event, which is JSON, and waits for its answer.
-    ///
-    /// # Errors
-    /// The reason why the function did not handle the event.
-    pub async fn tell<W: Workflow>(&self, function: &str, event: &str) -> Result<String, String> {
-        let event = serde_json::from_str(event).map_err(|error| error.to_string())?;
-        self.invoke(&self.names::<W>().of(function), &event).await
+    async fn invoke(&self, function: &str, event: &str) -> Result<String, String> {
+        let event = serde_json::from_str(event).expect("the event is JSON");
+        self.ask("POST", "InvokeFunction", &format!("functions/{function}/invocations"), &event).await
     }
 
     /// The names of all functions.
@@ -190,52 +203,26 @@ impl AliyunAccount {
         &self.endpoints
     }
 
-    /// The backend of a workflow that is only on this cloud.
-    pub fn backend<W: Workflow>(&self) -> Backend {
-        self.backend_with::<W>(&self.key)
-    }
-
-    /// Like [`backend`](Self::backend), with other credentials.
+    /// Like [`Account::backend`], with other credentials.
     pub fn backend_with<W: Workflow>(&self, key: &AccessKey) -> Backend {
-        let settings = self.all_settings::<W>();
+        let settings = self.settings::<W>();
         let names = Names::of_deployment(W::definition(), &settings);
         let backend = backend_with(&settings[0], names, key.clone(), self.endpoints.clone());
         backend.expect("the table has an instance")
     }
 
-    /// The settings of a workflow that is only on this cloud.
-    pub fn settings<W: Workflow>(&self) -> CloudSettings {
-        self.all_settings::<W>().remove(0)
-    }
-
-    fn all_settings<W: Workflow>(&self) -> Vec<CloudSettings> {
-        let text = format!("[clouds.{}]\n{}", cloud_of::<W>(Provider::ALIYUN), self.section());
-        from_toml(&text, W::definition()).expect("they are right")
-    }
-
-    /// The backend of a cloud of this account.
-    pub fn backend_of(&self, settings: &CloudSettings, names: Names) -> Backend {
-        backend_with(settings, names, self.key.clone(), self.endpoints.clone())
-            .expect("the table has an instance")
-    }
-
-    /// The settings of this cloud, for the section under its name.
-    pub fn section(&self) -> String {
-        format!("table = \"{INSTANCE}/{TABLE}\"\nbucket = \"{BUCKET}\"\n")
-    }
-
-    /// The same settings, in the form for functions on other clouds.
+    /// The settings of this cloud, in the form for functions on other clouds.
     pub fn section_as_json(&self) -> Json {
         json!({ "table": format!("{INSTANCE}/{TABLE}"), "bucket": BUCKET })
     }
 
     /// The environment variables with which a program reaches this cloud.
-    pub fn variables(&self) -> Vec<(String, String)> {
+    pub fn variables(&self) -> Variables {
         self.variables_with(&self.key)
     }
 
     /// Like [`variables`](Self::variables), with other credentials.
-    pub fn variables_with(&self, key: &AccessKey) -> Vec<(String, String)> {
+    pub fn variables_with(&self, key: &AccessKey) -> Variables {
         let Endpoints { tablestore, oss, function_compute } = self.endpoints.clone();
         let pairs = [
             ("ALIBABA_CLOUD_ACCESS_KEY_ID", key.id.clone()),
@@ -245,76 +232,7 @@ impl AliyunAccount {
             ("ALIBABA_CLOUD_OSS_ENDPOINT", oss),
             ("ALIBABA_CLOUD_FC_ENDPOINT", function_compute),
         ];
-        pairs.map(|(name, value)| (name.to_owned(), value)).to_vec()
-    }
-
-    /// Deploys all functions of `W` that may run here, and its sweeper. Each runs `program`, with additional
-    /// environment variables. `delivered_again` says whether failed events are delivered again and at last go
-    /// to the sweeper.
-    pub async fn deploy<W: Workflow>(
-        &self,
-        program: &Path,
-        extra: &[(String, String)],
-        delivered_again: bool,
-    ) {
-        let deploy = AliyunDeploy { extra, loses_events: !delivered_again, ..AliyunDeploy::default() };
-        self.deploy_as::<W>(program, &deploy).await;
-    }
-
-    /// Like [`deploy`](Self::deploy), with all options. Memory and timeouts are those that the program
-    /// reports to `cargo jointlambda`.
-    pub async fn deploy_as<W: Workflow>(&self, program: &Path, deploy: &AliyunDeploy<'_>) {
-        let code = STANDARD.encode(archive(program, None));
-        let described = describe(W::definition(), PLATFORMS, Provider::ALIYUN, None);
-        let memory_and_timeout = |function: &str| {
-            let found = described.functions.iter().find(|one| one.function == function);
-            let callbacks = described.callbacks.as_ref().filter(|_| function == CALLBACKS);
-            let own = callbacks.unwrap_or(&described.sweeper);
-            found.map_or((own.memory_mb, own.timeout_s), |one| (one.memory_mb, one.timeout_s))
-        };
-        let mut environment: BTreeMap<String, String> = self.variables().into_iter().collect();
-        // Functions get the credentials of their role from Function Compute.
-        environment.retain(|name, _| name.ends_with("_ENDPOINT"));
-        let own = [
-            ("JOINTLAMBDA_CLOUD", cloud_of::<W>(Provider::ALIYUN).to_owned()),
-            ("JOINTLAMBDA_TABLE", format!("{INSTANCE}/{TABLE}")),
-            ("JOINTLAMBDA_BUCKET", BUCKET.to_owned()),
-            // The tests are about what happens between two calls, so each call gets its own event.
-            ("JOINTLAMBDA_FUSION", "off".to_owned()),
-        ];
-        environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
-        environment.extend(deploy.extra.iter().cloned());
-        let names = self.deployed.add::<W>(|name| environment.get(name).cloned());
-        let own = own_functions::<W>(Provider::ALIYUN);
-        for function in own.chain(functions_on::<W>(Provider::ALIYUN)) {
-            environment.insert("JOINTLAMBDA_FUNCTION".to_owned(), function.to_owned());
-            let (name, (memory_mb, timeout_s)) = (names.of(function), memory_and_timeout(function));
-            let mut made = json!({
-                "functionName": name,
-                "runtime": "custom.debian12",
-                "handler": "none",
-                "timeout": timeout_s,
-                "memorySize": memory_mb,
-                "role": format!("acs:ram::{ACCOUNT}:role/jointlambda"),
-                "environmentVariables": environment,
-                "code": { "zipFile": code },
-            });
-            for (key, value) in deploy.settings.as_object().into_iter().flatten() {
-                made[key] = value.clone();
-            }
-            self.control("POST", "CreateFunction", "functions", &made).await;
-            if ![SWEEPER, CALLBACKS, HTTP].contains(&function) {
-                let sweeper = format!("acs:fc:{}:{ACCOUNT}:functions/{}", self.region, names.of(SWEEPER));
-                let redeliveries =
-                    if deploy.loses_events { 0 } else { Provider::ALIYUN.limits().redeliveries };
-                let mut asynchronous = json!({ "maxAsyncRetryAttempts": redeliveries });
-                if !deploy.loses_events {
-                    asynchronous["destinationConfig"] = json!({ "onFailure": { "destination": sweeper } });
-                }
-                let path = format!("functions/{name}/async-invoke-config");
-                self.control("PUT", "PutAsyncInvokeConfig", &path, &asynchronous).await;
-            }
-        }
+        variables(pairs)
     }
 
     /// Sets an environment variable for all functions of `W`.
@@ -332,30 +250,6 @@ impl AliyunAccount {
             changed["environmentVariables"][name] = value.into();
             self.control("PUT", "UpdateFunction", &path, &changed).await;
         }
-    }
-
-    /// Calls the sweeper as its timer does. Returns its answer.
-    ///
-    /// # Panics
-    /// If it fails.
-    pub async fn sweep<W: Workflow>(&self) -> String {
-        self.try_sweep::<W>().await.expect("it sweeps")
-    }
-
-    /// Like [`sweep`](Self::sweep), for a sweeper that may be killed meanwhile.
-    ///
-    /// # Errors
-    /// The reason why it failed.
-    pub async fn try_sweep<W: Workflow>(&self) -> Result<String, String> {
-        self.fire(&self.names::<W>().of(SWEEPER)).await
-    }
-
-    /// The names of the functions of `W`.
-    ///
-    /// # Panics
-    /// If they are not deployed.
-    pub fn names<W: Workflow>(&self) -> Names {
-        self.deployed.of::<W>()
     }
 
     async fn control(&self, method: &str, action: &str, path: &str, body: &Json) {
@@ -475,4 +369,82 @@ impl AliyunAccount {
         assert!(status.is_success(), "{}", String::from_utf8_lossy(&body));
         body
     }
+}
+
+impl Account for AliyunAccount {
+    const PROVIDER: Provider = Provider::ALIYUN;
+    const TIMER: &str = r#"{"triggerTime": "2026-01-01T00:00:00Z", "triggerName": "sweep", "payload": ""}"#;
+
+    fn deployments(&self) -> &Deployments {
+        &self.deployments
+    }
+
+    fn section(&self) -> String {
+        section()
+    }
+
+    fn backend_of(&self, settings: &CloudSettings, names: Names) -> Backend {
+        backend_with(settings, names, self.key.clone(), self.endpoints.clone())
+            .expect("the table has an instance")
+    }
+
+    /// Memory and timeouts are those that the binary reports to `cargo jointlambda`.
+    async fn deploy<W: Workflow>(&self, deploy: Deploy) {
+        let code = STANDARD.encode(archive(&deploy.binary.unwrap_or_else(Self::binary), None));
+        let described = describe(W::definition(), PLATFORMS, Provider::ALIYUN, None);
+        let memory_and_timeout = |function: &str| {
+            let found = described.functions.iter().find(|one| one.function == function);
+            let callbacks = described.callbacks.as_ref().filter(|_| function == CALLBACKS);
+            let own = callbacks.unwrap_or(&described.sweeper);
+            found.map_or((own.memory_mb, own.timeout_s), |one| (one.memory_mb, one.timeout_s))
+        };
+        // Functions get the credentials of their role from Function Compute.
+        let extra =
+            self.variables().into_iter().filter(|(name, _)| name.ends_with("_ENDPOINT")).chain(deploy.extra);
+        let table = format!("{INSTANCE}/{TABLE}");
+        let (mut environment, names) = self.deployments.add::<W>(Provider::ALIYUN, [&table, BUCKET], extra);
+        let own = own_functions::<W>(Provider::ALIYUN);
+        for function in own.chain(functions_on::<W>(Provider::ALIYUN)) {
+            environment.insert("JOINTLAMBDA_FUNCTION".to_owned(), function.to_owned());
+            let (name, (memory_mb, timeout_s)) = (names.of(function), memory_and_timeout(function));
+            let mut made = json!({
+                "functionName": name,
+                "runtime": "custom.debian12",
+                "handler": "none",
+                "timeout": timeout_s,
+                "memorySize": memory_mb,
+                "role": format!("acs:ram::{ACCOUNT}:role/jointlambda"),
+                "environmentVariables": environment,
+                "code": { "zipFile": code },
+            });
+            for (key, value) in deploy.settings.as_object().into_iter().flatten() {
+                made[key] = value.clone();
+            }
+            self.control("POST", "CreateFunction", "functions", &made).await;
+            if ![SWEEPER, CALLBACKS, HTTP].contains(&function) {
+                let sweeper = format!("acs:fc:{}:{ACCOUNT}:functions/{}", self.region, names.of(SWEEPER));
+                let redeliveries =
+                    if deploy.loses_events { 0 } else { Provider::ALIYUN.limits().redeliveries };
+                let mut asynchronous = json!({ "maxAsyncRetryAttempts": redeliveries });
+                if !deploy.loses_events {
+                    asynchronous["destinationConfig"] = json!({ "onFailure": { "destination": sweeper } });
+                }
+                let path = format!("functions/{name}/async-invoke-config");
+                self.control("PUT", "PutAsyncInvokeConfig", &path, &asynchronous).await;
+            }
+        }
+    }
+
+    async fn tell<W: Workflow>(&self, function: &str, event: &str) -> Result<String, String> {
+        self.invoke(&self.names::<W>().of(function), event).await
+    }
+
+    fn idle(&self) -> Option<u64> {
+        let forwarded = self.tap.idle()?;
+        (self.emulator.events_in_flight() == 0 && self.tap.idle() == Some(forwarded)).then_some(forwarded)
+    }
+}
+
+fn section() -> String {
+    format!("table = \"{INSTANCE}/{TABLE}\"\nbucket = \"{BUCKET}\"\n")
 }

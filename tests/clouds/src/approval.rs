@@ -1,15 +1,6 @@
 //! A workflow that waits for an answer, and then for a time. It continues with each kind of event: a single
 //! call, a chunk and a batch.
 
-use std::time::{Duration, Instant};
-
-use jointlambda::prelude::Ticket;
-
-use crate::executions::Executions;
-
-/// How long the workflow may take to send a ticket. Processes must start first.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
 macro_rules! approval {
     ($cloud:ident, $provider:ident, $region:tt) => {
         use std::time::Duration;
@@ -60,20 +51,4 @@ pub mod aliyun {
     //! The workflow on Alibaba Cloud.
 
     approval!(ALI, aliyun, "cn-hongkong");
-}
-
-/// Waits until the run with this name has sent its ticket.
-///
-/// # Panics
-/// If it sends none.
-pub async fn ticket_of(executions: &Executions, name: &str) -> Ticket {
-    let (began, start) = (Instant::now(), format!("{name}: "));
-    loop {
-        let lines = executions.counts();
-        if let Some(ticket) = lines.keys().find_map(|line| line.strip_prefix(&start)) {
-            return ticket.parse().expect("it is a ticket");
-        }
-        assert!(began.elapsed() < TIMEOUT, "{name} has sent no ticket: {lines:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }

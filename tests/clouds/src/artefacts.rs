@@ -7,7 +7,6 @@ mod fields;
 mod plan;
 mod provider;
 pub mod serverless_devs;
-mod yaml;
 
 use std::{collections::BTreeSet, path::Path};
 

@@ -15,27 +15,27 @@ use std::{
 use jointlambda::{Client, Options, Workflow};
 use jointlambda_deploy::{Names, from_toml};
 use jointlambda_providers::Provider;
+use jointlambda_test_support::{PATIENCE, emulator::Emulator};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use crate::{
-    Account, BUCKET, Standin,
+    Account as _, AwsAccount,
     account::cloud_of,
-    exchange,
+    aws::BUCKET,
+    exchange, select,
     tls::{Certificate, Front},
 };
 
 const TABLE: &str = "rows";
 /// The period in which a throttled process runs once.
 const PERIOD: Duration = Duration::from_millis(20);
-/// How long a cold start may take.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The certificates that Debian trusts. A function reads as many at its start.
 const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A table behind TLS, on which binaries are started.
 pub struct ColdStarts {
-    ministack: Standin,
+    ministack: Emulator,
     certificate: Certificate,
     table: Front,
 }
@@ -44,7 +44,7 @@ pub struct ColdStarts {
 #[derive(Clone, Copy, Debug)]
 pub struct ColdStart {
     /// How many connections to the table were open at the first poll.
-    pub connections_at_poll: usize,
+    pub connections_at_poll: u64,
     /// The processor time until the first poll.
     pub cpu_at_poll: Duration,
     /// The processor time until the table has answered the first write.
@@ -59,10 +59,10 @@ impl ColdStarts {
     /// # Panics
     /// If this system keeps its certificates elsewhere than Debian.
     pub async fn new<W: Workflow>() -> Self {
-        let ministack = Standin::ministack();
+        let ministack = Emulator::ministack(&[]);
         let cloud = W::definition().clouds.iter().find(|def| def.cloud.provider == Provider::AWS);
         let region = cloud.expect("the workflow has one there").cloud.region;
-        Account::in_region(&ministack.url, region).create_table(TABLE).await;
+        AwsAccount::in_region(&ministack.url, region).create_table(TABLE).await;
         let certificate = Certificate::new(ministack.folder());
         let roots =
             [SYSTEM_ROOTS.as_ref(), &*certificate.authority].map(|path| fs::read(path).expect("it exists"));
@@ -94,7 +94,7 @@ impl ColdStarts {
         text.extend(others.iter().map(|name| format!("[clouds.{name}]\nsame_as = \"{here}\"\n")));
         let clouds = from_toml(&text, definition).expect("the settings are right");
         let names = Names::of_deployment(definition, &clouds);
-        let backend = Account::at(&self.ministack.url).backend_of(&clouds[0], names.clone());
+        let backend = AwsAccount::at(&self.ministack.url).backend_of(&clouds[0], names.clone());
         let client = Client::<W>::new(vec![backend; clouds.len()], Options::default());
         client.start(key, input).await.expect("the run starts");
         let (function, event) = events
@@ -112,6 +112,7 @@ impl ColdStarts {
         let others: serde_json::Map<_, _> =
             others.iter().map(|name| ((*name).to_owned(), json!({ "same_as": here }))).collect();
         command.env_clear().stdin(Stdio::null()).envs([
+            select::<W>(),
             self.certificate.variable(),
             ("AWS_ENDPOINT_URL_DYNAMODB", &self.table.url),
             ("AWS_ENDPOINT_URL", &self.certificate.before(&lambda).url),
@@ -144,7 +145,8 @@ impl ColdStarts {
                 [("lambda-runtime-aws-request-id", "1"), ("lambda-runtime-deadline-ms", "9999999999999")];
             Some(exchange::http(200, &headers, &event))
         });
-        let (opened, written) = (self.table.tunnel.opened(), self.table.answered_over_http2("UpdateItem"));
+        let (opened, written) =
+            (self.table.proxy.counts().opened, self.table.answered_over_http2("UpdateItem"));
         let mut child = command
             .env("AWS_LAMBDA_RUNTIME_API", platform.trim_start_matches("http://"))
             .spawn()
@@ -152,7 +154,7 @@ impl ColdStarts {
         let pid = Pid::from_child(&child);
         let has_polled = polls.recv_timeout(PATIENCE).is_ok();
         let (connections_at_poll, cpu_at_poll, began) =
-            (self.table.tunnel.opened() - opened, cpu(pid), Instant::now());
+            (self.table.proxy.counts().opened - opened, cpu(pid), Instant::now());
         _ = deliver.send(event);
         while self.table.answered_over_http2("UpdateItem") == written && began.elapsed() < PATIENCE {
             let is_its_turn = began.elapsed().div_duration_f64(PERIOD).fract() < share;

@@ -5,19 +5,16 @@ use std::{
     net::{Ipv4Addr, Shutdown, TcpListener, TcpStream},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     thread,
-    time::Duration,
 };
-
-use futures_util::future::join_all;
-use jointlambda_runtime::{backend::Backend, id::RowKey};
 
 /// The longest head of a request.
 const MAX_HEAD: usize = 64 * 1024;
 
 /// A whole request.
+#[derive(Clone)]
 pub struct WholeRequest {
     head: String,
     /// The body.
@@ -134,20 +131,4 @@ pub fn http(status: u16, headers: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
     let mut answer = (answer + "\r\n").into_bytes();
     answer.extend_from_slice(body);
     answer
-}
-
-/// The most requests that a slow service has at once, when a backend is asked for 1,100 rows at once.
-pub async fn most_in_flight(backend: impl FnOnce(&str) -> Backend) -> usize {
-    let [now, most] = [(); 2].map(|()| Arc::new(AtomicUsize::new(0)));
-    let seen = most.clone();
-    let table = backend(&serve(move |_| {
-        seen.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
-        thread::sleep(Duration::from_millis(500));
-        now.fetch_sub(1, Ordering::SeqCst);
-        Some(http(503, &[], b""))
-    }))
-    .table;
-    let key = RowKey::from_stored("row");
-    join_all((0..1_100).map(|_| table.get(&key))).await;
-    most.load(Ordering::SeqCst)
 }

@@ -5,40 +5,35 @@ mod figures;
 
 use std::{
     collections::BTreeSet,
-    ops::Range,
-    path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
-use aliyun_emulator::{
-    clock::Clock,
-    fault::{Action, Answer, Rule, Service},
-};
+use aliyun_emulator::fault::{Action, Answer, Rule, Service};
 use jointlambda::{Client, Status, runs::RunReport};
+use jointlambda_test_support::in_time;
 use tokio::{sync::Semaphore, task::JoinSet};
 
-pub use self::figures::Figures;
-use self::figures::figures;
 use crate::{
     pair::{Errand, Found, Pair},
-    processes,
     two_clouds::TwoClouds,
 };
+
+pub use self::figures::{Figures, tries};
 
 /// The length of each run's chain. Two of its hops are on the cloud that goes down.
 const HOPS: u32 = 4;
 /// Runs that start the instances on both clouds, before the measured ones.
 const WARM: usize = 4;
-/// How long a run may take in all.
-const TIMEOUT: Duration = Duration::from_secs(180);
-/// How often to list the running processes.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The time between two starts.
+const PACE: Duration = Duration::from_millis(100);
 
 /// The kind of outage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Down {
     /// Function Compute answers with 503, and does not start the events that it has accepted.
+    #[default]
     Answers,
     /// Connections are cut, and new ones are refused. Events that were accepted still run.
     Refuses,
@@ -46,145 +41,91 @@ pub enum Down {
     Stalls,
 }
 
-/// How long it waits with its answer. That is longer than the client's timeout.
-const STALL: Duration = Duration::from_secs(7);
-
-/// When runs start, and when functions are down.
+/// The size of a test. The outage begins and ends with a certain run, so a slow machine cannot miss it.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// How long new runs are started.
-    pub all: Duration,
-    /// When functions are down.
-    pub down: Range<Duration>,
-    /// How many runs start each second, up to the limit below.
-    pub per_second: u32,
-    /// The most runs at a time. Without this limit, a slow machine would itself slow down the runs.
+    /// How many runs start before the outage, during it, and after it.
+    pub runs_per_phase: u32,
+    /// The most runs at a time. It must be below `runs_per_phase`, so that some runs end during the outage.
     pub at_once: usize,
     /// The kind of outage.
     pub how: Down,
-    /// The program of the functions on AWS, which call the functions that are down.
-    pub on_aws: PathBuf,
 }
 
 /// The part of the test in which a run started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+pub enum Phase {
+    /// Before the outage.
     Before,
+    /// During the outage.
     During,
+    /// After the outage.
     After,
 }
 
 /// Starts runs as planned, and waits until all have ended.
 pub async fn run(clouds: &TwoClouds, plan: &Plan) -> Figures {
-    let client = Arc::new(clouds.client::<Pair>());
-    let mut warming = JoinSet::new();
-    for number in 0..WARM {
-        let client = client.clone();
-        warming.spawn(async move { finish(&client, &format!("warm {number}")).await });
-    }
-    let mut wrong: Vec<_> = warming.join_all().await.into_iter().filter_map(Result::err).collect();
-    let is_warm = clouds.executions.counts();
+    let (client, mut figures) =
+        (Arc::new(clouds.client::<Pair>()), Figures { how: plan.how, ..Figures::default() });
+    let warm = (0..WARM).map(async |number| finish(&client, &format!("warm-{number}")).await.err());
+    figures.wrong.extend(futures_util::future::join_all(warm).await.into_iter().flatten());
 
-    let slots = Arc::new(Semaphore::new(plan.at_once));
-    let (began, mut running) = (Instant::now(), JoinSet::new());
-    let starts = async {
-        let number = (plan.all.as_millis() * u128::from(plan.per_second) / 1_000) as u32;
-        for run in 0..number {
-            let at = Duration::from_secs(1) * run / plan.per_second;
-            tokio::time::sleep(at.saturating_sub(began.elapsed())).await;
-            let slot = slots.clone().acquire_owned().await;
-            let phase = match began.elapsed() {
-                at if at < plan.down.start => Phase::Before,
-                at if at < plan.down.end => Phase::During,
-                _ => Phase::After,
-            };
-            let client = client.clone();
+    let (slots, open) = (Arc::new(Semaphore::new(plan.at_once)), Arc::new(Mutex::new(BTreeSet::new())));
+    let (mut running, mut pace) = (JoinSet::new(), tokio::time::interval(PACE));
+    for phase in [Phase::Before, Phase::During, Phase::After] {
+        let (began, asked) = (Instant::now(), clouds.ali.tap().invocations());
+        if phase == Phase::During {
+            figures.open.clone_from(&open.lock().expect("nobody panics with it"));
+            set_down(clouds, plan.how, true);
+        }
+        for number in 0..plan.runs_per_phase {
+            pace.tick().await;
+            let (slot, key) = (slots.clone().acquire_owned().await, format!("{phase:?}-{number}"));
+            open.lock().expect("nobody panics with it").insert(key.clone());
+            let (client, open) = (client.clone(), open.clone());
             running.spawn(async move {
-                let _slot = slot;
-                (phase, finish(&client, &format!("run {run}")).await)
+                let (_slot, ended) = (slot, finish(&client, &key).await);
+                open.lock().expect("nobody panics with it").remove(&key);
+                (phase, ended)
             });
         }
-    };
-    let (outage, ()) = tokio::join!(outage(clouds, plan), starts);
-    let mut runs = Vec::new();
-    for (phase, ended) in running.join_all().await {
-        match ended {
-            Ok(report) => runs.push((phase, report)),
-            Err(why) => wrong.push(why),
+        if phase == Phase::During {
+            figures.asked = (plan.how != Down::Refuses).then(|| clouds.ali.tap().invocations() - asked);
+            figures.length = began.elapsed();
+            set_down(clouds, plan.how, false);
         }
     }
-    if plan.how == Down::Stalls {
-        // Late requests arrive now, when their calls have already run elsewhere.
-        tokio::time::sleep(STALL).await;
+    for (phase, ended) in running.join_all().await {
+        match ended {
+            Ok(report) => figures.runs.push((phase, report)),
+            Err(why) => figures.wrong.push(why),
+        }
     }
-    let counts = clouds.executions.counts();
-    let mut figures = figures(plan, runs, counts, &is_warm, &outage);
-    figures.wrong = wrong;
+    clouds.settle().await;
+    figures.callers = clouds.executions.callers();
+    figures.count(clouds.executions.counts());
     figures
 }
 
-/// The facts about an outage.
-struct Outage {
-    /// When the outage began, in milliseconds since the epoch.
-    at: u64,
-    asked: Option<u64>,
-    callers: usize,
-}
-
-async fn outage(clouds: &TwoClouds, plan: &Plan) -> Outage {
-    tokio::time::sleep(plan.down.start).await;
-    let invocations = || {
-        let mut requests = clouds.ali.emulator.requests();
-        let of_functions = requests.remove(&Service::FunctionCompute).unwrap_or_default();
-        of_functions.get("InvokeFunction").copied().unwrap_or(0)
-    };
-    let (at, before, length) = (Clock::of_day(), invocations(), plan.down.end - plan.down.start);
+fn set_down(clouds: &TwoClouds, how: Down, is_down: bool) {
     let gates = [&clouds.gates.to_functions, &clouds.gates.own_functions];
-    match plan.how {
-        Down::Answers | Down::Stalls => {
-            let rule = Rule { for_ms: Some(length.as_millis() as u64), ..rule(plan.how) };
-            clouds.ali.emulator.fault(rule).expect("one more fault can be");
+    match how {
+        Down::Answers if is_down => {
+            let answer =
+                Answer { status: 503, code: "ServiceUnavailable".to_owned(), message: String::new() };
+            let rule = Rule::new(Service::FunctionCompute, Action::Error(answer));
+            clouds.ali.emulator.fault(rule).expect("the rule is valid");
         }
-        Down::Refuses => gates.iter().for_each(|gate| gate.shut()),
+        Down::Answers => clouds.ali.emulator.clear_faults(),
+        Down::Refuses if is_down => gates.iter().for_each(|gate| gate.shut()),
+        Down::Refuses => gates.iter().for_each(|gate| gate.open()),
+        Down::Stalls => clouds.ali.tap().set_holding(is_down),
     }
-    let callers = callers(&plan.on_aws, &clouds.mark(), length).await;
-    let asked = match plan.how {
-        Down::Answers | Down::Stalls => Some(invocations() - before),
-        Down::Refuses => {
-            gates.iter().for_each(|gate| gate.open());
-            None
-        }
-    };
-    Outage { at, asked, callers }
-}
-
-/// Counts the processes that call the functions that are down, during the outage.
-async fn callers(program: &Path, mark: &str, length: Duration) -> usize {
-    let (began, mut found) = (Instant::now(), BTreeSet::new());
-    while began.elapsed() < length {
-        let (program, mark) = (program.to_owned(), mark.to_owned());
-        let look = tokio::task::spawn_blocking(move || {
-            let of = |function| processes::running(&program, &[&mark, function]);
-            [of("JOINTLAMBDA_FUNCTION=begin\0"), of("JOINTLAMBDA_FUNCTION=here\0")].concat()
-        });
-        found.extend(look.await.expect("it does not panic"));
-        tokio::time::sleep(POLL_INTERVAL.min(length.saturating_sub(began.elapsed()))).await;
-    }
-    found.len()
-}
-
-fn rule(how: Down) -> Rule {
-    if how == Down::Stalls {
-        let ms = STALL.as_millis() as u64;
-        return Rule::new(Service::FunctionCompute, Action::Delay { ms }).operation("InvokeFunction");
-    }
-    let answer = Answer { status: 503, code: "ServiceUnavailable".to_owned(), message: String::new() };
-    Rule::new(Service::FunctionCompute, Action::Error(answer))
 }
 
 /// Runs a workflow to its end. Returns its report, or what went wrong.
 async fn finish(client: &Client<Pair>, key: &str) -> Result<RunReport, String> {
-    let errand = Errand { run: key.replace(' ', "-"), hops: HOPS, ..Errand::default() };
+    let errand = Errand { run: key.to_owned(), hops: HOPS, ..Errand::default() };
     let told = async {
         let run = client.start(key, errand).await.map_err(|error| format!("it does not start: {error}"))?;
         let result = client.result(&run).await.map_err(|error| error.to_string())?;
@@ -194,9 +135,7 @@ async fn finish(client: &Client<Pair>, key: &str) -> Result<RunReport, String> {
         }
         client.report(&run).await.map_err(|error| format!("it cannot be asked: {error}"))
     };
-    let told = tokio::time::timeout(TIMEOUT, told).await;
-    let told = told.unwrap_or_else(|_| Err(format!("it did not end within {} s", TIMEOUT.as_secs())));
-    match told {
+    match in_time(told).await {
         Ok(report) if report.status != Status::Returned => Err(format!("{key}: it is {:?}", report.status)),
         told => told.map_err(|why| format!("{key}: {why}")),
     }

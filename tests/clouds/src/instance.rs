@@ -3,16 +3,10 @@
 use std::{
     path::Path,
     process::{Child, Command, Stdio},
-    time::{Duration, Instant},
 };
 
+use jointlambda_test_support::{eventually, free_address};
 use reqwest::{Method, StatusCode, header::HeaderMap};
-
-use crate::free_port;
-
-/// How long a program may take before it listens.
-const START: Duration = Duration::from_secs(60);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A process that runs until this value is dropped.
 pub struct Instance {
@@ -38,19 +32,18 @@ impl Instance {
     /// # Panics
     /// If it does not.
     pub async fn start(program: &Path, variables: &[(String, String)]) -> Self {
-        let port = free_port();
+        let port = free_address().port();
         let mut command = Command::new(program);
         command.env_clear().envs(variables.iter().map(|(name, value)| (name, value)));
         command.env("FC_CUSTOM_LISTEN_PORT", port.to_string()).stdin(Stdio::null());
         let child = command.spawn().expect("it starts");
         let http = reqwest::Client::new();
         let mut instance = Instance { child, url: format!("http://127.0.0.1:{port}"), http };
-        let began = Instant::now();
-        while instance.http.get(&instance.url).send().await.is_err() {
-            let ended = instance.child.try_wait().expect("a child can be asked");
-            assert!(ended.is_none() && began.elapsed() < START, "it does not listen: {ended:?}");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        eventually("the process to listen", async || {
+            assert!(matches!(instance.child.try_wait(), Ok(None)), "the process has ended");
+            instance.http.get(&instance.url).send().await
+        })
+        .await;
         instance
     }
 

@@ -2,7 +2,6 @@
 
 use std::{
     fmt,
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering::SeqCst},
@@ -11,11 +10,12 @@ use std::{
 };
 
 use jointlambda::{Client, RunError, Status, runs::InstanceState};
+use jointlambda_test_support::PATIENCE;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use crate::{
     pair::{Errand, Found, Pair},
-    processes,
+    processes, sweeping,
     two_clouds::TwoClouds,
 };
 
@@ -33,13 +33,11 @@ const SWEEP_EVERY: Duration = Duration::from_secs(30);
 const LEFT_ALONE: u32 = 10;
 /// How long a run may take in all. A call whose processes are killed again and again is sent again after
 /// pauses that double.
-const TIMEOUT: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = PATIENCE.saturating_mul(3);
 
 /// The size of the test.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// The program of the functions on each cloud.
-    pub programs: [PathBuf; 2],
     /// The number of runs.
     pub runs: u32,
     /// How many runs are in flight at a time.
@@ -50,7 +48,7 @@ pub struct Load {
 }
 
 /// The result of the test.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Figures {
     /// How many runs there were.
     pub runs: u32,
@@ -66,7 +64,8 @@ pub struct Figures {
     pub never: u64,
     /// How many instances were decided in all runs: the calls, and one fan-in for each run.
     pub decided: u64,
-    took: Duration,
+    /// How long the test took.
+    pub took: Duration,
 }
 
 /// Does all runs, and kills processes meanwhile.
@@ -81,7 +80,7 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
         branches: BRANCHES,
         bytes: 100,
         pause_ms: PAUSE_MS,
-        fails: false,
+        ..Errand::default()
     };
     for number in 0..load.runs {
         let (client, slots, open, errand) = (client.clone(), slots.clone(), open.clone(), errand(number));
@@ -94,7 +93,7 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
     }
     let mut killed = [0; 2];
     let killing = async {
-        let (mark, mut next_at) = (clouds.mark(), load.begun_per_kill);
+        let mut next_at = load.begun_per_kill;
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             if open.load(SeqCst) <= load.runs / LEFT_ALONE {
@@ -104,14 +103,8 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
             if begun < next_at {
                 continue;
             }
-            let programs = load.programs.clone();
-            let mark = mark.clone();
-            let found = tokio::task::spawn_blocking(move || {
-                programs.map(|program| processes::running(&program, &[&mark]))
-            });
-            let all = found.await.expect("it does not panic");
             let all: Vec<_> = (0..)
-                .zip(all)
+                .zip(clouds.processes())
                 .flat_map(|(cloud, pids)| pids.into_iter().map(move |pid| (cloud, pid)))
                 .collect();
             if let Some((cloud, pid)) = fastrand::choice(&all) {
@@ -121,17 +114,10 @@ pub async fn run(clouds: &TwoClouds, load: &Load) -> Figures {
             }
         }
     };
-    let sweeping = async {
-        loop {
-            tokio::time::sleep(SWEEP_EVERY).await;
-            // Sweepers are killed too. The next call starts a new one.
-            clouds.sweep::<Pair>().await;
-        }
-    };
     let ended = tokio::select! {
-        ended = running.join_all() => ended,
-        () = killing => unreachable!("it kills for ever"),
-        () = sweeping => unreachable!("it sweeps for ever"),
+        // Sweepers are killed too. The next sweep starts new ones.
+        ended = sweeping(SWEEP_EVERY, async || clouds.sweep::<Pair>().await, running.join_all()) => ended,
+        never = killing => never,
     };
     let (mut decided, mut wrong) = (0, Vec::new());
     for ended in ended {
@@ -226,32 +212,5 @@ impl fmt::Display for Figures {
             self.executions.saturating_sub(self.calls),
             self.never,
         )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn whatever_kills_cannot_cause_is_said() {
-        let fault_free = || Figures {
-            runs: 2,
-            wrong: Vec::new(),
-            killed: [1, 0],
-            calls: 26,
-            executions: 31,
-            never: 0,
-            decided: 28,
-            took: Duration::ZERO,
-        };
-        assert_eq!(fault_free().check(), Ok(()));
-        let wrong = Figures { wrong: vec!["run-1: no".to_owned()], ..fault_free() };
-        assert_eq!(wrong.check(), Err("1 runs went wrong, such as run-1: no".to_owned()));
-        assert_eq!(Figures { never: 1, ..fault_free() }.check(), Err("1 calls never ran".to_owned()));
-        let decided = Figures { decided: 29, ..fault_free() }.check();
-        assert_eq!(decided, Err("29 instances are decided, and not 28".to_owned()));
-        let more = Figures { executions: 32, ..fault_free() }.check();
-        assert_eq!(more, Err("functions began 6 times more, and 5 at most may for 1 kills".to_owned()));
     }
 }

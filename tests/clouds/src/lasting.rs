@@ -2,7 +2,7 @@
 
 use jointlambda::prelude::*;
 
-use crate::executions::{is_mended, note};
+use crate::executions::{note, until_mended};
 
 jointlambda::workflow! {
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
@@ -33,8 +33,8 @@ jointlambda::workflow! {
 
 async fn seen(key: &str, number: u64, is_held: bool) -> u64 {
     note(format_args!("{key} {number}"));
-    while is_held && !is_mended() {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    if is_held {
+        until_mended().await;
     }
     number
 }

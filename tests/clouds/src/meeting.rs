@@ -9,17 +9,19 @@ use std::{
 use jointlambda::prelude::*;
 use tokio::sync::oneshot;
 
-use crate::executions::note;
+use crate::executions::{note, until_mended};
 
 /// The input of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Visit {
     /// How many pairs of calls meet each other.
     pub pairs: u32,
-    /// How long the function with a timeout of one second takes.
+    /// How long the function with a timeout of one second takes. With 0 it is not called.
     pub nap_ms: u64,
-    /// How long the function with a timeout of two seconds takes.
+    /// How long the function with a timeout of two seconds takes. With 0 it is not called.
     pub doze_ms: u64,
+    /// Whether that function waits until the test calls [`mend`](crate::executions::Executions::mend).
+    pub is_held: bool,
 }
 
 /// The call that waits in this process.
@@ -55,8 +57,20 @@ jointlambda::workflow! {
     #[workflow]
     pub async fn meeting(visit: Visit) -> u64 {
         let met = fan_out(0..2 * visit.pairs, async |_| meet().await).await;
-        let rested = nap(met.len() as u64, visit.nap_ms).await;
-        doze(rested, visit.doze_ms).await
+        let mut met = met.len() as u64;
+        if visit.nap_ms > 0 {
+            met = nap(met, visit.nap_ms).await;
+        }
+        if visit.doze_ms > 0 {
+            met = doze(met, visit.doze_ms, visit.is_held).await;
+        }
+        leave(met).await
+    }
+
+    #[function(on = ALI, memory = 128, timeout = "20s")]
+    async fn leave(met: u64) -> u64 {
+        note_process("leave");
+        met
     }
 
     #[function(on = ALI, memory = 128, timeout = "20s")]
@@ -74,8 +88,11 @@ jointlambda::workflow! {
     }
 
     #[function(on = ALI, memory = 128, timeout = "2s")]
-    async fn doze(met: u64, ms: u64) -> u64 {
+    async fn doze(met: u64, ms: u64, is_held: bool) -> u64 {
         note_process("doze");
+        if is_held {
+            until_mended().await;
+        }
         pause(ms).await;
         met
     }

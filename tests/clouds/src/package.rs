@@ -10,9 +10,11 @@ use std::{
 /// How to build a missing program.
 const HOW: &str = "run `./test clouds`";
 
-/// The folder with the compiled programs. `program` is one of them.
-pub fn folder_of(program: &str) -> &Path {
-    Path::new(program).parent().expect("a program is in a folder")
+/// A binary that cargo has compiled into the same folder as this process, or above it.
+pub fn binary(name: &str) -> PathBuf {
+    let own = std::env::current_exe().expect("a process knows its binary");
+    let found = own.ancestors().map(|folder| folder.join(name)).find(|path| path.is_file());
+    found.unwrap_or_else(|| panic!("{name} is not compiled: {HOW}"))
 }
 
 /// The sources of every program with a workflow.
@@ -35,15 +37,13 @@ const SOURCES: [&str; 14] = [
 
 /// A compiled program with a workflow. It must be newer than its sources. `own` is the source folder of its
 /// package.
-pub fn program(compiled: &Path, name: &str, own: &str) -> PathBuf {
-    made_of(compiled, name, &[&SOURCES[..], &[own]].concat())
+pub fn program(name: &str, own: &str) -> PathBuf {
+    made_of(name, &[&SOURCES[..], &[own]].concat())
 }
 
-fn made_of(compiled: &Path, name: &str, sources: &[&str]) -> PathBuf {
-    let path = compiled.join(name);
-    let Ok(made) = fs::metadata(&path).and_then(|data| data.modified()) else {
-        panic!("{} is not compiled: {HOW}", path.display())
-    };
+fn made_of(name: &str, sources: &[&str]) -> PathBuf {
+    let path = binary(name);
+    let made = fs::metadata(&path).and_then(|data| data.modified()).expect("it exists");
     for folder in sources {
         let (changed, source) = newest(&workspace().join(folder)).expect("there are sources");
         assert!(changed <= made, "{name} is older than {}: {HOW}", source.display());
@@ -70,8 +70,8 @@ fn newest(folder: &Path) -> Option<(SystemTime, PathBuf)> {
 
 /// Packages the program `name` of `package`, which is in the folder `own`, into `out` with these settings. It
 /// leaves out the symbols, which are most of a test build.
-pub fn build(compiled: &Path, (package, own): (&str, &str), name: &str, out: &Path, settings: &str) {
-    let source = program(compiled, name, &format!("{own}/src"));
+pub fn build((package, own): (&str, &str), name: &str, out: &Path, settings: &str) {
+    let source = program(name, &format!("{own}/src"));
     let target = out.join("compiled");
     let folder = target.join("debug");
     fs::create_dir_all(&folder).expect("a folder can be made");
@@ -82,7 +82,6 @@ pub fn build(compiled: &Path, (package, own): (&str, &str), name: &str, out: &Pa
     assert!(stripped.is_ok_and(|status| status.success()), "`strip` of binutils is needed");
 
     let mut command = Command::new(made_of(
-        compiled,
         "cargo-jointlambda",
         &["tools/cargo-jointlambda/src", "base/text/src", "base/providers/src"],
     ));

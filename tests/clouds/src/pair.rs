@@ -2,13 +2,14 @@
 
 use jointlambda::prelude::*;
 
-use crate::executions::{is_mended, note};
+use crate::executions::{is_mended, note, note_caller, until_mended};
 
 /// The run in which the first function writes to its log.
 pub const LOGGED: &str = "logged";
 
 /// The input of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Errand {
     /// The name of the run in the records of executions.
     pub run: String,
@@ -20,6 +21,8 @@ pub struct Errand {
     pub bytes: usize,
     /// How long each function takes.
     pub pause_ms: u64,
+    /// Whether the chain waits until the test calls [`mend`](crate::executions::Executions::mend).
+    pub is_held: bool,
     /// Whether the last function panics until the test calls [`mend`](crate::executions::Executions::mend).
     pub fails: bool,
 }
@@ -38,12 +41,16 @@ pub struct Mark {
     run: String,
     step: u32,
     pause_ms: u64,
+    is_held: bool,
 }
 
 impl Mark {
     async fn passed(self, function: &str) -> Mark {
         note(format_args!("{} {function} {}", self.run, self.step));
         tokio::time::sleep(std::time::Duration::from_millis(self.pause_ms)).await;
+        if self.is_held {
+            until_mended().await;
+        }
         Mark { step: self.step + 1, ..self }
     }
 }
@@ -82,8 +89,9 @@ jointlambda::workflow! {
 
     #[function(on = AWS, memory = 256, timeout = "20s")]
     async fn begin(errand: Errand) -> (Mark, String) {
-        let mark = Mark { run: errand.run, step: 0, pause_ms: errand.pause_ms };
+        let mark = Mark { run: errand.run, step: 0, pause_ms: errand.pause_ms, is_held: errand.is_held };
         note(format_args!("{} begin 0", mark.run));
+        note_caller();
         if mark.run == LOGGED {
             tracing::warn!(hops = errand.hops, "it begins");
         }
@@ -94,7 +102,10 @@ jointlambda::workflow! {
     async fn there(mark: Mark) -> Mark { mark.passed("there").await }
 
     #[function(on = AWS, failover = [ALI], memory = 256, timeout = "20s")]
-    async fn here(mark: Mark) -> Mark { mark.passed("here").await }
+    async fn here(mark: Mark) -> Mark {
+        note_caller();
+        mark.passed("here").await
+    }
 
     #[function(on = ALI, failover = [AWS], memory = 256, timeout = "20s")]
     async fn look(mark: Mark, part: u32) -> Mark {

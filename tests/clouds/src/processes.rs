@@ -1,14 +1,8 @@
-//! Finds and kills the processes of functions.
+//! Runs commands, and finds and kills the processes of functions.
 
-use std::{
-    fs,
-    path::Path,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, process::Command};
 
-/// How often to look for one.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+use rustix::process::{Pid, Signal, kill_process};
 
 /// The processes that run `program` and have all `marks` in their environment.
 pub fn running(program: &Path, marks: &[&str]) -> Vec<u32> {
@@ -27,25 +21,21 @@ fn with_environment(marks: &[&str]) -> Vec<u32> {
     pids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter(is_one).collect()
 }
 
-/// Waits until there is such a process.
-///
-/// # Panics
-/// If there is none within `patience`.
-pub async fn wait_for(program: &Path, marks: &[&str], patience: Duration) -> u32 {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = running(program, marks).first() {
-            return *found;
-        }
-        assert!(began.elapsed() < patience, "no process of {} runs", program.display());
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
 /// Kills a process like `kill -9`. Returns whether it existed.
 pub fn kill(pid: u32) -> bool {
-    let killed = Command::new("kill").args(["-9", &pid.to_string()]).output();
-    killed.is_ok_and(|output| output.status.success())
+    signal(pid, Signal::KILL)
+}
+
+/// Sends a signal to a process. Returns whether it existed.
+pub fn signal(pid: u32, signal: Signal) -> bool {
+    Pid::from_raw(pid.cast_signed()).is_some_and(|pid| kill_process(pid, signal).is_ok())
+}
+
+/// Runs a command to its end. Returns its exit code, its stdout and its stderr.
+pub fn output(command: &mut Command) -> (Option<i32>, String, String) {
+    let output = command.output().expect("it starts");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
 
 /// Kills the processes with these `marks` that use more memory than their function has, as both platforms do.

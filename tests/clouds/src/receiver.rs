@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -17,6 +16,7 @@ use jointlambda_runtime::{
     Cause, Fault, GivenUp,
     backend::{Delivery, Handler},
 };
+use jointlambda_testkit::layer::{self, Received, Route};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -72,7 +72,7 @@ struct Told {
     function: String,
     envelope: String,
     attempt: u32,
-    remaining_ms: u64,
+    remaining: Duration,
     /// The reason why the platform gave up the event, if it did, and the cause that this counts as.
     given_up: Option<(Cause, String)>,
 }
@@ -85,59 +85,29 @@ enum Said {
     Panic,
 }
 
-/// In a function: forwards its events to the test.
-pub struct Forward {
-    to: String,
-}
-
-impl Forward {
-    /// Forwards to the test that the environment names.
-    ///
-    /// # Panics
-    /// If it names none.
-    pub fn of_environment() -> Self {
-        Forward { to: env::var(RECEIVER).expect("whoever deploys it sets RECEIVER") }
-    }
-
-    async fn tell(&self, told: Told) -> Result<(), Fault> {
+/// In a function: forwards its events to the test that the environment names.
+pub fn forward() -> Arc<dyn Handler> {
+    layer::handler(async |Received { function, envelope, route }| {
+        let (attempt, remaining, given_up) = match route {
+            Route::Queue(delivery) => (delivery.attempt, delivery.remaining, None),
+            Route::GivenUp(GivenUp { cause, why, attempts }) => {
+                (attempts, Duration::ZERO, Some((cause, why)))
+            }
+            other => panic!("no platform delivers by {other:?}"),
+        };
+        let told = Told { function, envelope: STANDARD.encode(envelope), attempt, remaining, given_up };
         let exchange = async {
-            let mut stream = TcpStream::connect(&self.to).await?;
+            let mut stream = TcpStream::connect(env::var(RECEIVER).expect("the test sets it")).await?;
             write(&mut stream, &told).await?;
             read(&mut stream).await
         };
-        let said: std::io::Result<Said> = exchange.await;
-        match said {
+        match exchange.await {
             Ok(Said::Done) => Ok(()),
             Ok(Said::Poison(why)) => Err(Fault::Poison(why)),
             Ok(Said::Panic) => panic!("it was told to"),
             Ok(Said::Failed) | Err(_) => Err(Fault::OutOfTime { function: told.function, given_ms: 0 }),
         }
-    }
-}
-
-#[async_trait]
-impl Handler for Forward {
-    async fn handle(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
-        self.tell(Told {
-            function: function.to_owned(),
-            envelope: STANDARD.encode(envelope),
-            attempt: delivery.attempt,
-            remaining_ms: delivery.remaining.as_millis() as u64,
-            given_up: None,
-        })
-        .await
-    }
-
-    async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
-        self.tell(Told {
-            function: function.to_owned(),
-            envelope: STANDARD.encode(envelope),
-            attempt: given_up.attempts,
-            remaining_ms: 0,
-            given_up: Some((given_up.cause, given_up.why)),
-        })
-        .await
-    }
+    })
 }
 
 /// In a test: passes the forwarded events to a handler.
@@ -178,19 +148,11 @@ async fn receive(mut stream: TcpStream, handler: Option<Arc<dyn Handler>>) -> st
     let told: Told = read(&mut stream).await?;
     let envelope = Bytes::from(STANDARD.decode(&told.envelope).map_err(std::io::Error::other)?);
     let Some(handler) = handler else { return Ok(()) };
-    let handled = async {
-        match told.given_up {
-            Some((cause, why)) => {
-                let given_up = GivenUp { cause, why, attempts: told.attempt };
-                handler.abandon(&told.function, envelope, given_up).await
-            }
-            None => {
-                let remaining = Duration::from_millis(told.remaining_ms);
-                let delivery = Delivery { attempt: told.attempt, remaining };
-                handler.handle(&told.function, envelope, delivery).await
-            }
-        }
+    let route = match told.given_up {
+        Some((cause, why)) => Route::GivenUp(GivenUp { cause, why, attempts: told.attempt }),
+        None => Route::Queue(Delivery { attempt: told.attempt, remaining: told.remaining }),
     };
+    let handled = Received { function: told.function, envelope, route }.pass_to(handler);
     let said = match AssertUnwindSafe(handled).catch_unwind().await {
         Ok(Ok(())) => Said::Done,
         Ok(Err(Fault::Poison(why))) => Said::Poison(why),

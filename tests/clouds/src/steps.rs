@@ -4,6 +4,7 @@ use jointlambda::prelude::*;
 
 /// The input of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Job {
     /// Hops of a chain.
     pub hops: u64,
@@ -13,6 +14,10 @@ pub struct Job {
     pub bytes: usize,
     /// How long each function of the chain takes.
     pub pause_ms: u64,
+    /// A text that is carried across every hop.
+    pub ballast: String,
+    /// Whether the chain waits until the test calls [`mend`](crate::executions::Executions::mend).
+    pub is_held: bool,
     /// Whether the last function panics.
     pub fails: bool,
 }
@@ -33,6 +38,7 @@ macro_rules! steps {
         use jointlambda::prelude::*;
 
         use super::{Job, Sums};
+        use crate::executions::{note, until_mended};
 
         jointlambda::workflow! {
             const $cloud: Cloud = Cloud::$provider($region);
@@ -42,7 +48,7 @@ macro_rules! steps {
             pub async fn steps(job: Job) -> Sums {
                 let mut hops = 0;
                 while hops < job.hops {
-                    hops = step(hops, job.pause_ms).await;
+                    hops = step(hops, job.pause_ms, job.is_held).await;
                 }
                 let squares = fan_out(0..job.branches, async |x| square(x).await).await;
                 let bytes = if job.bytes > 0 {
@@ -51,26 +57,31 @@ macro_rules! steps {
                 } else {
                     0
                 };
-                total(hops, squares, bytes, job.fails).await
+                total(hops, squares, bytes + job.ballast.len(), job.fails).await
             }
 
-            #[function(on = $cloud, memory = 256, timeout = "20s")]
-            async fn step(x: u64, pause_ms: u64) -> u64 {
+            #[function(on = $cloud, memory = 256, timeout = "25s")]
+            async fn step(x: u64, pause_ms: u64, is_held: bool) -> u64 {
+                note(format_args!("step {x}"));
+                if is_held {
+                    until_mended().await;
+                }
                 tokio::time::sleep(std::time::Duration::from_millis(pause_ms)).await;
                 x + 1
             }
 
-            #[function(on = $cloud, memory = 256, timeout = "20s")]
+            #[function(on = $cloud, memory = 256, timeout = "25s")]
             async fn square(x: u64) -> u64 { x * x }
 
-            #[function(on = $cloud, memory = 512, timeout = "20s")]
+            #[function(on = $cloud, memory = 512, timeout = "25s")]
             async fn fill(bytes: usize) -> String { "x".repeat(bytes) }
 
-            #[function(on = $cloud, memory = 512, timeout = "20s")]
+            #[function(on = $cloud, memory = 512, timeout = "25s")]
             async fn measure(filled: String) -> usize { filled.len() }
 
-            #[function(on = $cloud, memory = 256, timeout = "20s")]
+            #[function(on = $cloud, memory = 256, timeout = "25s")]
             async fn total(hops: u64, squares: Vec<u64>, bytes: usize, fails: bool) -> Sums {
+                note("total");
                 assert!(!fails, "as it was told to");
                 Sums { hops, squares: squares.into_iter().sum(), bytes }
             }
@@ -89,5 +100,3 @@ pub mod aliyun {
 
     steps!(ALI, aliyun, "cn-hongkong");
 }
-
-pub use aws::Steps;

@@ -24,7 +24,7 @@ pub struct Terraform {
     mirror: PathBuf,
 }
 
-/// Terraform in the folder of a root module, with a stand-in for AWS.
+/// Terraform in the folder of a root module, with an emulator for AWS.
 #[derive(Clone, Debug)]
 pub struct Root {
     program: PathBuf,
@@ -76,7 +76,7 @@ impl Root {
             .args(["-no-color", "-input=false"]);
         command.env("TF_CLI_CONFIG_FILE", &self.config);
         command.envs([("TF_VAR_keep_data", "false"), ("TF_VAR_keys", "")]);
-        // The stand-in speaks plain HTTP, but enforces bucket policies.
+        // The emulator speaks plain HTTP, but enforces bucket policies.
         command.env("TF_VAR_https_only", "false");
         command.envs([("TF_IN_AUTOMATION", "1"), ("CHECKPOINT_DISABLE", "1")]);
         command.env("AWS_ENDPOINT_URL", &self.url);

@@ -19,13 +19,12 @@ use hyper::{
     service::service_fn,
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use jointlambda_test_support::proxy::Proxy;
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
 use tokio_rustls::TlsAcceptor;
-
-use crate::tunnel::Tunnel;
 
 /// A certificate for `localhost` and 127.0.0.1, with an RSA key as AWS has.
 pub struct Certificate {
@@ -39,7 +38,7 @@ pub struct Front {
     /// Its URL.
     pub url: String,
     /// The network before it.
-    pub tunnel: Tunnel,
+    pub proxy: Proxy,
     answered: Arc<Answered>,
 }
 
@@ -109,7 +108,7 @@ impl Certificate {
     pub fn before(&self, url: &str) -> Front {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has free ports");
         listener.set_nonblocking(true).expect("it is a socket");
-        let tunnel = Tunnel::to(&listener.local_addr().expect("it is bound").to_string());
+        let proxy = Proxy::before(listener.local_addr().expect("it is bound"));
         let answered = Arc::<Answered>::default();
         let served = serve(listener, self.acceptor.clone(), url.into(), answered.clone());
         thread::spawn(|| {
@@ -119,7 +118,7 @@ impl Certificate {
                 .expect("it starts")
                 .block_on(served)
         });
-        Front { url: tunnel.url.replace("http://127.0.0.1", "https://localhost"), tunnel, answered }
+        Front { url: proxy.url.replace("http://127.0.0.1", "https://localhost"), proxy, answered }
     }
 }
 

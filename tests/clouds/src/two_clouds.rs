@@ -1,45 +1,37 @@
 //! AWS on ministack and Alibaba Cloud on the emulator, with a workflow on both. Requests between the clouds
 //! pass through gates.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
-use aliyun_emulator::Options;
-use jointlambda::{Client, Workflow};
+use jointlambda::{Client, Workflow, private::PLATFORMS};
 use jointlambda_deploy::{Backends, CloudSettings, Names, from_toml};
 use jointlambda_providers::{
     Provider,
     deployed::{LOG_FORMAT, QUORUM},
 };
 use jointlambda_runtime::backend::Backend;
+use jointlambda_test_support::{eventually, proxy::Proxy};
 use serde_json::json;
 
 use crate::{
-    Standin,
-    account::{Account, BUCKET, cloud_of},
-    aliyun::AliyunAccount,
+    Account, AliyunAccount, AwsAccount, Deploy, Variables,
+    account::cloud_of,
+    aws::BUCKET,
     executions::Executions,
-    gate::Gate,
-    named::{PLATFORMS, WORKFLOW},
+    processes,
     tls::{Certificate, Front},
+    variables,
 };
 
 /// The region of both clouds.
 const REGION: &str = "ap-northeast-1";
-/// The table on AWS.
-const TABLE: &str = "rows";
 /// The most instances of a function on Alibaba Cloud. It is low because all of them run on one machine.
 const MAX_INSTANCES: usize = 64;
 
 /// Two clouds. Dropping this ends all their processes.
 pub struct TwoClouds {
-    /// The stand-in for AWS.
-    pub standin: Standin,
     /// The account on AWS.
-    pub aws: Account,
+    pub aws: AwsAccount,
     /// The account on Alibaba Cloud.
     pub ali: AliyunAccount,
     /// The recorded executions of the functions.
@@ -47,7 +39,9 @@ pub struct TwoClouds {
     /// The gates between the clouds.
     pub gates: Gates,
     /// More variables for the functions of both clouds.
-    pub environment: Vec<(String, String)>,
+    pub environment: Variables,
+    /// The binaries of the functions on AWS and on Alibaba Cloud.
+    pub binaries: [PathBuf; 2],
     /// The stores of the quorum and the URL of its spare, if there is one.
     quorum: Option<([&'static str; 3], String)>,
 }
@@ -55,65 +49,59 @@ pub struct TwoClouds {
 /// The gates between the functions of one cloud and the services of the other.
 pub struct Gates {
     /// Before AWS's services.
-    pub to_aws: Gate,
+    pub to_aws: Proxy,
     /// Before TableStore.
-    pub to_tablestore: Gate,
+    pub to_tablestore: Proxy,
     /// Before OSS.
-    pub to_oss: Gate,
+    pub to_oss: Proxy,
     /// Before Function Compute, for functions on AWS.
-    pub to_functions: Gate,
+    pub to_functions: Proxy,
     /// Before Function Compute, for clients and for functions on Alibaba Cloud.
-    pub own_functions: Gate,
+    pub own_functions: Proxy,
 }
 
 impl Gates {
     /// How many bytes have crossed between the clouds, in both directions.
     pub fn crossed(&self) -> u64 {
-        [&self.to_aws, &self.to_tablestore, &self.to_oss, &self.to_functions].map(Gate::passed).iter().sum()
+        [&self.to_aws, &self.to_tablestore, &self.to_oss, &self.to_functions]
+            .map(|gate| gate.counts().bytes)
+            .iter()
+            .sum()
     }
 }
 
 impl TwoClouds {
     /// Starts two clouds with a table and a bucket each, and without functions.
     pub async fn start() -> Self {
-        let standin = Standin::ministack_with(&[("LAMBDA_ASYNC_RETRY_BASE_SECONDS", "0.1")]);
-        let aws = Account::in_region(&standin.url, REGION);
-        aws.create_table(TABLE).await;
-        aws.create_bucket();
-        let mut options = Options::default();
-        (options.retry_pause_ms, options.max_instances) = (100, MAX_INSTANCES);
-        let mut ali = AliyunAccount::start_with(REGION, options).await;
-        let emulator = &ali.emulator;
-        let address = standin.url.trim_start_matches("http://").parse().expect("it is on loopback");
+        let aws = AwsAccount::start_with(REGION, &[]).await;
+        aws.tap().accept_at_once();
+        let mut ali =
+            AliyunAccount::start_with(REGION, |options| options.max_instances = MAX_INSTANCES).await;
+        let before =
+            |url: &str| Proxy::before(url.trim_start_matches("http://").parse().expect("it is an address"));
         let gates = Gates {
-            to_aws: Gate::before(address),
-            to_tablestore: Gate::before(emulator.tablestore()),
-            to_oss: Gate::before(emulator.oss()),
-            to_functions: Gate::before(emulator.function_compute()),
-            own_functions: Gate::before(emulator.function_compute()),
+            to_aws: before(&aws.tap().url),
+            to_tablestore: Proxy::before(ali.emulator.tablestore()),
+            to_oss: Proxy::before(ali.emulator.oss()),
+            to_functions: before(&ali.tap().url),
+            own_functions: before(&ali.tap().url),
         };
         ali.invoke_at(&gates.own_functions.url);
-        TwoClouds {
-            standin,
-            aws,
-            ali,
-            executions: Executions::default(),
-            gates,
-            environment: Vec::new(),
-            quorum: None,
-        }
+        let (executions, binaries) =
+            (aws.executions().clone(), [AwsAccount::binary(), AliyunAccount::binary()]);
+        TwoClouds { aws, ali, executions, gates, environment: Vec::new(), binaries, quorum: None }
     }
 
     /// Starts two clouds, and initialises a quorum of `stores` for `W`. `SPARE` is the database at `spare`.
     pub async fn with_quorum<W: Workflow>(stores: [&'static str; 3], spare: String) -> Self {
         let clouds = TwoClouds { quorum: Some((stores, spare)), ..TwoClouds::start().await };
-        let (mut backends, settings) = clouds.reach::<W>();
+        let (mut backends, settings) = clouds.reach::<W>(|backend| backend);
         for CloudSettings { table, bucket, .. } in &settings {
             if let Some((instance, _)) = table.split_once('/') {
                 clouds.ali.create_store(instance, bucket).await;
             } else {
                 clouds.aws.create_table(table).await;
-                clouds.aws.create_bucket_named(bucket);
+                clouds.aws.create_bucket(bucket);
             }
         }
         backends
@@ -126,110 +114,96 @@ impl TwoClouds {
         clouds
     }
 
-    fn variable_of_quorum(&self) -> Option<(String, String)> {
-        let (stores, spare) = self.quorum.as_ref()?;
-        Some(owned((
-            QUORUM,
-            &json!({ "quorum": { "stores": stores }, "stores": { "SPARE": { "database": spare } } })
-                .to_string(),
-        )))
-    }
-
     /// Deploys the functions of `W` on the clouds where they may run, and a sweeper on each cloud.
-    pub async fn deploy<W: Workflow>(&self, on_aws: &Path, on_ali: &Path) {
-        self.deploy_with::<W>(on_aws, on_ali, &[]).await;
-    }
-
-    /// Like [`deploy`](Self::deploy), with more environment variables for the functions on Alibaba Cloud.
-    pub async fn deploy_with<W: Workflow>(&self, on_aws: &Path, on_ali: &Path, extra: &[(&str, &str)]) {
-        self.deploy_on_aws::<W>(on_aws, &self.variables_on_aws::<W>()).await;
-        let mut variables = self.variables_on_ali::<W>();
-        variables.extend(extra.iter().copied().map(owned));
-        self.ali.deploy::<W>(on_ali, &variables, true).await;
+    pub async fn deploy<W: Workflow>(&self) {
+        self.deploy_with::<W>(self.environments::<W>()).await;
     }
 
     /// Like [`deploy`](Self::deploy). The functions on Alibaba Cloud get their key for AWS from a KMS secret,
     /// not from their environment.
-    pub async fn deploy_with_secret<W: Workflow>(&self, on_aws: &Path, on_ali: &Path) {
-        self.deploy_on_aws::<W>(on_aws, &self.variables_on_aws::<W>()).await;
-        let variables = self.variables_on_ali::<W>();
-        let (key, mut variables): (Vec<_>, Vec<_>) =
-            variables.into_iter().partition(|(name, _)| name.contains("ACCESS_KEY"));
+    pub async fn deploy_with_secret<W: Workflow>(&self) {
+        let [of_aws, mut of_ali] = self.environments::<W>();
+        let key: BTreeMap<_, _> = of_ali.extract_if(.., |(name, _)| name.contains("ACCESS_KEY")).collect();
         assert_eq!(key.len(), 2, "its id and its secret");
-        let text = json!(key.into_iter().collect::<BTreeMap<_, _>>()).to_string();
-        let arn = self.ali.set_secret("keys", &text).await;
-        variables.extend(self.ali.variables_of_secret(&arn));
-        self.ali.deploy::<W>(on_ali, &variables, true).await;
+        let arn = self.ali.set_secret("keys", &json!(key).to_string()).await;
+        of_ali.extend(self.ali.variables_of_secret(&arn));
+        self.deploy_with::<W>([of_aws, of_ali]).await;
     }
 
     /// Like [`deploy`](Self::deploy). The functions reach all services of both clouds over TLS, through these fronts.
-    pub async fn deploy_behind_tls<W: Workflow>(&self, on_aws: &Path, on_ali: &Path) -> Vec<Front> {
-        let (mut of_aws, mut of_ali) = (self.variables_on_aws::<W>(), self.variables_on_ali::<W>());
-        let services = ["DYNAMODB", "LAMBDA", "S3", "SQS"];
-        of_aws.extend(services.map(|name| (format!("AWS_ENDPOINT_URL_{name}"), self.standin.url.clone())));
+    pub async fn deploy_behind_tls<W: Workflow>(&self) -> Vec<Front> {
+        let [mut of_aws, mut of_ali] = self.environments::<W>();
+        of_aws.extend(["S3", "SQS"].map(|name| (format!("AWS_ENDPOINT_URL_{name}"), self.aws.url.clone())));
+        of_aws.push(("AWS_ENDPOINT_URL_LAMBDA".to_owned(), self.aws.tap().url.clone()));
         of_ali.extend(self.ali.variables().into_iter().filter(|(name, _)| name.ends_with("_ENDPOINT")));
-        let certificate = Certificate::new(self.standin.folder());
+        let certificate = Certificate::new(self.executions.folder());
         let fronts = [&mut of_aws, &mut of_ali].into_iter().flat_map(|all| certificate.secure(all)).collect();
-        self.deploy_on_aws::<W>(on_aws, &of_aws).await;
-        self.ali.deploy::<W>(on_ali, &of_ali, true).await;
+        self.deploy_with::<W>([of_aws, of_ali]).await;
         fronts
     }
 
-    async fn deploy_on_aws<W: Workflow>(&self, program: &Path, variables: &[(String, String)]) {
-        let variables: Vec<_> = variables.iter().map(|(name, value)| (&**name, &**value)).collect();
-        self.aws.deploy_with::<W>(program, TABLE, &variables, true).await;
+    async fn deploy_with<W: Workflow>(&self, [of_aws, of_ali]: [Variables; 2]) {
+        let [on_aws, on_ali] = self.binaries.clone().map(Some);
+        self.aws.deploy::<W>(Deploy { binary: on_aws, logs_to_service: true, ..Deploy::with(of_aws) }).await;
+        self.ali.deploy::<W>(Deploy { binary: on_ali, ..Deploy::with(of_ali) }).await;
     }
 
-    /// The additional environment variables of functions on AWS.
-    fn variables_on_aws<W: Workflow>(&self) -> Vec<(String, String)> {
-        let ali = cloud_of::<W>(Provider::ALIYUN);
-        let mut variables = self.ali.variables();
-        for (name, value) in &mut variables {
-            match name.as_str() {
-                "ALIBABA_CLOUD_TABLESTORE_ENDPOINT" => value.clone_from(&self.gates.to_tablestore.url),
-                "ALIBABA_CLOUD_OSS_ENDPOINT" => value.clone_from(&self.gates.to_oss.url),
-                "ALIBABA_CLOUD_FC_ENDPOINT" => value.clone_from(&self.gates.to_functions.url),
-                _ => {}
-            }
-        }
-        let others = json!({ ali: self.ali.section_as_json() }).to_string();
-        variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
-        variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
-        variables.extend(self.variable_of_quorum());
-        variables.extend(self.environment.clone());
-        variables.push(owned((LOG_FORMAT, "json")));
-        variables
-    }
-
-    /// The additional environment variables of functions on Alibaba Cloud.
-    fn variables_on_ali<W: Workflow>(&self) -> Vec<(String, String)> {
-        let aws = cloud_of::<W>(Provider::AWS);
-        let mut variables = self.aws.variables();
-        variables.retain(|(name, _)| name != "AWS_ENDPOINT_URL");
-        variables.push(owned(("AWS_ENDPOINT_URL", &self.gates.to_aws.url)));
-        let others = json!({ aws: { "table": TABLE, "bucket": BUCKET } }).to_string();
-        variables.push(owned(("JOINTLAMBDA_CLOUDS", &others)));
-        variables.extend([self.executions.variable(), owned((WORKFLOW, W::definition().name))]);
-        variables.extend(self.variable_of_quorum());
-        variables.extend(self.environment.clone());
-        variables
+    /// The variables with which the functions on AWS, and those on Alibaba Cloud, reach the other cloud.
+    fn environments<W: Workflow>(&self) -> [Variables; 2] {
+        let ali = json!({ cloud_of::<W>(Provider::ALIYUN): self.ali.section_as_json() });
+        let of_aws = variables([
+            ("ALIBABA_CLOUD_TABLESTORE_ENDPOINT", &*self.gates.to_tablestore.url),
+            ("ALIBABA_CLOUD_OSS_ENDPOINT", &self.gates.to_oss.url),
+            ("ALIBABA_CLOUD_FC_ENDPOINT", &self.gates.to_functions.url),
+            ("AWS_ENDPOINT_URL_DYNAMODB", &self.aws.url),
+            ("JOINTLAMBDA_CLOUDS", &ali.to_string()),
+            (LOG_FORMAT, "json"),
+        ]);
+        let aws = json!({ cloud_of::<W>(Provider::AWS): { "table": self.aws.table, "bucket": BUCKET } });
+        let of_ali = variables([
+            ("AWS_ENDPOINT_URL", &self.gates.to_aws.url),
+            ("JOINTLAMBDA_CLOUDS", &aws.to_string()),
+        ]);
+        let quorum = self.quorum.as_ref().map(|(stores, spare)| {
+            let quorum =
+                json!({ "quorum": { "stores": stores }, "stores": { "SPARE": { "database": spare } } });
+            (QUORUM.to_owned(), quorum.to_string())
+        });
+        [(self.ali.variables(), of_aws), (self.aws.variables(), of_ali)].map(|(mut all, own)| {
+            all.retain(|(name, _)| !name.contains("_ENDPOINT"));
+            all.extend(own.into_iter().chain([self.executions.variable()]).chain(quorum.clone()));
+            [all, self.environment.clone()].concat()
+        })
     }
 
     /// The backends of a workflow's clouds, as a client outside both reaches them.
     pub fn backends<W: Workflow>(&self) -> Vec<Backend> {
-        let (backends, settings) = self.reach::<W>();
+        self.backends_over::<W>(|backend| backend)
+    }
+
+    /// The same with a layer over each cloud or store, beneath the quorum.
+    pub fn backends_over<W: Workflow>(&self, layer: impl Fn(Backend) -> Backend) -> Vec<Backend> {
+        let (backends, settings) = self.reach::<W>(layer);
         backends.of_clouds(&settings).expect("all providers are built")
     }
 
-    fn reach<W: Workflow>(&self) -> (Backends<'static>, Vec<CloudSettings>) {
+    fn reach<W: Workflow>(
+        &self,
+        layer: impl Fn(Backend) -> Backend,
+    ) -> (Backends<'static>, Vec<CloudSettings>) {
         let settings = from_toml(&self.settings::<W>(), W::definition()).expect("they are right");
         let names = Names::of_deployment(W::definition(), &settings);
         let backend = |one: &CloudSettings| match one.provider {
             Provider::AWS => self.aws.backend_of(one, names.clone()),
-            _ => self.ali.backend_of(one, names.clone()),
+            Provider::ALIYUN => self.ali.backend_of(one, names.clone()),
+            other => {
+                let platform = PLATFORMS.iter().find(|platform| platform.provider == other);
+                (platform.expect("it is built").backend)(one, names.clone()).expect("they are right")
+            }
         };
+        let spare = settings[0].quorum.as_ref().map(|quorum| quorum.stores()[2].clone());
         let none = Backends::new(PLATFORMS, W::definition(), &settings);
-        (settings.iter().fold(none, |all, one| all.with(one, backend(one))), settings)
+        (settings.iter().chain(&spare).fold(none, |all, one| all.with(one, layer(backend(one)))), settings)
     }
 
     /// A client of a workflow.
@@ -243,7 +217,7 @@ impl TwoClouds {
         let quorum =
             |(stores, spare): &_| format!("quorum.stores = {stores:?}\nstores.SPARE.database = '{spare}'\n");
         let quorum = self.quorum.as_ref().map(quorum).unwrap_or_default();
-        format!("{quorum}[clouds.{aws}]\n{}[clouds.{ali}]\n{}", self.aws.section(TABLE), self.ali.section())
+        format!("{quorum}[clouds.{aws}]\n{}[clouds.{ali}]\n{}", self.aws.section(), self.ali.section())
     }
 
     /// Writes the settings to a file, and returns its path.
@@ -257,7 +231,7 @@ impl TwoClouds {
     }
 
     /// The environment variables with which a command reaches both clouds.
-    pub fn variables(&self) -> Vec<(String, String)> {
+    pub fn variables(&self) -> Variables {
         self.aws.variables().into_iter().chain(self.ali.variables()).collect()
     }
 
@@ -269,13 +243,17 @@ impl TwoClouds {
         }
     }
 
-    /// A text in the environment of this deployment's functions, and of no other process.
-    pub fn mark(&self) -> String {
-        let (name, value) = self.executions.variable();
-        format!("{name}={value}\0")
+    /// Waits until no event is in flight on either cloud.
+    pub async fn settle(&self) {
+        // An event may cross between two probes, so AWS must be idle before and after the other cloud.
+        let is_idle = async || {
+            self.aws.idle().is_some_and(|aws| self.ali.idle().is_some() && self.aws.idle() == Some(aws))
+        };
+        eventually("all events to be handled", is_idle).await;
     }
-}
 
-fn owned((name, value): (&str, &str)) -> (String, String) {
-    (name.to_owned(), value.to_owned())
+    /// The processes of the functions on AWS, and of those on Alibaba Cloud.
+    pub fn processes(&self) -> [Vec<u32>; 2] {
+        self.binaries.each_ref().map(|binary| processes::running(binary, &[&self.executions.mark()]))
+    }
 }

@@ -4,6 +4,7 @@ use aliyun_wire::text::{Unescaped, percent_encode};
 use jointlambda_providers::deployed::SECRET;
 
 use super::{ACCOUNT, AliyunAccount, signed::Signed};
+use crate::{Variables, variables};
 
 impl AliyunAccount {
     /// Creates a secret with this text, or gives an existing secret a new version. Returns its ARN.
@@ -27,8 +28,8 @@ impl AliyunAccount {
     }
 
     /// The environment variables for functions that read more variables from a secret.
-    pub fn variables_of_secret(&self, arn: &str) -> [(String, String); 2] {
+    pub fn variables_of_secret(&self, arn: &str) -> Variables {
         let kms = format!("http://{}", self.emulator.kms());
-        [(SECRET.to_owned(), arn.to_owned()), ("ALIBABA_CLOUD_KMS_ENDPOINT".to_owned(), kms)]
+        variables([(SECRET, arn), ("ALIBABA_CLOUD_KMS_ENDPOINT", &kms)])
     }
 }

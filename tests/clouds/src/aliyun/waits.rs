@@ -4,7 +4,7 @@ use jointlambda::Workflow;
 use serde_json::{Value as Json, json};
 
 use super::AliyunAccount;
-use crate::waits::Address;
+use crate::{Account as _, Address};
 
 impl AliyunAccount {
     /// Creates the public URL of `W`.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jointlambda_test_support::yaml;
 use serde_json::{Value, json};
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
     evaluate::{self, Scope},
     fields::Fields,
     provider::{create, put_async, timer_of},
-    yaml,
 };
 use crate::aliyun::AliyunAccount;
 

@@ -8,14 +8,17 @@ use std::{
 
 use jointlambda::runs::{InstanceState, RunReport};
 
-use super::{Down, HOPS, Outage, Phase, Plan};
+use super::{Down, HOPS, Phase};
 
 /// The result of a test.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Figures {
-    how: Down,
-    length: Duration,
-    runs: Vec<(Phase, RunReport)>,
+    /// The kind of outage.
+    pub how: Down,
+    /// How long it lasted.
+    pub length: Duration,
+    /// The runs that have ended as they should.
+    pub runs: Vec<(Phase, RunReport)>,
     /// Runs that did not start, did not end, or returned another result than the direct call, with the reason.
     pub wrong: Vec<String>,
     /// Calls that began more than once, and how often.
@@ -25,16 +28,16 @@ pub struct Figures {
     /// Calls placed on the cloud that was down that ran on the other one.
     pub failed_over: usize,
     /// Runs that were open when the outage began.
-    open: BTreeSet<String>,
+    pub open: BTreeSet<String>,
     /// How many invocations reached the cloud during the outage. Refused connections do not count.
-    asked: Option<u64>,
-    /// How many processes called functions of that cloud during the outage.
-    callers: usize,
+    pub asked: Option<u64>,
+    /// How many processes have called functions of that cloud.
+    pub callers: usize,
 }
 
 /// How often one process tries a cloud during such an outage: first until its circuit breaker opens, and then
 /// once after each pause (`circuit_breaker.rs` of the runtime).
-fn tries(how: Down, length: Duration) -> u64 {
+pub fn tries(how: Down, length: Duration) -> u64 {
     let first = if how == Down::Stalls { 1 } else { 3 };
     let mut left = length.as_secs();
     let mut pause = 2;
@@ -45,43 +48,6 @@ fn tries(how: Down, length: Duration) -> u64 {
         tries += 1;
     }
     tries
-}
-
-pub(super) fn figures(
-    plan: &Plan,
-    runs: Vec<(Phase, RunReport)>,
-    mut counts: BTreeMap<String, u64>,
-    before: &BTreeMap<String, u64>,
-    outage: &Outage,
-) -> Figures {
-    counts.retain(|what, _| !before.contains_key(what));
-    let name = |report: &RunReport| report.key.replace(' ', "-");
-    let mut never = Vec::new();
-    for (_, report) in &runs {
-        let run = name(report);
-        let hops =
-            (0..HOPS).map(|hop| format!("{run} {} {hop}", if hop % 2 == 0 { "there" } else { "here" }));
-        let calls = hops.chain([format!("{run} begin 0"), format!("{run} add 0")]);
-        never.extend(calls.filter(|call| !counts.contains_key(call)));
-    }
-    let was_open = |report: &RunReport| {
-        report.started_at <= outage.at && report.ended_at.is_none_or(|ended_at| ended_at >= outage.at)
-    };
-    let open = runs.iter().filter(|(_, report)| was_open(report)).map(|(_, report)| name(report)).collect();
-    let failed_over = runs.iter().map(|(_, report)| hops(report, "AWS").count()).sum();
-    counts.retain(|_, count| *count > 1);
-    Figures {
-        how: plan.how,
-        length: plan.down.end - plan.down.start,
-        runs,
-        wrong: Vec::new(),
-        twice: counts,
-        never,
-        failed_over,
-        open,
-        asked: outage.asked,
-        callers: outage.callers,
-    }
 }
 
 /// The duration of the hops that were placed on the cloud that goes down and committed on `cloud`, in
@@ -96,9 +62,17 @@ fn hops<'r>(report: &'r RunReport, cloud: &'r str) -> impl Iterator<Item = u64> 
 }
 
 impl Figures {
-    /// How many runs there were.
-    pub fn runs(&self) -> usize {
-        self.runs.len()
+    /// Adds what the records of executions say.
+    pub(super) fn count(&mut self, mut counts: BTreeMap<String, u64>) {
+        for (_, RunReport { key, .. }) in &self.runs {
+            let hops =
+                (0..HOPS).map(|hop| format!("{key} {} {hop}", if hop % 2 == 0 { "there" } else { "here" }));
+            let calls = hops.chain([format!("{key} begin 0"), format!("{key} add 0")]);
+            self.never.extend(calls.filter(|call| !counts.contains_key(call)));
+        }
+        self.failed_over = self.runs.iter().map(|(_, report)| hops(report, "AWS").count()).sum();
+        counts.retain(|_, count| *count > 1);
+        self.twice = counts;
     }
 
     /// Checks that every run ended with the result of its direct call, that every call ran, that no call began
@@ -202,71 +176,5 @@ impl fmt::Display for Figures {
             ),
             None => writeln!(f, "{} processes called it while it was down", self.callers),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    use super::*;
-
-    fn fault_free(how: Down) -> Figures {
-        let outage = Outage { at: 0, asked: Some(0), callers: 1 };
-        let seconds = Duration::from_secs;
-        let plan = Plan {
-            all: seconds(30),
-            down: seconds(10)..seconds(20),
-            per_second: 10,
-            at_once: 10,
-            how,
-            on_aws: PathBuf::new(),
-        };
-        let mut figures = figures(&plan, Vec::new(), BTreeMap::new(), &BTreeMap::new(), &outage);
-        figures.open.insert("run-1".to_owned());
-        figures
-    }
-
-    fn began(figures: &mut Figures, calls: &[(&str, u64)]) -> Option<String> {
-        figures.twice = calls.iter().map(|(call, count)| ((*call).to_owned(), *count)).collect();
-        figures.check().err()
-    }
-
-    #[test]
-    fn a_process_asks_a_cloud_that_is_down_now_and_then() {
-        let seconds = Duration::from_secs;
-        assert_eq!([0, 1, 2, 6, 10, 20, 40].map(|s| tries(Down::Answers, seconds(s))), [3, 3, 4, 5, 5, 6, 8]);
-        assert_eq!(tries(Down::Stalls, seconds(10)), 3);
-    }
-
-    #[test]
-    fn whatever_an_outage_cannot_cause_is_said() {
-        let all = [Down::Answers, Down::Refuses, Down::Stalls];
-        for how in all {
-            assert_eq!(fault_free(how).check(), Ok(()));
-            let wrong = Figures { wrong: vec!["run 3: it did not end".to_owned()], ..fault_free(how) };
-            assert_eq!(wrong.check(), Err("1 runs went wrong, such as run 3: it did not end".to_owned()));
-            let never = Figures { never: vec!["run-3 add 0".to_owned()], ..fault_free(how) };
-            assert_eq!(never.check(), Err("1 calls never ran, such as run-3 add 0".to_owned()));
-            let here = began(&mut Figures { asked: Some(3), ..fault_free(how) }, &[("run-1 here 1", 2)]);
-            let cannot = "a call began 2 times, which this outage cannot cause: run-1 here 1";
-            assert_eq!(here.as_deref(), Some(cannot));
-            assert!(began(&mut fault_free(how), &[("run-1 there 0", 3)]).is_some());
-        }
-        let mut late = Figures { asked: Some(1), ..fault_free(Down::Stalls) };
-        assert_eq!(began(&mut late, &[("run-7 there 0", 2)]), None);
-        let two = [("run-7 there 0", 2), ("run-8 there 0", 2)];
-        assert_eq!(began(&mut late, &two), Some("2 calls began twice, and 1 at most may".to_owned()));
-        assert_eq!(began(&mut fault_free(Down::Refuses), &[("run-1 there 0", 2)]), None);
-        assert!(began(&mut fault_free(Down::Refuses), &[("run-7 there 0", 2)]).is_some(), "it was not open");
-        assert!(began(&mut fault_free(Down::Answers), &[("run-1 there 0", 2)]).is_some(), "it was refused");
-    }
-
-    #[test]
-    fn a_cloud_that_is_down_and_is_asked_by_every_call_is_noticed() {
-        let asked = |asked| Figures { asked: Some(asked), callers: 2, ..fault_free(Down::Answers) }.check();
-        assert_eq!(asked(10), Ok(()));
-        let said = "11 invocations reached the cloud that was down, and 2 processes try it 10 times at most";
-        assert_eq!(asked(11), Err(said.to_owned()));
     }
 }

@@ -14,12 +14,13 @@ use std::{
 use aliyun_emulator::Options;
 use aliyun_wire::text::parse_query;
 use jointlambda_cloud_tests::{
-    Account, AliyunAccount, Standin,
+    AliyunAccount, AwsAccount,
     artefacts::Plan,
     exchange, processes,
     terraform::Terraform,
     tls::{Certificate, Front},
 };
+use jointlambda_test_support::emulator::Emulator;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -44,7 +45,7 @@ esac
 
 pub(crate) struct Accounts {
     pub(crate) aliyun: AliyunAccount,
-    aws: Option<(Standin, Front)>,
+    aws: Option<(Emulator, Front)>,
     certificate: Certificate,
     variables: Vec<(String, String)>,
     folder: TempDir,
@@ -64,14 +65,16 @@ pub(crate) fn compiled() -> &'static Path {
 
 impl Accounts {
     /// An account on Alibaba Cloud.
-    pub(crate) async fn new(mut options: Options) -> Self {
+    pub(crate) async fn new(change: impl FnOnce(&mut Options)) -> Self {
         let folder = TempDir::new().unwrap();
         let (certificate, logs) = (Certificate::new(folder.path()), folder.path().join("emulator"));
         let (name, authority) = certificate.variable();
-        options.function_environment = vec![(name.to_owned(), authority.to_owned())];
-        options.folder = Some(logs.clone());
-        options.retry_pause_ms = 100;
-        let aliyun = AliyunAccount::empty(REGION, options).await;
+        let aliyun = AliyunAccount::empty(REGION, |options| {
+            options.function_environment = vec![(name.to_owned(), authority.to_owned())];
+            options.folder = Some(logs.clone());
+            change(options);
+        })
+        .await;
         let mut variables = aliyun.variables();
         let others = exchange::serve(move |asked| {
             Some(exchange::http(200, &[], other_service(asked.line(), &logs).to_string().as_bytes()))
@@ -93,11 +96,8 @@ impl Accounts {
 
     /// Accounts on both clouds.
     pub(crate) async fn with_aws() -> Self {
-        let mut accounts = Accounts::new(Options::default()).await;
-        let ministack = Standin::ministack_with(&[
-            ("LAMBDA_ASYNC_RETRY_BASE_SECONDS", "0.1"),
-            accounts.certificate.variable(),
-        ]);
+        let mut accounts = Accounts::new(|_| {}).await;
+        let ministack = Emulator::ministack(&[accounts.certificate.variable()]);
         let front = accounts.certificate.before(&ministack.url);
         let terraform = Terraform::find().unwrap().root(accounts.folder.path(), &ministack.url);
         let variables = [
@@ -108,7 +108,7 @@ impl Accounts {
             ("TF_VAR_https_only", "false"),
         ];
         accounts.variables.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        accounts.variables.extend(Account::at(&front.url).variables());
+        accounts.variables.extend(AwsAccount::at(&front.url).variables());
         accounts.add_binary("jointlambda-verify-aws");
         Accounts { aws: Some((ministack, front)), ..accounts }
     }
@@ -212,7 +212,7 @@ impl Accounts {
     pub(crate) async fn assert_empty(&self) {
         assert_eq!(self.functions().await, Vec::<String>::new());
         if let Some((ministack, _)) = &self.aws {
-            assert_eq!(Account::in_region(&ministack.url, REGION).contents().await, Vec::<String>::new());
+            assert_eq!(AwsAccount::in_region(&ministack.url, REGION).contents().await, Vec::<String>::new());
         }
         let left = fs::read_dir(self.out()).unwrap().flatten().filter(|entry| entry.path().is_dir());
         assert_eq!(left.count(), 0, "Terraform's state has credentials");

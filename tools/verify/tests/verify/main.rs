@@ -2,12 +2,10 @@
 
 mod accounts;
 
-use std::{process::Command, time::Duration};
+use std::{fs, process::Command};
 
-use aliyun_emulator::{
-    Options,
-    fault::{Action, Answer, Rule, Service},
-};
+use aliyun_emulator::fault::{Action, Answer, Rule, Service};
+use jointlambda_test_support::eventually_blocking;
 use serde_json::Value;
 
 use self::accounts::{ALIYUN, Accounts, BOTH};
@@ -56,7 +54,7 @@ async fn both_clouds_pass_and_nothing_is_left() {
 
     // The planner reads the latencies.
     let latencies = accounts.out().join("latencies.json");
-    let mut given: Value = serde_json::from_slice(&std::fs::read(latencies).unwrap()).unwrap();
+    let mut given: Value = serde_json::from_slice(&fs::read(latencies).unwrap()).unwrap();
     assert_eq!(given["latencies"].as_object().map(|all| all.len()), Some(8), "{given}");
     given["functions"] = serde_json::json!({ "answer": { "AWS": 3000, "ALI": 800 } });
     let plan = Command::new(accounts::compiled().join("question-answering"))
@@ -67,9 +65,7 @@ async fn both_clouds_pass_and_nothing_is_left() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_report_names_each_broken_assumption_and_no_secret() {
-    let mut options = Options::default();
-    options.async_payload_bytes = 64 * 1024;
-    let accounts = Accounts::new(options).await;
+    let accounts = Accounts::new(|options| options.async_payload_bytes = 64 * 1024).await;
     let message = format!("{} of {} may not", accounts.aliyun.key().secret, accounts::ACCOUNT);
     let refusal = Action::Error(Answer { status: 403, code: "AccessDenied".to_owned(), message });
     accounts
@@ -95,13 +91,16 @@ async fn the_report_names_each_broken_assumption_and_no_secret() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_created_is_removed_after_ctrl_c_and_after_a_kill() {
-    let accounts = Accounts::new(Options::default()).await;
+    let accounts = Accounts::new(|_| {}).await;
     let arguments = [ALIYUN, &["--yes"]].concat();
     let send = |signal: &'static str| {
         move |pid: u32| {
             assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
             // The signal arrives while Terraform is at work.
-            std::thread::sleep(Duration::from_millis(300));
+            eventually_blocking("the signal to be delivered", || {
+                let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+                status.contains("ShdPnd:\t0000000000000000") || status.contains("(zombie)")
+            });
         }
     };
     let ended = accounts.verify(&arguments, "", send("-INT")).await;
@@ -123,7 +122,7 @@ async fn what_was_created_is_removed_after_ctrl_c_and_after_a_kill() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_created_in_an_account_that_lacks_a_service() {
-    let accounts = Accounts::new(Options::default()).await;
+    let accounts = Accounts::new(|_| {}).await;
     let refusal = Action::Error(Answer {
         status: 403,
         code: "UserDisable".to_owned(),

@@ -1,3 +1,0 @@
-//! The command of `pair`.
-
-jointlambda::main!(jointlambda_cloud_tests::pair::Pair);

@@ -1,3 +1,0 @@
-//! The functions of `rights` on AWS.
-
-jointlambda::serve!(jointlambda_cloud_tests::rights::Rights, aws);
