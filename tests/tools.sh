@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Finds and downloads the tools of the heavy suites. `./test` and `tests/install` read this file, in the root of the repository.
 PATH=$PATH:$PWD/target/terraform/bin:$PWD/target/mdbook/bin
 

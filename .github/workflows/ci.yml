@@ -35,8 +35,8 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
-  # `./test` builds the features of `jointlambda` together. Here each one is built alone, and each crate is packed.
-  features:
+  # The builds of users, for which `.ci/run` has no time. Each crate is packed, too.
+  users:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -45,7 +45,9 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      - run: ./x features
+      - run: ./test features lambda new
+        env:
+          CI: "true"
       - run: ./x package
 
   # The oldest Rust that the manifests name. While it is the pinned one, this finds nothing that `test` does not.

@@ -2,7 +2,7 @@
 //! plain functions, then its distributed run must give the same result, or jointlambda must refuse it with a
 //! message of its own.
 //!
-//! `PROGRAMS=50000 cargo test -p jointlambda-grammar` writes more than the usual 1,000 programs, and `SEED=…`
+//! `PROGRAMS=50000 ./test programs` writes more than the usual 1,000 programs, and `JOINTLAMBDA_SEED=…`
 //! others. `FORMS=5` writes shorter ones, so that the table of suspects can separate the causes. Each program
 //! that differs is written to its own file at once. The first `TOLD=3` are made smaller at the end.
 //!
@@ -18,9 +18,8 @@ mod shrink;
 
 use std::{
     collections::BTreeSet,
-    env, fs,
+    fs,
     io::Write as _,
-    str::FromStr,
     sync::{
         Mutex, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -39,7 +38,7 @@ fn batch(forms: usize) -> u64 {
 }
 
 fn number(variable: &str, usual: u64) -> u64 {
-    env::var(variable).ok().and_then(|text| u64::from_str(&text).ok()).unwrap_or(usual)
+    jointlambda_test_support::number(variable).unwrap_or(usual)
 }
 
 /// Prints even if the test's output is captured: the test takes minutes, and its report is worth reading.
@@ -49,7 +48,9 @@ fn say(what: std::fmt::Arguments<'_>) {
 
 #[test]
 fn workflows_written_at_random_give_what_the_plain_function_gives() {
-    let (programs, seed, forms) = (number("PROGRAMS", 1000), number("SEED", 1), number("FORMS", 24) as usize);
+    // With fewer than 200, chance would decide the shares that the last assertions ask for.
+    let programs = number("PROGRAMS", (1000 / number("JOINTLAMBDA_SAMPLE", 1).max(1)).max(200));
+    let (seed, forms) = (jointlambda_test_support::seed(), number("FORMS", 24) as usize);
     let (next, report, begun) = (AtomicU64::new(0), Mutex::new(Report::default()), Instant::now());
     let work = |worker: usize| {
         loop {
