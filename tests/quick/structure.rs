@@ -14,10 +14,10 @@ fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// The output of `cargo tree` for a package: a line for each crate.
+/// The output of `cargo tree` for a package: a line for each crate, with its features.
 fn tree(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--locked", "--prefix", "none", "--edges", "normal"])
+        .args(["tree", "--locked", "--prefix", "none", "--format", "{p} [{f}]"])
         .args(arguments)
         .current_dir(workspace())
         .output()
@@ -30,7 +30,7 @@ fn tree(arguments: &[&str]) -> String {
 fn a_function_program_has_neither_the_command_nor_embedded_clouds_nor_a_test_hook() {
     for provider in ["aws", "aliyun", "server"] {
         let of_program = ["--package", "monte-carlo", "--no-default-features", "--features", provider];
-        let tree = tree(&[&of_program[..], &["--format", "{p} [{f}]"]].concat());
+        let tree = tree(&[&of_program[..], &["--edges", "normal"]].concat());
         let line = |name: &str| tree.lines().find(|line| line.split(' ').next() == Some(name));
         for left_out in [
             "axum",
@@ -58,14 +58,54 @@ fn a_function_program_has_neither_the_command_nor_embedded_clouds_nor_a_test_hoo
     }
 }
 
-/// The workspace's crates that are published, as `cargo metadata` describes them.
-fn published() -> Vec<serde_json::Value> {
+#[test]
+fn all_suites_share_one_build() {
+    let builds = |selection: &[&str]| -> BTreeSet<_> {
+        tree(selection).lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    };
+    // More packages only add features. So the least and the largest selection stand for all between them.
+    let all = builds(&["--workspace", "--features", "inference-tests/models"]);
+    let shared = ["--package", "jointlambda-test-features"];
+    for selection in [&shared[..], &[&shared[..], &["--package", "jointlambda-aws"]].concat()] {
+        let mut twice = builds(selection);
+        assert!(twice.iter().any(|build| build.starts_with("jointlambda-runtime ")));
+        // The facade is a list of names, and has the SDKs only in the suites that need them.
+        twice.retain(|build| !all.contains(build) && !build.starts_with("jointlambda v"));
+        let name = |build: &str| build.split(" [").next().map(str::to_owned);
+        let wanted = all.iter().filter(|build| twice.iter().any(|other| name(other) == name(build)));
+        assert!(
+            twice.is_empty(),
+            "turn these on in tests/features/Cargo.toml: {:#?}",
+            Vec::from_iter(wanted)
+        );
+    }
+}
+
+/// The workspace's packages, as `cargo metadata` describes them.
+fn packages() -> Vec<serde_json::Value> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["metadata", "--no-deps", "--locked", "--format-version", "1"]).current_dir(workspace());
     let metadata: serde_json::Value = serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap();
+    metadata["packages"].as_array().unwrap().clone()
+}
+
+fn published() -> impl Iterator<Item = serde_json::Value> {
     // `publish` is a list of registries, or null for all of them.
-    let all = metadata["packages"].as_array().unwrap().iter();
-    all.filter(|package| package["publish"].is_null()).cloned().collect()
+    packages().into_iter().filter(|package| package["publish"].is_null())
+}
+
+#[test]
+fn a_library_gets_a_test_executable_only_if_it_has_tests() {
+    for package in packages() {
+        let is_library = |target: &&serde_json::Value| target["kind"][0] == "lib";
+        let Some(library) = package["targets"].as_array().unwrap().iter().find(is_library) else { continue };
+        let mut all = Vec::new();
+        let folder = Path::new(library["src_path"].as_str().unwrap()).parent().unwrap();
+        files(folder, &mut all);
+        all.retain(|file| !file.starts_with(folder.join("bin")));
+        let has_tests = all.iter().any(|file| fs::read_to_string(file).unwrap().contains("#[cfg(test)]"));
+        assert_eq!(library["test"], has_tests, "correct `test` in the `[lib]` of {}", package["name"]);
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use jointlambda::{Client, Embedded, RunError, StartError, Workflow};
 use jointlambda_local::{LocalClouds, virtual_time};
 use jointlambda_runtime::{
     Runtime,
-    backend::{Backend, Table, Timestamp},
+    backend::{Backend, Timestamp},
 };
 use jointlambda_testing::harness::deploy;
 use jointlambda_testkit::layer::Layer;

@@ -8,7 +8,7 @@ use jointlambda::{
 };
 use jointlambda_local::{Storage, virtual_time};
 use jointlambda_runtime::{
-    backend::{Backend, Row, StoreError, Table},
+    backend::{Backend, Row, StoreError},
     id::RowKey,
 };
 use jointlambda_testkit::layer::{self, Layer};
