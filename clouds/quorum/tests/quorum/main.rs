@@ -1,4 +1,4 @@
-//! A quorum of embedded stores, on virtual time. `tests/it/quorum.rs` runs workflows on one.
+//! A quorum of embedded stores, on virtual time. `tests/faults/quorum.rs` runs workflows on one.
 
 mod contract;
 mod histories;
