@@ -66,11 +66,13 @@ fn all_suites_share_one_build() {
     // More packages only add features. So the least and the largest selection stand for all between them.
     let all = builds(&["--workspace", "--features", "inference-tests/models"]);
     let shared = ["--package", "jointlambda-test-features"];
-    for selection in [&shared[..], &[&shared[..], &["--package", "jointlambda-aws"]].concat()] {
+    for selection in [&shared[..], &[&shared[..], &["--package", "jointlambda-cloud-tests"]].concat()] {
         let mut twice = builds(selection);
         assert!(twice.iter().any(|build| build.starts_with("jointlambda-runtime ")));
-        // The facade is a list of names, and has the SDKs only in the suites that need them.
-        twice.retain(|build| !all.contains(build) && !build.starts_with("jointlambda v"));
+        // The facade has the SDKs, and the examples have their models, only in the suites that need them.
+        twice.retain(|build| {
+            !all.contains(build) && !build.starts_with("jointlambda v") && !build.contains("/examples/")
+        });
         let name = |build: &str| build.split(" [").next().map(str::to_owned);
         let wanted = all.iter().filter(|build| twice.iter().any(|other| name(other) == name(build)));
         assert!(

@@ -91,6 +91,7 @@ impl ColdStarts {
             definition.clouds.iter().map(|def| def.name).filter(|name| *name != here).collect();
         let mut text = format!("[clouds.{here}]\ntable = \"{TABLE}\"\nbucket = \"{BUCKET}\"\n");
         text += &format!("table_endpoint = \"{}\"\nfunction_endpoint = \"{lambda}\"\n", self.ministack.url);
+        text += &format!("object_endpoint = \"{}\"\n", self.ministack.url);
         text.extend(others.iter().map(|name| format!("[clouds.{name}]\nsame_as = \"{here}\"\n")));
         let clouds = from_toml(&text, definition).expect("the settings are right");
         let names = Names::of_deployment(definition, &clouds);

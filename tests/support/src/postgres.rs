@@ -305,7 +305,7 @@ fn found(tool: &str) -> PathBuf {
 
 /// The folders where packages put PostgreSQL's programs, with the newest version first. `install` looks in
 /// the same ones.
-fn installed(root: &Path) -> Vec<PathBuf> {
+pub fn installed(root: &Path) -> Vec<PathBuf> {
     let mut versions = Vec::new();
     for (folder, prefix) in
         [("usr/lib/postgresql", ""), ("usr", "pgsql-"), ("opt/homebrew/opt", "postgresql")]

@@ -20,6 +20,7 @@ mod held;
 mod helper;
 mod http;
 mod identity;
+mod installed;
 mod leases;
 mod lists;
 mod poison;

@@ -1,7 +1,7 @@
 //! The plans of a published benchmark. Trying all 131,072 plans gave the expected numbers.
 
 #[path = "../../examples/plan_speed/smart_grid.rs"]
-mod smart_grid;
+mod grid;
 
 use jointlambda_plan::problem::Point;
 
@@ -12,7 +12,7 @@ fn figures(at: Point) -> (f64, f64) {
 
 #[test]
 fn the_whole_front_of_the_smart_grid_is_found() {
-    let problem = smart_grid::problem();
+    let problem = grid::problem();
     let on_one = |cloud| figures(problem.evaluate(&[cloud; 17]));
     assert_eq!([on_one(0), on_one(1)], [(28_834.7, 0.689), (31_264.0, 0.193)]);
     let solution = problem.solve(&[0; 17]);
@@ -32,7 +32,7 @@ fn the_whole_front_of_the_smart_grid_is_found() {
 #[test]
 fn a_single_cut_is_slower() {
     // One cloud up to some function outside of the branches, and the other cloud after it.
-    let problem = smart_grid::problem();
+    let problem = grid::problem();
     let order = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 12, 16, 17];
     let cut = |(at, first): (usize, usize)| {
         let mut chosen = [1 - first; 17];
