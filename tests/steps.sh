@@ -36,13 +36,16 @@ needs() {
     return 1
 }
 
-# `unless_passed NAME INPUT… -- COMMAND…` records in tests/passed which inputs a slow suite has passed with. CI leaves the
-# suite out while they are the same, and lists it as not run.
+# `unless_passed PACKAGE FILE… -- COMMAND…` records in tests/passed which inputs a slow suite has passed with: the files, the
+# toolchain and the package's dependencies. CI leaves the suite out while they are the same, and lists it as not run.
 unless_passed() {
-    local record=tests/passed/$1 inputs=(rust-toolchain.toml) digest
+    local package=$1 record=tests/passed/$suite inputs=(rust-toolchain.toml) digest
     while shift && [[ $1 != -- ]]; do inputs+=("$1"); done
     shift
-    digest=$(find "${inputs[@]}" -type f | LC_ALL=C sort | git hash-object --stdin-paths | git hash-object --stdin)
+    digest=$({
+        find "${inputs[@]}" -type f | LC_ALL=C sort | git hash-object --stdin-paths
+        cargo tree --locked --package "$package" --target all --prefix none | cut -d ' ' -f 1,2
+    } | git hash-object --stdin)
     if [[ ${CI:-} == true && ! $runs_all && -f $record && $(<"$record") == "$digest" ]]; then
         not_run+=("$suite: its inputs are as when it passed")
     else
