@@ -12,7 +12,7 @@ use jointlambda::{Client, Status};
 use jointlambda_local::virtual_time;
 use jointlambda_runtime::Runtime;
 use jointlambda_testkit::{
-    fault::{Operation, Schedule},
+    fault::{Action, Operation, Schedule},
     layer::{self, Route},
 };
 use jointlambda_trials::{
@@ -166,10 +166,15 @@ fn a_run_without_workers_is_cancelled_by_another_version() {
             assert!(
                 [Operation::Discard, Operation::ReadWorkers].iter().all(|kind| operations.contains(kind))
             );
-            // The canceller polls while a call is held, so the first and the last operations stand for all.
-            let is_tried = |number: u64| number < from as u64 + 20 || number + 20 > operations.len() as u64;
-            for schedule in singles(&operations, from as u64).iter().filter(|single| is_tried(single.0[0].0))
-            {
+            let is_tried = |single: &&Schedule| {
+                let (number, action) = (single.0[0].0 as usize, single.0[0].1);
+                // A frozen function outlives its lease, and a cancellation by another version does not fence it.
+                let freezes_a_function = action == Action::HoldBefore
+                    && matches!(operations[number], Operation::Begin | Operation::End);
+                // The canceller polls while a call is leased, so the first and the last operations stand for all.
+                (number < from + 20 || number + 20 > operations.len()) && !freezes_a_function
+            };
+            for schedule in singles(&operations, from as u64).iter().filter(is_tried) {
                 cancel_without_workers(after, schedule);
             }
         }
