@@ -79,6 +79,8 @@
 //! - [`find`](Client::find) lists runs, and [`inspect`](Client::inspect) reads all that is known about one.
 //! - [`signal`](Client::signal) sends a signal to a waiting run.
 //! - [`send`](Client::send) sends a message to a run by its key, and [`show`](Client::show) reads its state.
+//! - [`ask`](Client::ask) also waits for a reply, and a [`series`](Client::series) starts a run if none is open.
+//! - [`follow`](Client::follow) reads what functions emit while they run.
 //! - [`cancel`](Client::cancel) ends a run, and starts nothing more.
 //! - [`redrive`](Client::redrive) continues a failed run, and keeps what was committed.
 //! - [`resume`](Client::resume) continues a run that stopped half-way.
@@ -167,6 +169,7 @@ pub use jointlambda_macros::workflow;
 /// | `#[workflow] async fn order` | a workflow. The macro adds the type `Order`, which implements [`Workflow`]. Keys: `deadline`, `lock`, `child`, `show(…)`, `schedule(…)`, `http`, `callbacks`, `home`, `version`, `max_turns`, `max_branches`, `max_calls` |
 /// | `#[function] async fn` | a function, whose outcome is committed once for each call. Keys: `on`, `failover`, `timeout`, `memory`, `cpu`, `gpu`, `retry(…)`, [`limit`](Limit), `at_most_once`, `transaction`, `dedupe`, `pure`, `isolate`, `batch(…)` |
 /// | `#[topic] const NAME: Topic<T>` | a [`Topic`] of messages |
+/// | `#[stream] const NAME: Stream<T>` | a [`Stream`] of chunks, which functions write while they run |
 /// | `#[upgrade(…)] fn` | translates a value of an open run for new code |
 /// | `async fn` or method that makes calls | a subroutine, which is inlined |
 ///
@@ -184,7 +187,7 @@ pub use jointlambda_macros::workflow;
 /// | `catch(f(x)).await` | a panic, a timeout or a crash as an `Err`, also of a subroutine or an `async` block; `.within("1h")` adds a time limit |
 /// | `sleep("3 days").await`, `sleep_until(time).await` | a durable timer |
 /// | `let (ticket, answer) = callback::<T>();` | a signal: send the ticket, then `answer.within("3 days").await` |
-/// | `let mut messages = TOPIC.open();` | the messages of a [`Topic`]: `messages.next().await` |
+/// | `let mut messages = TOPIC.open();` | the messages of a [`Topic`]: `messages.next().await`, and `messages.reply(value).await` |
 /// | `TOPIC.send::<W>(key, message).await` | a message to another run |
 /// | [`child::<W>(input)`](child()) | another workflow, as a run of its own; `.key(key)` chooses its key |
 ///
@@ -238,13 +241,14 @@ pub use jointlambda_runtime::{
     App, Cause, Client, Cloud, Error, ErrorChain, Failed, Fault, Fusion, Limit, NotSent, Options, Result,
     RunError, StartError, Status, Tick, Travel, Workflow,
     backend::{StoreError, Transaction, TransactionError},
-    child::{Child, child},
+    child::{Child, Successor, child},
     current::{CurrentCall, call},
     envelope::Failure,
     id::RunId,
     keys::{Keys, NoSecret},
     select,
     state::state,
+    stream::{Emitter, Stream},
     tags::tag,
     topic::{Messages, Topic},
 };
@@ -337,12 +341,12 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        Activity, ChildReport, Condition, ErrorGroup, FailedAttempt, Filter, InstanceReport, InstanceState,
-        Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket, OpenFanOut, OpenSignals,
-        OtherDeployment, Overlap, Overview, ParentRun, Period, PurgeError, Rate, RedriveError, RunList,
-        RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Shown,
-        SignalError, StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf, VersionLoad,
-        WaitsFor,
+        Activity, Asking, ChildReport, Condition, ErrorGroup, FailedAttempt, Filter, FollowError, Follower,
+        InstanceReport, InstanceState, Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket,
+        OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError,
+        Rate, RedriveError, RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError,
+        ScheduleReport, SendError, Series, Shown, SignalError, StepValues, UnseenCloud, UpgradeError,
+        UpgradeMode, Upgraded, ValuesOf, VersionLoad, WaitsFor,
         backend::{KeyLoad, LimitChange, LimitRule, Queue, Timestamp},
         envelope::LimitKey,
         id::DeploymentId,
@@ -359,10 +363,10 @@ pub mod runs {
 /// The types in the signatures of the [`prelude`]'s functions. A workflow rarely has to name them.
 pub mod language {
     pub use jointlambda_runtime::{
-        Sending,
-        child::{ChildRun, Detach},
+        Reply, Sending,
+        child::{ChildRun, Detach, DetachedKey},
         plain::{Caught, Construct, FanOut},
-        topic::Next,
+        topic::{Next, NoReplies},
         wait::{Sleep, Span, Within},
     };
 }

@@ -1,9 +1,10 @@
-//! The JSON schemas of inputs and messages, for the OpenAPI document.
+//! The JSON schemas of inputs, messages, replies and chunks, for the OpenAPI document.
 
 use std::marker::PhantomData;
 
 use jointlambda_runtime::{
     http::{Json, Schemas},
+    stream::Stream,
     topic::Topic,
 };
 
@@ -15,7 +16,17 @@ impl<T> SchemaOf<T> {
     pub const TYPE: Self = SchemaOf(PhantomData);
 
     /// For the messages of a topic.
-    pub fn topic(_: &Topic<T>) -> Self {
+    pub fn topic<R>(_: &Topic<T, R>) -> Self {
+        Self::TYPE
+    }
+
+    /// For its replies.
+    pub fn reply<M>(_: &Topic<M, T>) -> Self {
+        Self::TYPE
+    }
+
+    /// For the chunks of a stream.
+    pub fn stream(_: &Stream<T>) -> Self {
         Self::TYPE
     }
 }

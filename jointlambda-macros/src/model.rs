@@ -23,6 +23,8 @@ pub(crate) struct Model {
     pub(crate) constants: Vec<String>,
     /// Those with `#[topic]`.
     pub(crate) topics: Vec<Ident>,
+    /// Those with `#[stream]`.
+    pub(crate) streams: Vec<Ident>,
     /// The `#[upgrade]` functions of the module.
     pub(crate) upgrades: Vec<crate::upgrade::Upgrade>,
     /// Whether the module imports jointlambda's `child`. Otherwise one that is not awaited is the user's own.

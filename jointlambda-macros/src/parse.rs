@@ -15,7 +15,7 @@ use jointlambda_providers::Provider;
 use crate::{
     attr,
     diagnostics::Diagnostics,
-    scan::{self, Head, RawItem},
+    scan::{self, Head, RawAttribute, RawItem},
     source::{BrokenItem, BrokenKind, CloudItem, Declares, FnItem, Item, OtherItem, Role, Source},
     upgrade::Upgrade,
 };
@@ -57,10 +57,11 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
 
 fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
     let is_constant = matches!(raw.head(), Head::Const { .. });
-    let marks = raw
-        .attributes
-        .extract_if(.., |attribute| is_constant && attribute.name().is_some_and(|name| name == "topic"));
-    let is_topic = marks.count() > 0;
+    let [is_topic, is_stream] = ["topic", "stream"].map(|mark| {
+        let is_mark =
+            |attribute: &mut RawAttribute| is_constant && attribute.name().is_some_and(|name| name == mark);
+        raw.attributes.extract_if(.., is_mark).count() > 0
+    });
     let marked = raw
         .attributes
         .extract_if(.., |attribute| attribute.name().is_some_and(|name| name == "upgrade"))
@@ -79,7 +80,7 @@ fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
         Head::Macro { ident } => Some(Declares::Macro(ident.clone())),
         Head::Other => None,
     };
-    Item::Other(OtherItem { declares, is_topic, upgrade, tokens: raw.to_token_stream() })
+    Item::Other(OtherItem { declares, is_topic, is_stream, upgrade, tokens: raw.to_token_stream() })
 }
 
 /// Removes `#[function]` and `#[workflow]` from the item's attributes and parses them. If a function has

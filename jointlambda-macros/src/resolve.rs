@@ -13,7 +13,7 @@ use crate::{
     attr::{Choices, FunctionArgs, RetryArgs, WorkflowArgs},
     lower::{advancing_methods, downcasting, imported_foreign_macros, reading_methods},
     model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Workflow},
-    source::{CloudItem, Declares, FnItem, Source, camel_case},
+    source::{CloudItem, Declares, FnItem, OtherItem, Source, camel_case},
     subroutines,
     value::WithSpan,
 };
@@ -73,10 +73,13 @@ pub(crate) fn resolve(
         Some(Declares::Constant(ident)) => Some(ident.unraw().to_string()),
         _ => None,
     });
-    let topics = source.others().filter_map(|other| match &other.declares {
-        Some(Declares::Constant(ident)) if other.is_topic => Some(ident.clone()),
-        _ => None,
-    });
+    let marked = |is_marked: fn(&OtherItem) -> bool| {
+        let constants = source.others().filter_map(|other| match &other.declares {
+            Some(Declares::Constant(ident)) if is_marked(other) => Some(ident.clone()),
+            _ => None,
+        });
+        constants.collect()
+    };
     let helpers = source.others().filter_map(|other| match &other.declares {
         Some(Declares::Fn { ident, is_async: true }) => Some(ident.to_string()),
         _ => None,
@@ -101,7 +104,8 @@ pub(crate) fn resolve(
         workflow,
         by_name,
         constants: constants.collect(),
-        topics: topics.collect(),
+        topics: marked(|other| other.is_topic),
+        streams: marked(|other| other.is_stream),
         upgrades: source.others().filter_map(|other| other.upgrade.as_deref().cloned()).collect(),
         imports_child,
         helpers: helpers.collect(),

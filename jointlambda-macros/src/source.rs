@@ -65,6 +65,8 @@ pub(crate) struct OtherItem {
     pub(crate) declares: Option<Declares>,
     /// Whether it is a constant with `#[topic]`.
     pub(crate) is_topic: bool,
+    /// Whether it is a constant with `#[stream]`.
+    pub(crate) is_stream: bool,
     pub(crate) upgrade: Option<Box<crate::upgrade::Upgrade>>,
     pub(crate) tokens: TokenStream,
 }

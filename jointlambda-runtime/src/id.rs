@@ -311,6 +311,11 @@ impl RowKey {
         RowKey(format!("{name}/s/{day}.{version}"))
     }
 
+    /// The row of a message id in a series. It belongs to no run.
+    pub(crate) fn series(series: &Digest, id: &Digest) -> Self {
+        RowKey(format!("{series}/n/{id}"))
+    }
+
     /// A page of the calls that wait for a key of a limit. The row belongs to no run.
     pub(crate) fn waiters(key: &Digest, priority: u8, page: u32) -> Self {
         RowKey(format!("{key}/q/{priority}.{page}"))

@@ -56,11 +56,11 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    Activity, ChildReport, Client, Condition, ErrorGroup, Filter, LimitError, LimitReport, MAX_LISTED,
-    MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun, Period,
-    PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange,
-    ScheduleError, ScheduleReport, SendError, Shown, SignalError, StartError, Status, UpgradeError,
-    UpgradeMode, Upgraded, VersionLoad, Which,
+    Activity, Asking, ChildReport, Client, Condition, ErrorGroup, Filter, FollowError, Follower, LimitError,
+    LimitReport, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview,
+    ParentRun, Part, Period, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, RunUpgrade,
+    ScheduleChange, ScheduleError, ScheduleReport, SendError, Series, Shown, SignalError, StartError, Status,
+    UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
 };
 #[doc(hidden)]
 pub use codec::from_json;
@@ -79,9 +79,10 @@ pub use lang::{
     child, current, http, machine,
     machine::{Travel, Workflow},
     plain,
+    reply::Reply,
     schedule::{Overlap, Tick},
     send::{NotSent, Sending},
-    state, tags, topic, transaction, untyped, wait,
+    state, stream, tags, topic, transaction, untyped, wait,
     wait::{Answer, Answers, TimedOut},
 };
 pub use recovery::{

@@ -8,6 +8,15 @@ use futures_util::{FutureExt, future::BoxFuture};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
+pub use crate::{
+    client::ask::replies_of,
+    id::remembered::RememberedDigests,
+    lang::direct::{Address, run as direct_run},
+    lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
+    lang::rig::{ChildMock, Mock, Rig, Running, use_rig, with_io},
+    send::batch::peek as member_of_batch,
+    wire::envelope::path,
+};
 use crate::{
     codec::{self, travel::Travel},
     definition::{CloudIndex, Definition, FunctionIndex, NodeIndex},
@@ -29,14 +38,6 @@ use crate::{
         summary, ticket,
         wait::Waiting,
     },
-};
-pub use crate::{
-    id::remembered::RememberedDigests,
-    lang::direct::{Address, run as direct_run},
-    lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
-    lang::rig::{ChildMock, Mock, Rig, Running, use_rig, with_io},
-    send::batch::peek as member_of_batch,
-    wire::envelope::path,
 };
 
 /// Encodes an answer to a ticket.

@@ -10,6 +10,7 @@ mod given_up;
 mod keys_used_again;
 mod later;
 mod limited;
+mod live;
 mod many_faults;
 mod mutants;
 mod one_process;

@@ -5,7 +5,7 @@ use std::{cell::Cell, time::Duration};
 use jointlambda::testing::every_fault;
 use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
 use jointlambda_quorum::Quorum;
-use jointlambda_trials::limits::{keeps_limits, with_table};
+use jointlambda_trials::{limits::keeps_limits, on_table::with_table};
 
 thread_local! {
     /// How many executions are inside the function, and the most that have been.

@@ -5,6 +5,7 @@ mod app;
 mod doctor;
 mod elsewhere;
 mod input;
+mod live;
 mod operate;
 mod operator;
 mod output;
@@ -69,6 +70,8 @@ fn check_shape(json: &serde_json::Value) {
         ("definition", "definition"),
         ("usage", "run"),
         ("answered", "signal"),
+        ("accepted", "send"),
+        ("chunks", "follow"),
         ("plans", "plan"),
         ("matched", "bulk"),
         ("workflows", "overview"),

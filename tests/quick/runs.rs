@@ -7,6 +7,7 @@ mod deadlines;
 mod filters;
 mod http;
 mod limits;
+mod live;
 mod messages;
 mod parallel_tests;
 mod randomness;

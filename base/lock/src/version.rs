@@ -103,6 +103,7 @@ pub enum Kind {
     Child,
     Detach,
     Send,
+    Reply,
     Within,
     Map,
     First,
@@ -205,7 +206,7 @@ impl Kind {
 
     /// Whether other sites are inside it.
     pub fn has_branches(self) -> bool {
-        !self.is_wait() && !matches!(self, Kind::Call | Kind::Detach | Kind::Send)
+        !self.is_wait() && !matches!(self, Kind::Call | Kind::Detach | Kind::Send | Kind::Reply)
     }
 }
 

@@ -1,6 +1,7 @@
-//! The HTTP API: start, status, result, send and cancel. Every request is idempotent, and needs a token.
+//! The HTTP API: start, status, result, send, follow and cancel. Every request is idempotent, and needs a token.
 
 mod body;
+mod events;
 mod openapi;
 mod refusal;
 mod route;
@@ -11,25 +12,36 @@ use std::{
     convert::Infallible,
     error::Error,
     fmt,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     task::{Context, Poll},
     time::SystemTime,
 };
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, OptionFuture};
+use futures_util::{
+    StreamExt as _,
+    future::{BoxFuture, OptionFuture},
+};
 pub use http::Request;
 use http::{
     HeaderValue, Method, StatusCode,
     header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE},
 };
-use http_body_util::{BodyExt as _, Full, combinators::UnsyncBoxBody};
+use http_body::Frame;
+use http_body_util::{BodyExt as _, Full, StreamBody, combinators::UnsyncBoxBody};
 use jointlambda_providers::deployed::KEYS;
-use jointlambda_runtime::{Client, app::AnyApp, keys::Keys, token::Scope, untyped::AnyWorkflow};
+use jointlambda_runtime::{Client, Workflow, app::AnyApp, keys::Keys, token::Scope, untyped::AnyWorkflow};
+use tokio::sync::Semaphore;
 
 pub use self::body::{Content, MAX_BODY, Unread};
 pub(crate) use self::waiting::WaitingRoom;
-use self::{refusal::Refusal, route::Route, runs::Served};
+use self::{
+    events::Events,
+    refusal::Refusal,
+    route::{Action, Route},
+    runs::Served,
+    waiting::Waiting,
+};
 use crate::{Deployed, Mistake, Platform, SettingsError, callbacks::HEADERS};
 
 /// What all paths begin with.
@@ -39,7 +51,7 @@ pub const PREFIX: &str = "/v1/";
 const CORS: [(&str, &str); 5] = [
     ("access-control-allow-origin", "*"),
     ("access-control-allow-methods", "GET, HEAD, POST, PUT"),
-    ("access-control-allow-headers", "authorization, content-encoding, content-type"),
+    ("access-control-allow-headers", "authorization, content-encoding, content-type, last-event-id"),
     ("access-control-expose-headers", "retry-after"),
     ("access-control-max-age", "7200"),
 ];
@@ -47,6 +59,12 @@ const CORS: [(&str, &str); 5] = [
 type BoxError = Box<dyn Error + Send + Sync>;
 type Body = UnsyncBoxBody<Bytes, BoxError>;
 type Response = http::Response<Bytes>;
+
+/// A response whose body may be a stream of events.
+pub type OpenResponse = http::Response<UnsyncBoxBody<Bytes, Infallible>>;
+
+/// How many responses a [`Streaming`] API keeps open in one process.
+static FOLLOWERS: Semaphore = Semaphore::const_new(4_096);
 
 /// A server puts this into the extensions of a request for which it has no room to wait. The request then gets the state of
 /// its run at once.
@@ -74,7 +92,38 @@ pub struct Api {
     waiting_room: Option<Arc<WaitingRoom>>,
 }
 
+/// An [`Api`] that keeps the responses of streams open: see [`Api::streaming`].
+#[derive(Clone, Debug)]
+pub struct Streaming(Api);
+
+/// What a request gets.
+enum Answer {
+    Whole(Response),
+    Open(Box<Events>),
+}
+
+/// Whether a server can keep a response open.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Bodies {
+    Whole,
+    Open,
+}
+
 impl Api {
+    /// The API of one workflow, on the clouds of a client. These may be embedded. `keys` sign its tokens.
+    ///
+    /// # Errors
+    /// The workflow does not have `http`, or there is no secret.
+    pub fn of<W: Workflow>(client: &Client<W>, keys: Keys) -> Result<Self, SettingsError> {
+        Ok(Api::new([(AnyWorkflow::of::<W>(), client.cast())], keys)?)
+    }
+
+    /// The same service, which keeps one response open for each follower of a stream. Otherwise a response ends with its first
+    /// events, and the follower comes back.
+    pub fn streaming(self) -> Streaming {
+        Streaming(self)
+    }
+
     /// Signs a token, for example for the browser of one customer.
     pub fn token(&self, scope: &Scope) -> String {
         scope.sign(&self.keys).expect("there is no API without a secret")
@@ -145,49 +194,134 @@ impl Api {
     where
         B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
     {
-        self.clone().answer_any(request.map(|body| body.map_err(Into::into).boxed_unsync()))
-    }
-
-    fn answer_any(self, request: Request<Body>) -> BoxFuture<'static, Response> {
-        Box::pin(async move {
-            let is_head = request.method() == Method::HEAD;
-            let mut response = self.try_answer(request).await.unwrap_or_else(Refusal::into_response);
-            if is_head {
-                let length = std::mem::take(response.body_mut()).len();
-                response.headers_mut().insert(CONTENT_LENGTH, length.into());
+        let answered = self.clone().answer_any(boxed(request), Bodies::Whole);
+        Box::pin(async {
+            match answered.await {
+                Answer::Whole(response) => response,
+                Answer::Open(_) => unreachable!("it was not asked for"),
             }
-            response
         })
     }
 
-    async fn try_answer(&self, request: Request<Body>) -> Result<Response, Refusal> {
-        let (route, scope) = (Route::of(request.method(), request.uri())?, self.scope_of(&request)?);
-        let Route::Run { workflow, key, action } = route else {
+    /// Like [`answer`](Self::answer), for a server that can keep a response open. The body of such a one keeps `room`.
+    pub fn answer_open<B>(
+        &self,
+        request: Request<B>,
+        room: impl Send + 'static,
+    ) -> BoxFuture<'static, OpenResponse>
+    where
+        B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+    {
+        let answered = self.clone().answer_any(boxed(request), Bodies::Open);
+        Box::pin(async {
+            match answered.await {
+                Answer::Whole(response) => response.map(|body| Full::new(body).boxed_unsync()),
+                Answer::Open(events) => events.all().map(|events| {
+                    let frames = events.map(move |events| {
+                        let _kept = &room;
+                        Ok(Frame::data(events))
+                    });
+                    StreamBody::new(frames).boxed_unsync()
+                }),
+            }
+        })
+    }
+
+    /// Whether the response to a request may take long.
+    pub fn waits<B>(request: &Request<B>) -> bool {
+        Route::of(request.method(), request.uri()).is_ok_and(|route| route.waits())
+    }
+
+    fn answer_any(self, request: Request<Body>, bodies: Bodies) -> BoxFuture<'static, Answer> {
+        Box::pin(async move {
+            let is_head = request.method() == Method::HEAD;
+            let refused = |refusal: Refusal| Answer::Whole(refusal.into_response());
+            let mut answer = self.try_answer(request, bodies).await.unwrap_or_else(refused);
+            if is_head && let Answer::Whole(response) = &mut answer {
+                let length = std::mem::take(response.body_mut()).len();
+                response.headers_mut().insert(CONTENT_LENGTH, length.into());
+            }
+            answer
+        })
+    }
+
+    async fn try_answer(&self, request: Request<Body>, bodies: Bodies) -> Result<Answer, Refusal> {
+        let route = Route::of(request.method(), request.uri())?;
+        let scope = self.scope_of(request.headers(), route.token())?;
+        let Route::Run { workflow, target, action } = route else {
             let named = self.workflows.iter().filter(|one| scope.names(one.name()));
-            return Ok(json(StatusCode::OK, &openapi::document(named)));
+            return Ok(Answer::Whole(json(StatusCode::OK, &openapi::document(named))));
         };
-        if !scope.allows(&workflow, action.verb(), &key) {
+        if !scope.allows(&workflow, action.verb(), &target.key) {
             return Err(Refusal::new(
                 StatusCode::FORBIDDEN,
                 format!("the token does not allow `{}` for this workflow and key", action.verb()),
             ));
         }
-        match self.workflows.iter().find(|one| one.name() == workflow) {
-            Some(served) => served.act(&key, action, request, self.waiting_room.as_deref()).await,
-            None => Err(Refusal::new(StatusCode::NOT_FOUND, "this workflow is not served here")),
+        let served = self.workflows.iter().find(|one| one.name() == workflow);
+        let served =
+            served.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, "this workflow is not served here"))?;
+        let waiting = Waiting {
+            is_allowed: request.extensions().get::<NoWaiting>().is_none(),
+            room: self.waiting_room.as_deref(),
+            was_cut_short: &AtomicBool::new(false),
+        };
+        let Action::Follow(follow) = action else {
+            return served.act(&target, action, request, (&scope, waiting)).await.map(Answer::Whole);
+        };
+        let headers = request.into_parts().0.headers;
+        let events = Events::of(served, &target, follow, (&headers, scope)).await?;
+        match bodies {
+            Bodies::Open if waiting.is_allowed => Ok(Answer::Open(Box::new(events))),
+            _ => events.first(waiting).await.map(Answer::Whole),
         }
     }
 
-    fn scope_of(&self, request: &Request<Body>) -> Result<Scope, Refusal> {
-        let given =
-            request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
-        let token = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-        Err(Refusal::unauthorised(match token.map(|(_, token)| Scope::of(token.trim(), &self.keys)) {
-            None => "send a token: `Authorization: Bearer TOKEN`",
-            Some(None) => "the token is damaged, or was signed with another secret",
-            Some(Some(scope)) if scope.has_expired(SystemTime::now()) => "the token has expired",
-            Some(Some(scope)) => return Ok(scope),
-        }))
+    fn scope_of(&self, headers: &http::HeaderMap, in_url: Option<&str>) -> Result<Scope, Refusal> {
+        let given = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+        let in_header =
+            given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
+        Err(Refusal::unauthorised(
+            match in_header.or(in_url).map(|token| Scope::of(token.trim(), &self.keys)) {
+                None => "send a token: `Authorization: Bearer TOKEN`",
+                Some(None) => "the token is damaged, or was signed with another secret",
+                Some(Some(scope)) if scope.has_expired(SystemTime::now()) => "the token has expired",
+                // Proxies and browsers record URLs.
+                Some(Some(scope)) if in_header.is_none() && !scope.has_one_key() => {
+                    "a token in a URL must be for one key: make it with `--key`"
+                }
+                Some(Some(scope)) => return Ok(scope),
+            },
+        ))
+    }
+}
+
+fn boxed<B>(request: Request<B>) -> Request<Body>
+where
+    B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+{
+    request.map(|body| body.map_err(Into::into).boxed_unsync())
+}
+
+impl<B> tower_service::Service<Request<B>> for Streaming
+where
+    B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+{
+    type Response = OpenResponse;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<OpenResponse, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, mut request: Request<B>) -> Self::Future {
+        let room = Api::waits(&request).then(|| FOLLOWERS.try_acquire().ok());
+        if matches!(room, Some(None)) {
+            request.extensions_mut().insert(NoWaiting);
+        }
+        let response = self.0.answer_open(request, room);
+        Box::pin(async { Ok(response.await) })
     }
 }
 
@@ -217,11 +351,16 @@ impl fmt::Debug for Api {
 
 fn json(status: StatusCode, value: &impl serde::Serialize) -> Response {
     let mut response =
-        Response::new((serde_json::to_string(value).expect("its keys are strings") + "\n").into());
+        plain(status, (serde_json::to_string(value).expect("its keys are strings") + "\n").into());
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
+
+fn plain(status: StatusCode, body: Bytes) -> Response {
+    let mut response = Response::new(body);
     *response.status_mut() = status;
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
 }

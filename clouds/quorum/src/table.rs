@@ -11,7 +11,7 @@ use futures_util::{
 use jointlambda_runtime::{
     backend::{
         Arrival, Arrived, Catalog, Created, Fence, IndexPart, Invocation, Limiter, Look, NewRow, Page, Row,
-        Sent, Sql, StoreError, Subscription, Table, Timestamp,
+        Sent, Sql, StoreError, Subscription, Table, Timestamp, Watched,
     },
     id::{DeploymentId, Incarnation, ObjectsOf, RowKey, RunId},
 };
@@ -164,6 +164,11 @@ impl Table for Quorum {
 
     async fn changed(&self, key: &RowKey) {
         self.table(self.in_order(SECOND)[0]).changed(key).await;
+    }
+
+    /// One copy may lack the row for good, so this does not wait for it there.
+    async fn watch(&self, key: &RowKey, _: Watched) {
+        self.changed(key).await;
     }
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {

@@ -1,6 +1,6 @@
-//! How a workflow is connected: its children, its topics, its schedule, its limits, and its types for HTTP.
+//! How a workflow is connected: its children, its topics and streams, its schedule, its limits, and its types for HTTP.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Ident, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::spanned::Spanned as _;
 
@@ -15,7 +15,7 @@ use crate::{
 pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let is_child = model.workflow.is_child;
     let schedule = model.workflow.schedule.as_ref().map(|keys| schedule(keys, &model.workflow));
-    let http = model.workflow.has_http.then(|| http(&model.workflow, lowered));
+    let http = model.workflow.has_http.then(|| http(model, lowered));
     let limited = limits::expand(model);
     if !is_child
         && limited.is_none()
@@ -23,6 +23,7 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         && http.is_none()
         && lowered.children.is_empty()
         && lowered.topics.is_empty()
+        && model.streams.is_empty()
     {
         return quote!(__private::Links::NONE);
     }
@@ -32,10 +33,12 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     });
     let topics =
         lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
-    let all = &lowered.topics;
-    let distinct = all.get(1).map(|second| {
-        let why = "two topics of the workflow have one name: rename one";
-        quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why);)
+    let streams =
+        model.streams.iter().map(|stream| quote_spanned!(stream.span()=> __private::any_stream(&#stream)));
+    let distinct = [(&lowered.topics, "topics"), (&model.streams, "streams")].map(|(all, what)| {
+        let why = format!("two {what} of the workflow have one name: rename one");
+        let check = |second: &Ident| quote_spanned!(second.span()=> const _: () = ::core::assert!(__private::distinct([#(#all.name()),*]), #why););
+        all.get(1).map(check)
     });
     let imports = imports(lowered);
     let limited = limited.unwrap_or_else(|| quote!(&[]));
@@ -45,11 +48,12 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     });
     quote!({
         #imports
-        #distinct
+        #(#distinct)*
         __private::Links {
             is_child: #is_child,
             children: &[#(#children),*],
             topics: &[#(#topics),*],
+            streams: &[#(#streams),*],
             schedule: #schedule,
             http: #http,
             limited: #limited,
@@ -107,7 +111,7 @@ pub(super) fn warning(_: &Workflow) -> Option<TokenStream> {
     None
 }
 
-fn http(workflow: &Workflow, lowered: &Lowered) -> TokenStream {
+fn http(Model { workflow, streams, .. }: &Model, lowered: &Lowered) -> TokenStream {
     let (input, output, topics) = (input(workflow), output(workflow), &lowered.topics);
     let types = workflow.params.iter().map(|param| params::sent(&param.ty));
     quote!({
@@ -115,6 +119,8 @@ fn http(workflow: &Workflow, lowered: &Lowered) -> TokenStream {
         use __private::{AnySchema as _, IsResult as _};
         const __PARAMS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::<#types>::TYPE.schema(__all)),*];
         const __TOPICS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::topic(&#topics).schema(__all)),*];
-        __private::Http::of::<#input, #output>(__private::Probe::<#output>::IS_RESULT, __PARAMS, __TOPICS)
+        const __REPLIES: &[__private::Schema] = &[#(|__all| __private::SchemaOf::reply(&#topics).schema(__all)),*];
+        const __STREAMS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::stream(&#streams).schema(__all)),*];
+        __private::Http::of::<#input, #output>(__private::Probe::<#output>::IS_RESULT, [__PARAMS, __TOPICS, __REPLIES, __STREAMS])
     })
 }

@@ -183,6 +183,7 @@ fn wait_kind(wait: &Wait) -> String {
         Wait::Child => "Child",
         Wait::Message => "Message",
         Wait::Send => "Send",
+        Wait::Write => "Write",
     };
     format!("WaitKind::{kind}")
 }

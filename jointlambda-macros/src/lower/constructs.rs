@@ -178,6 +178,8 @@ pub(crate) enum Wait {
     Message,
     /// Another run's acceptance of a message.
     Send,
+    /// A row that the run writes for others.
+    Write,
 }
 
 /// The methods that take an answer, and return something to await.
@@ -190,7 +192,7 @@ pub(super) const UNPACKING: [&str; 4] = ["expect", "remove", "swap_remove", "unw
 pub(super) fn is_wait(expr: &Expr) -> bool {
     match unwrapped(expr) {
         Expr::Path(_) | Expr::Field(_) => true,
-        other if topics::sent(other).is_some() => true,
+        other if topics::sent(other).is_some() || topics::replied(other).is_some() => true,
         Expr::MethodCall(call) if TAKING.iter().any(|name| call.method == name) => true,
         other => {
             slept(other).is_some() || children::started(other).is_some() || topics::received(other).is_some()

@@ -40,6 +40,13 @@ pub(super) fn received(awaited: &Expr) -> Option<(&Expr, Read<'_>)> {
     }
 }
 
+/// The cursor and the value in `cursor.reply(value)`.
+pub(super) fn replied(awaited: &Expr) -> Option<(&Expr, &Expr)> {
+    let Expr::MethodCall(call) = unwrapped(awaited) else { return None };
+    (call.method == "reply" && call.args.len() == 1 && is_field(&call.receiver))
+        .then(|| (&*call.receiver, &call.args[0]))
+}
+
 /// The call in `TOPIC.send::<W>(key, message)`, and its `W`. The name of a constant tells it from a user's method.
 pub(super) fn sent(awaited: &Expr) -> Option<(&ExprMethodCall, &Type)> {
     let Expr::MethodCall(call) = unwrapped(awaited) else { return None };
@@ -104,7 +111,7 @@ impl Finder<'_> {
 
     fn future(&mut self, future: &Expr) {
         if received(future).is_none() {
-            self.visit_expr(future);
+            self.visit_expr(replied(future).map_or(future, |(_, value)| value));
         }
     }
 }
@@ -145,6 +152,14 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                 return call.args.iter().for_each(|arg| self.visit_expr(arg));
             }
             Expr::MethodCall(call) if call.method == "name" && self.topic(&call.receiver).is_some() => return,
+            Expr::MethodCall(call)
+                if let Some(cursor) = replied(expr).and_then(|(cursor, _)| path_ident(cursor))
+                    && self.cursors.contains(cursor) =>
+            {
+                return self.diagnostics.error(call, format!(
+                    "the reply is not given unless this is awaited in place\nhelp: write `{cursor}.reply(…).await`"
+                ));
+            }
             Expr::MethodCall(call) => {
                 if let Some(cursor) = received(expr)
                     .and_then(|(cursor, _)| path_ident(cursor))

@@ -158,6 +158,12 @@ pub trait Table: Send + Sync {
     /// Waits until the row may have changed, or until the backend finds it worthwhile to read the row again.
     async fn changed(&self, key: &RowKey);
 
+    /// Like [`changed`](Table::changed), for a caller that waits for one thing, perhaps for long and beside many others. A table
+    /// that can look for all of them in one request ends the wait only when that thing is there.
+    async fn watch(&self, key: &RowKey, _watched: Watched) {
+        self.changed(key).await;
+    }
+
     /// Subscribes now to the next arrival of this process at a run row. `None` if the table has no subscriptions.
     /// The arrivals of other processes are not seen, so the caller also waits for [`changed`](Table::changed).
     fn subscribe(&self, _key: &RowKey) -> Option<Subscription> {
@@ -199,6 +205,15 @@ pub trait Table: Send + Sync {
 
     /// Opens what a later operation needs, for example connections, if anything.
     async fn warm(&self) {}
+}
+
+/// What [`Table::watch`] waits for in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Watched {
+    /// Its body.
+    Body,
+    /// Its slot 0, which in a run row is the end of the run.
+    FirstSlot,
 }
 
 /// A slot that forbids a [commit](Table::commit_in) once it is filled.

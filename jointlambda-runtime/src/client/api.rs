@@ -262,13 +262,12 @@ impl<W> Client<W> {
     pub async fn send<T: Travel>(
         &self,
         key: &str,
-        topic: &Topic<T>,
+        topic: &Topic<T, impl Sized>,
         id: &str,
         message: T,
     ) -> Result<(), SendError> {
-        let (value, of_type) = (answers::encode(&message)?, answers::AnswerType::of::<T>());
-        let message = Message { topic: topic.name(), id, of_type, value, request: None };
-        self.core.located().await?.send(key, message).await
+        let message = Message::of(topic, id, &message)?;
+        self.core.located().await?.send(key, message).await.map(drop)
     }
 
     /// Like [`send`](Self::send), with the name of a topic, and a message as JSON.
@@ -277,7 +276,7 @@ impl<W> Client<W> {
     /// The errors of [`send`](Self::send), and [`SendError::NotOfItsType`].
     pub async fn send_json(&self, key: &str, topic: &str, id: &str, json: &str) -> Result<(), SendError> {
         let message = self.core.message_of(topic, id, json)?;
-        self.core.located().await?.send(key, message).await
+        self.core.located().await?.send(key, message).await.map(drop)
     }
 
     /// Reads the variables that the workflow publishes with `#[workflow(show(…))]`. It needs no worker, and writes

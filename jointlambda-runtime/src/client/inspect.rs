@@ -159,6 +159,12 @@ impl Core {
             {
                 return Ok(run.record.key);
             }
+            if !self.runtime.code.links.topics.is_empty()
+                && self.rows().run_row(&self.run_id(name)).await?.is_none()
+                && let Some(newest) = self.newest_of(name).await?
+            {
+                return Ok(newest);
+            }
             Ok(name.to_owned())
         })
     }

@@ -1,6 +1,7 @@
 //! The client: starts a run, reads its result, signals it, reports on it, cancels it and redrives it.
 
 mod api;
+pub(crate) mod ask;
 mod bulk;
 mod cancel;
 mod children;
@@ -9,6 +10,7 @@ mod errors;
 mod examine;
 mod filter;
 mod find;
+mod follow;
 mod history;
 mod inspect;
 mod limits;
@@ -26,6 +28,7 @@ mod resume;
 mod schedule;
 mod secrets;
 mod send;
+mod series;
 mod show;
 mod signal;
 mod start_in;
@@ -43,11 +46,13 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     api::Client,
+    ask::Asking,
     bulk::Bulk,
     children::{ChildReport, ParentRun},
     errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError},
     examine::StoreProbe,
     filter::{Condition, Filter},
+    follow::{FollowError, Follower, Part},
     inspect::Activity,
     limits::{LimitError, LimitReport},
     list::{MAX_LISTED, RunList, RunSummary, Which},
@@ -57,6 +62,7 @@ pub use self::{
     report::{MAX_REPORTED, RunReport},
     schedule::{ScheduleChange, ScheduleError, ScheduleReport},
     send::SendError,
+    series::Series,
     show::{OpenFanOut, Shown},
     upgrade::{MAX_UPGRADED, RunUpgrade, UpgradeError, UpgradeMode, Upgraded},
 };
@@ -73,7 +79,11 @@ use crate::{
     waits::wake::Notify,
     wire::envelope::{Ended, Failure},
 };
-pub use crate::{dispatch::start::StartError, id::MAX_KEY_BYTES, store::runs::MAX_REDRIVES};
+pub use crate::{
+    dispatch::start::StartError,
+    id::MAX_KEY_BYTES,
+    store::{runs::MAX_REDRIVES, series::MAX_SERIES_BYTES},
+};
 
 /// What a [`Client`] does, without the types of its workflow.
 #[derive(Clone)]
@@ -189,7 +199,8 @@ impl Core {
                 return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
             }
             let (request, input) = start::Request::of(input)?;
-            Ok(match start::start(runtime, key, input, &request, &self.tags, transaction).await? {
+            let extras = start::Extras { tags: &self.tags, transaction, message: None };
+            Ok(match start::start(runtime, key, input, &request, extras).await? {
                 None => (run, Started::Now),
                 Some(old) if !request.has_started(&old)? => {
                     return Err(StartError::OtherInput { key: key.to_owned() });

@@ -118,6 +118,14 @@ impl Core {
         })
     }
 
+    /// This client, on the table that has a run.
+    pub(super) async fn holding(&self, run: &RunId) -> Result<Core, Fault> {
+        Ok(self
+            .find_in_old_tables(run)
+            .await?
+            .map_or_else(|| self.clone(), |(table, _)| self.on_table(table)))
+    }
+
     /// This client, as if its run rows were in `table`. Its functions do not reach the sweepers of that table.
     pub(super) fn on_table(&self, table: &Arc<dyn Table>) -> Core {
         let mut clouds = self.runtime.clouds.to_vec();

@@ -4,13 +4,17 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
-use super::{Core, MAX_KEY_BYTES, OtherDeployment, Status};
+use super::{Core, MAX_KEY_BYTES, MAX_SERIES_BYTES, OtherDeployment, StartError, Status};
 use crate::{
     codec::{self, from_json::Misfit},
     error::Fault,
     id::Digest,
-    lang::answers::AnswerType,
-    lang::topic::AnyTopic,
+    lang::{
+        answers::{self, AnswerType},
+        machine::Travel,
+        topic::{AnyTopic, Topic},
+    },
+    runtime::actor::Actor,
     store::{
         log::{Appended, Content},
         runs::Run,
@@ -80,6 +84,38 @@ pub enum SendError {
         /// The `max_turns` of the run.
         limit: u32,
     },
+    /// The topic was asked, and its type names no reply.
+    #[error("the topic `{}` has no replies: only send to it, or declare it as `Topic<Message, Reply>`", .0.escape_debug())]
+    NoReplies(String),
+    /// The message is stored, and the run has ended without a reply to it. A redrive may still give one.
+    #[error("the run {0}, and has not replied")]
+    NoReply(Status),
+    /// The reply has another type than this client reads.
+    #[error("the run has replied with another type: {why}")]
+    OtherReply {
+        /// The error of serde.
+        why: String,
+    },
+    /// The key of a series is empty or too long.
+    #[error("the key of a series has 1 to {MAX_SERIES_BYTES} bytes, not {bytes}")]
+    BadSeries {
+        /// Its length.
+        bytes: usize,
+    },
+    /// The current run of the series takes no more messages, and has not ended yet. Send it again with the same id.
+    #[error("the run of the series takes no more messages, and has not ended yet: send it again")]
+    Closing,
+    /// The series has no open run, and the sender has given no input for a new one.
+    #[error("the series `{}` has no open run: give an input to start one", .0.escape_debug())]
+    NoOpenRun(String),
+    /// The id was first sent to a run of the series that has been purged since, and may have been read there.
+    #[error(
+        "this id was sent to a run that no longer exists: give the message another id, if it is to be read again"
+    )]
+    Purged,
+    /// The next run of the series was not started.
+    #[error(transparent)]
+    NotStarted(StartError),
     /// The run cannot read the message, and cannot move because it is in a table of `moved_from`.
     #[error(transparent)]
     OtherDeployment(#[from] OtherDeployment),
@@ -97,6 +133,7 @@ fn options(known: &[String]) -> String {
 }
 
 /// A message, without its type.
+#[derive(Clone)]
 pub(super) struct Message<'a> {
     pub(super) topic: &'a str,
     pub(super) id: &'a str,
@@ -106,7 +143,61 @@ pub(super) struct Message<'a> {
     pub(super) request: Option<Digest>,
 }
 
+/// Where a message is stored.
+pub(super) struct Accepted {
+    pub(super) key: String,
+    pub(super) actor: Actor,
+    /// The name under which the run stores the topic.
+    pub(super) topic: String,
+    pub(super) position: u32,
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn of<T: Travel, R>(topic: &Topic<T, R>, id: &'a str, message: &T) -> Result<Self, Fault> {
+        let (value, of_type) = (answers::encode(message)?, AnswerType::of::<T>());
+        Ok(Message { topic: topic.name(), id, of_type, value, request: None })
+    }
+
+    pub(super) fn check(&self) -> Result<(), SendError> {
+        if !(1..=MAX_KEY_BYTES).contains(&self.id.len()) {
+            return Err(SendError::BadId { bytes: self.id.len() });
+        }
+        if self.value.len() > ROW_INLINE_MAX {
+            return Err(SendError::TooLarge { bytes: self.value.len(), limit: ROW_INLINE_MAX });
+        }
+        Ok(())
+    }
+
+    pub(super) fn entry(&self) -> (Entry, Content) {
+        let Message { id, of_type, value, request, .. } = self;
+        (
+            Entry::Message { id: Digest::of(id.as_bytes()), shape: of_type.id(), value: value.clone() },
+            Content { digest: Digest::of(&codec::canonical(value)), request: *request },
+        )
+    }
+}
+
+impl Accepted {
+    fn at(run: &Run, topic: &TopicRecord, position: u32) -> Self {
+        Accepted {
+            key: run.record.key.clone(),
+            actor: run.actor.clone(),
+            topic: topic.name.clone(),
+            position,
+        }
+    }
+}
+
 impl Core {
+    /// A topic of this version.
+    pub(super) fn topic(&self, name: &str) -> Result<&'static AnyTopic, SendError> {
+        let topics = self.runtime.code.links.topics;
+        topics.iter().find(|known| self.runtime.is_one_topic(known.name, name)).ok_or_else(|| {
+            let known = topics.iter().map(|known| known.name.to_owned()).collect();
+            SendError::NoSuchTopic { topic: name.to_owned(), known }
+        })
+    }
+
     /// Reads a message from JSON, as the type of its topic.
     pub(super) fn message_of<'a>(
         &self,
@@ -114,17 +205,7 @@ impl Core {
         id: &'a str,
         json: &str,
     ) -> Result<Message<'a>, SendError> {
-        let topics = self.runtime.code.links.topics;
-        let Some(message) = topics
-            .iter()
-            .find(|known| self.runtime.is_one_topic(known.name, topic))
-            .map(|known| (known.message)())
-        else {
-            return Err(SendError::NoSuchTopic {
-                topic: topic.to_owned(),
-                known: topics.iter().map(|known| known.name.to_owned()).collect(),
-            });
-        };
+        let message = (self.topic(topic)?.message)();
         let value = message.read(json, ROW_INLINE_MAX).map_err(|misfit| match misfit {
             Misfit::TooManyValues => SendError::TooLarge { bytes: json.len(), limit: ROW_INLINE_MAX },
             misfit => SendError::NotOfItsType { why: misfit.cause() },
@@ -136,14 +217,9 @@ impl Core {
         &'a self,
         key: &'a str,
         message: Message<'a>,
-    ) -> BoxFuture<'a, Result<(), SendError>> {
+    ) -> BoxFuture<'a, Result<Accepted, SendError>> {
         Box::pin(async move {
-            if !(1..=MAX_KEY_BYTES).contains(&message.id.len()) {
-                return Err(SendError::BadId { bytes: message.id.len() });
-            }
-            if message.value.len() > ROW_INLINE_MAX {
-                return Err(SendError::TooLarge { bytes: message.value.len(), limit: ROW_INLINE_MAX });
-            }
+            message.check()?;
             match self.find_in_old_tables(&self.run_id(key)).await? {
                 Some((table, other)) => self.on_table(table).send_here(key, message, Some(other)).await,
                 None => self.send_here(key, message, None).await,
@@ -157,7 +233,7 @@ impl Core {
         key: &'a str,
         message: Message<'a>,
         elsewhere: Option<OtherDeployment>,
-    ) -> BoxFuture<'a, Result<(), SendError>> {
+    ) -> BoxFuture<'a, Result<Accepted, SendError>> {
         Box::pin(async move {
             let (rows, run) = (self.rows(), self.run_id(key));
             let run = rows.latest(&run).await?.ok_or_else(|| SendError::NoSuchRun(key.to_owned()))?;
@@ -170,13 +246,14 @@ impl Core {
                     .append(&run, topic, &message)
                     .await?
                     .ok_or_else(|| SendError::Ended(Status::of(&run)))?;
-                return Ok(self.notify_reader(&run, &topic.name, position).await?);
+                self.notify_reader(&run, &topic.name, position).await?;
+                return Ok(Accepted::at(&run, topic, position));
             }
             // The run cannot read it now, but may have accepted it before a release.
             if let Some(topic) = topic
-                && self.append(&run, topic, &message).await?.is_some()
+                && let Some(position) = self.append(&run, topic, &message).await?
             {
-                return Ok(());
+                return Ok(Accepted::at(&run, topic, position));
             }
             let is_ours = |own: &AnyTopic| {
                 self.runtime.is_one_topic(own.name, message.topic) && (own.message)().id() == shape
@@ -204,10 +281,8 @@ impl Core {
         topic: &TopicRecord,
         message: &Message<'_>,
     ) -> Result<Option<u32>, SendError> {
-        let Message { of_type, value, request, .. } = message;
+        let (Message { of_type, value, .. }, (entry, content)) = (message, message.entry());
         let (log, shape) = (topics::messages(&self.runtime, &run.actor, &topic.name), of_type.id());
-        let entry = Entry::Message { id: Digest::of(message.id.as_bytes()), shape, value: value.clone() };
-        let content = Content { digest: Digest::of(&codec::canonical(value)), request: *request };
         let appended = match run.is_open() && topic.shapes.contains(&shape) {
             true => log.append(&entry, content, topic.capacity).await?,
             false => log.find(&entry, content, topic.capacity).await?,

@@ -339,6 +339,9 @@ impl<'r> Decider<'r> {
                 }
                 Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
             }
+            if full.frame.of == 0 {
+                Box::pin(self.write_for(&full)).await?;
+            }
             let (mut continuation, bases) = self.glue_after(&full, node).await?;
             let Full { mut join, last, .. } = full;
             check_calls(self.runtime.definition, &join.frames, &continuation)?;

@@ -8,6 +8,7 @@ pub(crate) mod finish;
 pub(crate) mod first_ok;
 pub(crate) mod join;
 pub(crate) mod losers;
+mod write;
 
 use std::mem;
 

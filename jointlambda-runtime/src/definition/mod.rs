@@ -264,6 +264,8 @@ pub enum WaitKind {
     Message,
     /// Another run's acceptance of a message: `send::<W>(…)`.
     Send,
+    /// A row that the run writes for others: `reply(…)`.
+    Write,
 }
 
 /// The outline of a workflow function, for drawing: a tree that follows the source.

@@ -31,8 +31,10 @@ use crate::{
     store::runs::unnumbered,
     store::{
         instance::Instance,
+        log::Content,
         payload::{Bases, Values, row_bound},
         runs::Run,
+        topics::{self, Entry},
     },
     time::Timestamp,
     wire::excerpt,
@@ -143,14 +145,22 @@ impl Request {
     }
 }
 
+/// What a client adds to a start.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Extras<'a> {
+    pub(crate) tags: &'a [String],
+    pub(crate) transaction: Option<&'a dyn Sql>,
+    /// A message that is there before the run's first step, with its topic.
+    pub(crate) message: Option<(&'a str, &'a Entry, Content)>,
+}
+
 /// Starts the run that `key` names, unless it exists. Returns the existing run.
 pub(crate) fn start<'a>(
     runtime: &'a Runtime,
     key: &'a str,
     input: Box<dyn Any + Send>,
     request: &'a Request,
-    tags: &'a [String],
-    transaction: Option<&'a dyn Sql>,
+    Extras { tags, transaction, message }: Extras<'a>,
 ) -> BoxFuture<'a, Result<Option<Run>, StartError>> {
     Box::pin(async move {
         let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
@@ -171,6 +181,10 @@ pub(crate) fn start<'a>(
         }
         runtime.log_clocks_apart();
         check_clock(runtime)?;
+        if let Some((topic, entry, content)) = message {
+            let log = topics::messages(runtime, &actor, topic);
+            Box::pin(log.append(entry, content, runtime.definition.max_turns)).await?;
+        }
         let kept_until = runtime.earliest_expiry(&term, term.started_at);
         Ok(create_or_fail(
             runtime,

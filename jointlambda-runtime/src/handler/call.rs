@@ -355,7 +355,8 @@ impl<'r> Receiver<'r> {
         };
         let user = async {
             timing::point!("begun", event = actor.event.0);
-            let about = call_info::about(runtime, instance, line.inner_call(), call.carried_id());
+            let about =
+                call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone());
             let decided = || decider.settled_or_lost(instance);
             let rows = runtime.rows(function.on)?;
             let failed = |number, why| rows.count_attempt(at, number, why);

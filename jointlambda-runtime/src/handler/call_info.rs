@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 
 use crate::{
@@ -10,10 +11,14 @@ use crate::{
     id::Digest,
     lang::{
         current::{About, CallPlace, Home},
+        stream::{Opening, Writer},
         tags::NewTags,
     },
     runtime::Runtime,
-    store::instance::{Instance, call_id},
+    store::{
+        instance::{Instance, call_id},
+        streams::StreamWriter,
+    },
     wire::{
         envelope::{CloudSet, path},
         trace_id::{Part, SpanId, TraceId},
@@ -28,6 +33,7 @@ struct Rows {
     /// The call itself, if it is only a part of that instance.
     call: Option<Instance>,
     carried_id: Option<Digest>,
+    args: Bytes,
 }
 
 /// What a function may know that runs for this instance, or for `call`, a part of it.
@@ -36,12 +42,14 @@ pub(crate) fn about(
     instance: &Instance,
     call: Option<&Instance>,
     carried_id: Option<Digest>,
+    args: Bytes,
 ) -> About {
     About::of(Arc::new(Rows {
         runtime: runtime.clone(),
         instance: instance.clone(),
         call: call.cloned(),
         carried_id,
+        args,
     }))
 }
 
@@ -87,6 +95,15 @@ impl Home for Rows {
             Ok(run.ok_or_else(|| Fault::Poison("the run is gone".to_owned()))?.record.key)
         }
         .boxed()
+    }
+
+    fn writer(&self, opening: Opening) -> Box<dyn Writer> {
+        let name = opening.stream;
+        assert!(
+            self.runtime.code.links.streams.iter().any(|known| known.name == name),
+            "the workflow has no stream `{name}`: write `#[stream]` above its constant, in the module of the workflow"
+        );
+        Box::new(StreamWriter::new(&self.runtime, &self.instance.actor, (self.id(), &self.args), opening))
     }
 
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {

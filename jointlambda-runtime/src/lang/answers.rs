@@ -26,6 +26,7 @@ use crate::{
 pub struct TimedOut;
 
 /// A type of answer: how to read it from JSON, and how to recognise its tickets.
+#[derive(Clone, Copy)]
 pub struct AnswerType {
     pub(crate) name: &'static str,
     shape: fn(&mut Shapes),

@@ -72,7 +72,39 @@ pub struct ChildRun<W: Workflow> {
 pub struct Detach<W: Workflow> {
     name: &'static str,
     input: W::Input,
-    key: String,
+    /// `None` for the successor.
+    key: Option<String>,
+}
+
+/// Names the next run of the same [series](crate::Client::series), as in `child::<Chat>(turns).detach(Successor).await`. So
+/// an endless workflow hands its state to a new run before its deadline, and keeps its key.
+///
+/// Close all topics before, and return afterwards. A run that is in no series fails.
+#[derive(Clone, Copy, Debug)]
+pub struct Successor;
+
+/// The key of a detached run: a text, or [`Successor`].
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not the key of a run",
+    note = "write a text, or `Successor`"
+)]
+pub trait DetachedKey {
+    /// `None` for the successor.
+    #[doc(hidden)]
+    fn into_key(self) -> Option<String>;
+}
+
+#[diagnostic::do_not_recommend]
+impl<K: Into<String>> DetachedKey for K {
+    fn into_key(self) -> Option<String> {
+        Some(self.into())
+    }
+}
+
+impl DetachedKey for Successor {
+    fn into_key(self) -> Option<String> {
+        None
+    }
 }
 
 impl<W: Workflow> ChildRun<W> {
@@ -88,8 +120,8 @@ impl<W: Workflow> ChildRun<W> {
     /// deadline, and outlives the run that starts it. If the key names a run with another input, the starting run fails.
     ///
     /// The direct call runs it on a thread of its own, and ignores the key.
-    pub fn detach(mut self, key: impl Into<String>) -> Detach<W> {
-        Detach { name: self.name, input: self.take(), key: key.into() }
+    pub fn detach(mut self, key: impl DetachedKey) -> Detach<W> {
+        Detach { name: self.name, input: self.take(), key: key.into_key() }
     }
 
     fn take(&mut self) -> W::Input {
@@ -123,11 +155,11 @@ impl<W: Workflow> IntoFuture for Detach<W> {
         let Detach { name, input, key } = self;
         Box::pin(async move {
             // If the key names a run, that one counts.
-            let Ok(address) = claim(name, Some(key.clone())) else { return };
+            let Ok(address) = claim(name, key.clone()) else { return };
             let run: Detached = Box::new(move || {
                 direct::run(0, address, Box::pin(async move { drop(called::<W>(name, input).await) }))
             });
-            spawn(format!("{name} {key}"), run);
+            spawn(format!("{name} {}", key.unwrap_or_default()), run);
         })
     }
 }
@@ -193,7 +225,7 @@ pub(crate) fn too_deep(name: &str) -> String {
 /// What a child is started with.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Launch {
-    /// The key of a detached run. That of a child derives from its wait, or is a variable of it.
+    /// The key of a detached run, unless it is the successor. That of a child derives from its wait, or is a variable of it.
     pub(crate) key: Option<String>,
     pub(crate) input: Bytes,
 }
@@ -278,7 +310,7 @@ impl<W: Workflow> Awaited for Detach<W> {
     fn begin(self) -> Begin {
         Begin {
             until: None,
-            asked: Some(Wanted::Child(Source::Detached, launch::<W>(Some(self.key), &self.input), None)),
+            asked: Some(Wanted::Child(Source::Detached, launch::<W>(self.key, &self.input), None)),
             precise: false,
         }
     }

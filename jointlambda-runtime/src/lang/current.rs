@@ -1,8 +1,9 @@
 //! What a user function can ask about its current call.
 
 use std::{
+    collections::BTreeSet,
     fmt,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -14,7 +15,12 @@ use crate::{
     backoff::Backoff,
     error::{Error, Fault, Result, chain},
     id::RunId,
-    lang::{direct, nested::Level, tags::NewTags},
+    lang::{
+        direct,
+        nested::Level,
+        stream::{Opening, Writer},
+        tags::NewTags,
+    },
     random,
     wire::trace_id::{SpanId, TraceId},
 };
@@ -136,15 +142,20 @@ pub(crate) trait Home: Send + Sync {
     fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>>;
     /// Whether the outcome of the call is decided, or the run is over.
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>>;
+
+    /// What writes its chunks to a stream.
+    fn writer(&self, opening: Opening) -> Box<dyn Writer>;
 }
 
-/// Whether the process could create the states that its functions need.
+/// What an attempt needs from its process, and whether it has got that.
 #[derive(Default)]
 struct Startup {
     failed: OnceLock<String>,
     failing: Notify,
     /// The names of what is being created.
     making: Mutex<Vec<&'static str>>,
+    /// The streams that the attempt writes, or has written.
+    streams: Mutex<BTreeSet<&'static str>>,
 }
 
 /// Something that is being created for a function. Dropping this ends it.
@@ -192,6 +203,15 @@ impl CurrentCall {
 
     pub(crate) fn tags(&self) -> Option<NewTags> {
         Some(self.about.home.as_ref()?.tags())
+    }
+
+    /// `None` in a batch function.
+    pub(crate) fn writer(&self, opening: Opening) -> Option<Box<dyn Writer>> {
+        Some(self.about.home.as_ref()?.writer(opening))
+    }
+
+    pub(crate) fn streams(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
+        self.startup.streams.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The id of the call: 32 hexadecimal digits. It is the same for all copies, deliveries, attempts and

@@ -24,6 +24,10 @@ pub struct Http {
     pub params: &'static [Schema],
     /// Its topics.
     pub topics: &'static [Schema],
+    /// Their replies.
+    pub replies: &'static [Schema],
+    /// The chunks of its streams.
+    pub streams: &'static [Schema],
     /// Reads its input.
     pub input: fn(&str, Parameters) -> Result<AnyInput, Misfit>,
     output: fn(&AnyOutput) -> Option<String>,
@@ -34,12 +38,13 @@ impl Http {
     /// For a workflow with this input and output.
     pub const fn of<I: Travel, O: Travel>(
         is_result: bool,
-        params: &'static [Schema],
-        topics: &'static [Schema],
+        [params, topics, replies, streams]: [&'static [Schema]; 4],
     ) -> Self {
         Http {
             params,
             topics,
+            replies,
+            streams,
             input: |json, parameters| Ok(AnyInput::of::<I>(from_json::input(json, parameters)?.value)),
             output: |output| serde_json::to_string(&output.decode::<O>().ok()?).ok(),
             is_result,

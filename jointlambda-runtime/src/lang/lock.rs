@@ -124,7 +124,7 @@ impl Type {
     }
 
     /// The type of a topic's messages.
-    pub const fn of_topic<T: Travel>(_: &Topic<T>) -> Self {
+    pub const fn of_topic<T: Travel, R>(_: &Topic<T, R>) -> Self {
         Type::of::<T>()
     }
 

@@ -95,6 +95,8 @@ pub struct Links {
     pub children: &'static [ChildSite],
     /// The topics that it opens.
     pub topics: &'static [AnyTopic],
+    /// The streams that its module declares.
+    pub streams: &'static [super::stream::AnyStream],
     /// Set if the clock starts it.
     pub schedule: Option<super::schedule::Schedule>,
     /// Set if it is served over HTTP.
@@ -105,8 +107,15 @@ pub struct Links {
 
 impl Links {
     /// In no way.
-    pub const NONE: Links =
-        Links { is_child: false, children: &[], topics: &[], schedule: None, http: None, limited: &[] };
+    pub const NONE: Links = Links {
+        is_child: false,
+        children: &[],
+        topics: &[],
+        streams: &[],
+        schedule: None,
+        http: None,
+        limited: &[],
+    };
 
     /// The limits of the functions, each once, by name.
     pub(crate) fn limits(&self) -> Vec<Limit> {

@@ -22,11 +22,13 @@ pub(crate) mod nested;
 pub mod plain;
 #[doc(hidden)]
 pub mod private;
+pub(crate) mod reply;
 #[cfg(feature = "testing")]
 pub(crate) mod rig;
 pub(crate) mod schedule;
 pub(crate) mod send;
 pub mod state;
+pub mod stream;
 pub mod tags;
 pub mod topic;
 pub mod transaction;

@@ -81,6 +81,12 @@ pub trait Rig {
 
     /// Tells readers that a run has got a message.
     fn delivered(&self) -> Arc<Notify>;
+
+    /// Such a run has replied to the message at a position.
+    fn replied(&self, run: &Address, topic: &str, position: u32, reply: Bytes);
+
+    /// A function of such a run has written these chunks, as JSON, and has got a value.
+    fn streamed(&self, run: &Address, stream: &str, chunks: Vec<String>);
 }
 
 thread_local! {

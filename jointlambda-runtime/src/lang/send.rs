@@ -67,7 +67,7 @@ pub(crate) struct Outgoing {
     pub(crate) value: Option<Bytes>,
 }
 
-impl<T: Travel> Topic<T> {
+impl<T: Travel, R> Topic<T, R> {
     /// Sends a message from a workflow function to the run of `W` with this key. It is stored once, also across crashes,
     /// redrives and releases. Both workflows must be in one application, and have one home.
     ///

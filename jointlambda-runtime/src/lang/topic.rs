@@ -14,6 +14,7 @@ use crate::{
         current::CurrentCall,
         lock::Form,
         machine::Travel,
+        reply::ReplyType,
         wait::{Answer, Awaited, Begin, Span, Until, Wanted, Within, within},
     },
 };
@@ -21,11 +22,16 @@ use crate::{
 /// A named sequence of messages of type `T`. Each run has its own.
 ///
 /// Declare it in the workflow's module, as `#[topic] pub const CART: Topic<Change> = Topic::named("cart");`. The workflow
-/// function [opens](Self::open) it, and [`Client::send`](crate::Client::send) appends to it.
-pub struct Topic<T> {
+/// function [opens](Self::open) it, and [`Client::send`](crate::Client::send) appends to it. A topic
+/// [with replies](Self::with_replies) also has their type, `R`.
+pub struct Topic<T, R = NoReplies> {
     name: &'static str,
-    of: PhantomData<fn() -> T>,
+    of: PhantomData<fn() -> (T, R)>,
 }
+
+/// Takes the place of the reply's type in a topic that has no replies.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum NoReplies {}
 
 impl<T> Topic<T> {
     /// The topic with this name.
@@ -33,6 +39,17 @@ impl<T> Topic<T> {
     /// # Panics
     /// If the name is empty, or has over 64 bytes.
     pub const fn named(name: &'static str) -> Self {
+        Topic::with_replies(name)
+    }
+}
+
+impl<T, R> Topic<T, R> {
+    /// The topic with this name, for messages that get a [reply](Messages::reply) of type `R`:
+    /// `#[topic] pub const ADD: Topic<Item, Total> = Topic::with_replies("add");`.
+    ///
+    /// # Panics
+    /// If the name is empty, or has over 64 bytes.
+    pub const fn with_replies(name: &'static str) -> Self {
         assert!(!name.is_empty() && name.len() <= 64, "the name of a topic has 1 to 64 bytes");
         Topic { name, of: PhantomData }
     }
@@ -43,12 +60,12 @@ impl<T> Topic<T> {
     }
 
     /// Returns the messages of this run, from the first one. Call it once, in the workflow function.
-    pub fn open(&self) -> Messages<T> {
+    pub fn open(&self) -> Messages<T, R> {
         Messages { topic: self.name.to_owned(), position: 0, waits: 0, is_closed: false, of: PhantomData }
     }
 }
 
-impl<T> fmt::Debug for Topic<T> {
+impl<T, R> fmt::Debug for Topic<T, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Topic({:?})", self.name)
     }
@@ -57,16 +74,16 @@ impl<T> fmt::Debug for Topic<T> {
 /// The unread messages of a [`Topic`]. Each is read once, in the order in which they were accepted.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-pub struct Messages<T> {
-    topic: String,
-    position: u32,
+pub struct Messages<T, R = NoReplies> {
+    pub(super) topic: String,
+    pub(super) position: u32,
     /// How often a distributed run has waited for them.
     waits: u32,
     /// Only for the direct call. In a distributed run the topic's log says so.
     #[serde(skip)]
     is_closed: bool,
     #[serde(skip)]
-    of: PhantomData<fn() -> T>,
+    of: PhantomData<fn() -> (T, R)>,
 }
 
 /// The encoded cursor of a topic that a moved run has never opened.
@@ -83,13 +100,13 @@ pub(crate) fn renamed_cursor(cursor: &[u8], topic: &str) -> Option<Bytes> {
 
 /// The next message: see [`Messages::next`].
 #[must_use = "it does nothing unless you `.await` it"]
-pub struct Next<'m, T>(&'m mut Messages<T>);
+pub struct Next<'m, T, R = NoReplies>(&'m mut Messages<T, R>);
 
-impl<T: Travel> Messages<T> {
+impl<T: Travel, R: 'static> Messages<T, R> {
     /// Waits for the next message. An arm of [`select!`](crate::select) that loses consumes none. Without a message or
     /// a [time limit](Next::within), the run waits until its deadline, and fails.
     #[expect(clippy::should_implement_trait, reason = "streams have this method, too")]
-    pub fn next(&mut self) -> Next<'_, T> {
+    pub fn next(&mut self) -> Next<'_, T, R> {
         Next(self)
     }
 
@@ -128,7 +145,7 @@ impl<T: Travel> Messages<T> {
     }
 }
 
-impl<T: Travel> Next<'_, T> {
+impl<T: Travel, R: 'static> Next<'_, T, R> {
     /// Waits for the message for at most `time`. A later message is kept for the next wait.
     pub fn within(self, time: impl Span) -> impl Future<Output = Result<T, TimedOut>> {
         let time = time.span();
@@ -136,7 +153,7 @@ impl<T: Travel> Next<'_, T> {
     }
 }
 
-impl<'m, T: Travel> IntoFuture for Next<'m, T> {
+impl<'m, T: Travel, R: 'static> IntoFuture for Next<'m, T, R> {
     type Output = T;
     type IntoFuture = BoxFuture<'m, T>;
 
@@ -181,7 +198,7 @@ pub(crate) struct Requested {
 
 /// Asks for the next message.
 #[doc(hidden)]
-pub fn request<T>(messages: &mut Messages<T>) -> Request<T> {
+pub fn request<T, R>(messages: &mut Messages<T, R>) -> Request<T> {
     let (topic, position, number) = (messages.topic.clone(), messages.position, messages.waits);
     messages.waits += 1;
     Request(Requested { topic, position, number, closes: false }, PhantomData)
@@ -189,7 +206,7 @@ pub fn request<T>(messages: &mut Messages<T>) -> Request<T> {
 
 /// Moves the cursor past the message of a request, if one has come.
 #[doc(hidden)]
-pub fn advance<T>(messages: &mut Messages<T>, has_come: bool) {
+pub fn advance<T, R>(messages: &mut Messages<T, R>, has_come: bool) {
     messages.position += u32::from(has_come);
 }
 
@@ -243,12 +260,14 @@ impl<T: Travel> Awaited for Attempt<T> {
 pub struct AnyTopic {
     pub(crate) name: &'static str,
     pub(crate) message: fn() -> AnswerType,
+    /// `None` if it has no replies.
+    pub(crate) reply: fn() -> Option<ReplyType>,
 }
 
 /// Erases the type of a topic.
 #[doc(hidden)]
-pub const fn any_topic<T: Travel>(topic: &Topic<T>) -> AnyTopic {
-    AnyTopic { name: topic.name, message: AnswerType::of::<T> }
+pub const fn any_topic<T: Travel, R: Travel>(topic: &Topic<T, R>) -> AnyTopic {
+    AnyTopic { name: topic.name, message: AnswerType::of::<T>, reply: ReplyType::of::<R> }
 }
 
 /// Whether no two topics have one name. They would read each other's messages.

@@ -92,6 +92,16 @@ impl AnyWorkflow {
         self.code.links.http.as_ref()
     }
 
+    /// The names of its streams.
+    pub fn streams(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.code.links.streams.iter().map(|stream| stream.name)
+    }
+
+    /// The names of the topics that have replies.
+    pub fn topics_with_replies(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.code.links.topics.iter().filter(|topic| (topic.reply)().is_some()).map(|topic| topic.name)
+    }
+
     /// The names of the topics that it opens.
     pub fn topics(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.code.links.topics.iter().map(|topic| topic.name)

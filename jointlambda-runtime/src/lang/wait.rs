@@ -31,6 +31,7 @@ use crate::{
         envelope::{Source, Watch},
         keys::Keys,
         ticket::{Claims, Ticket},
+        write::Write,
     },
 };
 
@@ -372,6 +373,7 @@ pub(crate) enum Wanted {
     /// With the definition of the recipient.
     Send(Result<Outgoing, Fault>, &'static Definition),
     Message(Requested),
+    Write(Result<Write, Fault>),
 }
 
 /// The answers to wait for.

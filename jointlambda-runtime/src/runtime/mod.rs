@@ -361,6 +361,11 @@ impl Runtime {
         term.last_deadline().saturating_add(self.afterwards()).saturating_add(kept)
     }
 
+    /// How long an ended run is kept at least.
+    pub(crate) fn retention_ms(&self) -> u64 {
+        millis(self.options.retention)
+    }
+
     /// The same for a row that a release up to a99bd8b has written at this time. Its processes may serve the same runs.
     pub(crate) fn earliest_expiry(&self, term: &Term, written_at: Timestamp) -> Timestamp {
         let last = term.deadline.saturating_add(self.afterwards());

@@ -142,7 +142,7 @@ impl<'r> Scheduler<'r> {
     async fn start(self, tick: Tick) -> Result<bool, StartError> {
         let ((request, input), key) =
             (start::Request::of((self.schedule.input)(tick))?, tick.key(self.runtime.definition.name));
-        Ok(start::start(self.runtime, &key, input, &request, &[], None).await?.is_none())
+        Ok(start::start(self.runtime, &key, input, &request, start::Extras::default()).await?.is_none())
     }
 
     /// Makes the next change of the state, whose cell is on `shard`. Returns whether a tick was due.

@@ -99,6 +99,19 @@ impl<'r, T: Serialize + DeserializeOwned> Log<'r, T> {
         content(self.runtime.home_rows().get(&self.at(position)).await?)
     }
 
+    /// Up to `most` entries from a position on.
+    pub(crate) async fn page(&self, from: u32, most: u32) -> Result<Vec<T>, Fault> {
+        let keys: Vec<_> = (from..from.saturating_add(most)).map(|position| self.at(position)).collect();
+        let rows = self.runtime.home_rows().get_many(&keys).await?;
+        rows.into_iter().map_while(|row| content(row).transpose()).collect()
+    }
+
+    /// Where the log ended when this was first asked for an id.
+    pub(crate) async fn first_end(&self, id: Digest) -> Result<u32, Fault> {
+        let key = RowKey::topic(&self.actor.origin(), self.name, format_args!("{}i{id}", self.letter));
+        Ok(self.get_or_create(&key, self.end().await?.0, Note::default()).await?.0)
+    }
+
     pub(crate) async fn get_noted(&self, position: u32) -> Result<Option<(T, Note)>, Fault> {
         noted(self.runtime.home_rows().get(&self.at(position)).await?)
     }

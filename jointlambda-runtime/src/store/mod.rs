@@ -11,6 +11,8 @@ pub(crate) mod log;
 pub(crate) mod payload;
 pub(crate) mod rows;
 pub(crate) mod runs;
+pub(crate) mod series;
+pub(crate) mod streams;
 pub(crate) mod tags;
 pub(crate) mod timers;
 pub(crate) mod topics;

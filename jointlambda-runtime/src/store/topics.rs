@@ -1,4 +1,6 @@
-//! The two [logs](super::log) of a topic: its messages, and the waits for them.
+//! The rows of a topic: the [logs](super::log) of its messages and of the waits for them, and the replies.
+
+use std::borrow::Cow;
 
 use bytes::Bytes;
 use futures_util::future::try_join;
@@ -46,6 +48,28 @@ pub(crate) fn messages<'r>(runtime: &'r Runtime, actor: &'r Actor, topic: &'r st
 
 pub(crate) fn readers<'r>(runtime: &'r Runtime, actor: &'r Actor, topic: &'r str) -> Log<'r, Reader> {
     Log::new(runtime, actor, topic, 'r')
+}
+
+/// Each reply is at the position of its message, so these rows may have gaps.
+pub(crate) fn replies<'r>(runtime: &'r Runtime, actor: &'r Actor, topic: &'r str) -> Log<'r, Bytes> {
+    Log::new(runtime, actor, topic, 'p')
+}
+
+/// The name under which a run stores a topic. After a move it may be an earlier one.
+pub(crate) async fn stored_name<'n>(
+    runtime: &Runtime,
+    actor: &Actor,
+    name: &'n str,
+) -> Result<Cow<'n, str>, Fault> {
+    if actor.term.origin.is_some()
+        && runtime.lock_file().is_some_and(|file| file.is_renamed(name))
+        && let Some(run) = runtime.home_rows().run_of(actor).await?
+        && let Some(stored) =
+            run.record.relations.topics.into_iter().find(|stored| runtime.is_one_topic(&stored.name, name))
+    {
+        return Ok(stored.name.into());
+    }
+    Ok(name.into())
 }
 
 /// Whether a row of the log of messages has one.

@@ -31,6 +31,7 @@ use crate::{
     store::{
         rows::Rows,
         runs::{Cancel, Run, RunState},
+        series::{Member, SeriesRows},
         timers::{PAGE, Timer, Timers},
         topics,
     },
@@ -276,11 +277,13 @@ impl<'r> Sweeper<'r> {
             swept.overdue += 1;
             return Ok(());
         }
-        let resumed =
-            match self.repair.resume(&run, Some(LookTimes { now, before: run.checked_at }), until).await {
-                Ok(resumed) => resumed,
-                Err(fault) => return self.give_up(actor, record.objects, &fault).await,
-            };
+        self.keep_series(&run, now).await;
+        let is_unsent = run.note.is_unsent && run.checked_at.is_none();
+        let look = (!is_unsent).then_some(LookTimes { now, before: run.checked_at });
+        let resumed = match self.repair.resume(&run, look, until).await {
+            Ok(resumed) => resumed,
+            Err(fault) => return self.give_up(actor, record.objects, &fault).await,
+        };
         swept.invoked += resumed.sent;
         if resumed.waits.is_fenced || run.state.is_move() {
             // Another process has left a move unfinished. The run stays on its definition.
@@ -298,6 +301,16 @@ impl<'r> Sweeper<'r> {
             return Ok(());
         }
         self.rows.check_at(&run, self.runtime.next_check(&record.term, now)).await
+    }
+
+    /// Keeps the series of an open run from being forgotten. It was written when the run began.
+    async fn keep_series(self, Run { record, .. }: &Run, now: Timestamp) {
+        let is_old = record.term.origin.is_some() || now.saturating_sub(record.term.started_at) > DAY_MS;
+        if let Some((key, member)) = Member::of(&record.key).filter(|_| is_old)
+            && let Err(fault) = Box::pin(SeriesRows { runtime: self.runtime, key }.advance(member)).await
+        {
+            tracing::warn!(fault = chain(&fault), "failed to renew a series");
+        }
     }
 
     async fn is_orphan(self, run: &Run) -> bool {

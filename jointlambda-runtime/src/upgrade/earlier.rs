@@ -144,6 +144,7 @@ fn definition(current: &Definition, version: &Version, locked: &Locked) -> Defin
             Kind::Message => join(None, Some(WaitKind::Message)),
             Kind::Child | Kind::Detach => join(None, Some(WaitKind::Child)),
             Kind::Send => join(None, Some(WaitKind::Send)),
+            Kind::Reply => join(None, Some(WaitKind::Write)),
             Kind::Within => join(None, Some(WaitKind::Call)),
             Kind::Map | Kind::Join => join(None, None),
             Kind::First | Kind::TryJoin | Kind::Race | Kind::Select => join(Some(""), None),
@@ -203,10 +204,11 @@ fn code(current: &Code, version: &Version) -> Code {
             ..*current.links.children.iter().find(|child| child.name == site.of)?
         })
     });
-    let topics = version
-        .topics
-        .iter()
-        .map(|(name, _)| AnyTopic { name: name.clone().leak(), message: AnswerType::of::<()> });
+    let topics = version.topics.iter().map(|(name, _)| AnyTopic {
+        name: name.clone().leak(),
+        message: AnswerType::of::<()>,
+        reply: || None,
+    });
     let links = Links {
         is_child: current.links.is_child,
         children: children.collect::<Vec<_>>().leak(),

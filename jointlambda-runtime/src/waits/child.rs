@@ -21,6 +21,7 @@ use crate::{
     store::{
         payload::Values,
         runs::{Cancel, Run, RunState},
+        series::{Member, SeriesRows},
     },
     wire::note::Note,
     wire::{
@@ -213,10 +214,36 @@ impl<'r> Gate<'r> {
     }
 
     async fn detach(self) -> Result<Ending, Fault> {
-        let (Launch { key, input }, guest) = (self.launch().await?, self.guest()?);
-        let (key, refused) = (key.unwrap_or_default(), |error: StartError| Fault::Bound(error.to_string()));
-        check_key(&key).map_err(|error| refused(error.into()))?;
-        match self.create_run(&key, &input, None).await? {
+        let Launch { key, input } = self.launch().await?;
+        let key = match key {
+            Some(key) => self.start_detached(&key, input).await.map(|()| key)?,
+            None => self.start_successor(input).await?,
+        };
+        Ok(self.returned(&ChildOutcome::Started(key), false))
+    }
+
+    /// Starts the next run of the series, and returns its key. A sender that sees the cell move would start that run
+    /// with its own input, so the cell comes last.
+    async fn start_successor(self, input: Bytes) -> Result<String, Fault> {
+        let (own, runtime) = (self.parent().await?.record.key, self.runtime);
+        let is_itself = self.guest()?.definition.name == runtime.definition.name;
+        let Some((series, member)) = Member::of(&own).filter(|_| is_itself) else {
+            return Err(Fault::Bound(format!(
+                "`Successor` names the next run of the same workflow in a series, and `{}` has none: send its first \
+                 message to a series, or give `detach` a key",
+                own.escape_debug()
+            )));
+        };
+        let key = member.next().key(series);
+        self.start_detached(&key, input).await?;
+        SeriesRows { runtime, key: series }.advance(member.next()).await?;
+        Ok(key)
+    }
+
+    async fn start_detached(self, key: &str, input: Bytes) -> Result<(), Fault> {
+        let (guest, refused) = (self.guest()?, |error: StartError| Fault::Bound(error.to_string()));
+        check_key(key).map_err(|error| refused(error.into()))?;
+        match self.create_run(key, &input, None).await? {
             (new, None) => SweeperOf::own(&guest).attend(&new).await,
             (_, Some(old)) if old.actor.of == self.actor.origin() => {
                 return Err(Fault::Bound(format!(
@@ -226,7 +253,7 @@ impl<'r> Gate<'r> {
             }
             (_, Some(old)) => {
                 if old.record.input != Digest::of(&codec::canonical(&input)) {
-                    return Err(refused(StartError::OtherInput { key }));
+                    return Err(refused(StartError::OtherInput { key: key.to_owned() }));
                 }
                 // An earlier delivery may have crashed after creating it. Otherwise this would repeat its first calls.
                 if self.actor.attempt > 1 && old.is_open() && old.checked_at.is_none() {
@@ -234,7 +261,7 @@ impl<'r> Gate<'r> {
                 }
             }
         }
-        Ok(self.returned(&ChildOutcome::Started(key), false))
+        Ok(())
     }
 
     /// Creates the row of a run, and sends nothing. Returns an actor for the run, and the run if it existed.

@@ -77,17 +77,8 @@ impl Gate<'_> {
         Ok(())
     }
 
-    /// The name under which the run stores a topic. After a move it may be an earlier one.
     async fn log_name(self, awaited: AwaitedMessage) -> Result<Cow<'static, str>, Fault> {
-        let name = self.topic(awaited)?.name;
-        if self.actor.term.origin.is_some()
-            && self.runtime.lock_file().is_some_and(|file| file.is_renamed(name))
-            && let Some(run) = self.runtime.home_rows().run_of(self.actor).await?
-            && let Some(stored) = run.record.relations.topics.into_iter().nth(awaited.topic.into())
-        {
-            return Ok(stored.name.into());
-        }
-        Ok(name.into())
+        topics::stored_name(self.runtime, self.actor, self.topic(awaited)?.name).await
     }
 
     fn topic(self, awaited: AwaitedMessage) -> Result<&'static AnyTopic, Fault> {

@@ -100,7 +100,8 @@ pub(crate) const BEGUN_AT: VarIndex = VarIndex(u16::MAX - 2);
 /// The variable of a `select!` that has moved or was redriven. It says when the `select!` began.
 pub(crate) const SELECTS_SINCE: VarIndex = VarIndex(u16::MAX - 3);
 
-/// The variable of a wait that holds the key that was chosen for its child, or the message that it sends.
+/// The variable of a wait that holds the key that was chosen for its child, the message that it sends, or its
+/// [write](super::write).
 pub(crate) const REQUEST: VarIndex = VarIndex(u16::MAX - 4);
 
 /// A part of a continuation.

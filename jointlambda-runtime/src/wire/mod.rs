@@ -18,3 +18,4 @@ pub mod token;
 pub mod trace_id;
 pub(crate) mod value;
 pub(crate) mod wait;
+pub(crate) mod write;

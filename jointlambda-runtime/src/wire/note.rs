@@ -30,6 +30,9 @@ pub(crate) struct Note {
     /// For a run: whether a redrive has made it of one that was open. Its link is that of a move.
     #[serde(rename = "r", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_redrive: bool,
+    /// For a run: whether its creator has no functions, and has left its first calls to a sweep.
+    #[serde(rename = "u", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_unsent: bool,
     /// For a message: when it was stored.
     #[serde(rename = "t", skip_serializing_if = "Option::is_none")]
     pub(crate) stored_at: Option<Timestamp>,

@@ -22,9 +22,9 @@ pub enum Verb {
     Start,
     /// Read its status, and the variables that it shows.
     Status,
-    /// Read what it has returned, or why it has failed.
+    /// Read what it has returned, or why it has failed, and follow its streams.
     Result,
-    /// Send it a message.
+    /// Send it a message, and read the reply.
     Send,
     /// Cancel it.
     Cancel,
@@ -71,7 +71,7 @@ impl Scope {
         }
     }
 
-    /// Only about the run with this key.
+    /// Only about the run or the series with this key.
     #[must_use]
     pub fn only_key(self, key: impl Into<String>) -> Self {
         Scope { key: Some(key.into()), ..self }
@@ -93,6 +93,10 @@ impl Scope {
 
     pub fn has_expired(&self, now: SystemTime) -> bool {
         now.duration_since(UNIX_EPOCH).unwrap_or_default() >= Duration::from_secs(self.expires_s)
+    }
+
+    pub fn has_one_key(&self) -> bool {
+        self.key.is_some()
     }
 
     pub fn names(&self, workflow: &str) -> bool {

@@ -40,6 +40,7 @@ fn main() -> ExitCode {
         "orders-server" => run!(serve!(Order, server)),
         "sums-server" => run!(serve!(Sums, server)),
         "tabs" => tabs(),
+        "tally-server" => run!(serve!(jointlambda_trials::live::Tally, server)),
         "two-workflows" => two_workflows(),
 
         "iot-pipeline" => run!(main!(iot_pipeline::IotPipeline, iot_pipeline::IotPipelineFlags)),

@@ -9,6 +9,7 @@ pub mod greeter;
 pub mod office;
 pub mod orders;
 pub mod readme;
+pub mod tally;
 pub mod word_count;
 pub mod word_count_2;
 
@@ -27,6 +28,7 @@ fn main() -> ExitCode {
         "monte-carlo" => readme::MAIN,
         "office" => office::MAIN,
         "orders" => orders::MAIN,
+        "tally" => tally::MAIN,
         "word_count" => word_count::MAIN,
         "word_count_2" => word_count_2::MAIN,
         "asking_earlier" => asking_earlier::main,

@@ -18,7 +18,7 @@ use jointlambda_runtime::{
     envelope::Envelope,
 };
 use jointlambda_testkit::layer::{self, Received};
-use jointlambda_trials::limits::{keeps_limits, with_table};
+use jointlambda_trials::{limits::keeps_limits, on_table::with_table};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep},

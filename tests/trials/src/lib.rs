@@ -7,6 +7,8 @@ mod deliveries;
 pub mod deployments;
 pub mod faulty;
 pub mod limits;
+pub mod live;
+pub mod on_table;
 pub mod quorum;
 pub mod real;
 pub mod replay;

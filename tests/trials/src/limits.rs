@@ -4,18 +4,13 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
 use jointlambda::{
-    Client, Options, RunError, RunId, Status, Workflow as _,
+    Client, RunError, RunId, Status,
     runs::{Activity, KeyLoad, LimitChange, LimitError, LimitNumbers, ValuesOf},
-};
-use jointlambda_local::{LocalClouds, embedded::config_of};
-use jointlambda_runtime::{
-    Runtime,
-    backend::{Backend, Table},
 };
 use jointlambda_test_support::{eventually, in_time};
 use serde::{Deserialize, Serialize};
@@ -195,15 +190,6 @@ impl<'c> Key<'c> {
         key.all_return(&runs).await;
         key.seen(|seen| seen.begun.clone())
     }
-}
-
-/// Embedded functions that serve [`Jobs`] with this table, and their client. Nothing sweeps.
-pub fn with_table(table: impl FnOnce(Arc<dyn Table>) -> Arc<dyn Table>) -> (LocalClouds, Client<Jobs>) {
-    let clouds = LocalClouds::new(config_of(Jobs::definition())).expect("it is in memory");
-    let embedded = clouds.backends().remove(0);
-    let backends = vec![Backend { table: table(embedded.table.clone()), ..embedded }];
-    clouds.serve(0, Arc::new(Runtime::new::<Jobs>(backends.clone(), Options::default())));
-    (clouds, Client::new(backends, Options::default()))
 }
 
 /// Checks each clause on a deployment of [`Jobs`] whose functions run in this process.

@@ -346,8 +346,10 @@ pub(super) fn command(
             "Examples:\n  {name} trace monday --store runs\n  {name} trace monday --store runs --html monday.html\n  {name} trace monday --store runs --otlp http://127.0.0.1:4318"
         ));
     let send = crate::send::SendArgs::augment_args(Command::new("send"))
-        .about("Send a message to a topic of a run")
-        .after_help(format!("Example:\n  {name} send KEY TOPIC --value '\"hello\"' --store runs"));
+        .about("Send a message to a topic of a run or a series")
+        .after_help(format!(
+            "Examples:\n  {name} send KEY TOPIC --value '\"hello\"' --store runs\n  {name} send KEY TOPIC --value 3 --series --wait 20s --store runs"
+        ));
     let signal = SignalArgs::augment_args(Command::new("signal"))
         .about("Send a signal to a waiting run")
         .after_help(format!("Example:\n  {name} signal TICKET --value true --store runs"));
@@ -391,7 +393,21 @@ pub(super) fn command(
         .arg_required_else_help(true)
         .disable_help_subcommand(true)
         .subcommands([
-            run, resume, result, list, status, trace, signal, send, cancel, redrive, purge, graph, plan, show,
+            run,
+            resume,
+            result,
+            list,
+            status,
+            trace,
+            signal,
+            send,
+            super::follow::command(&name),
+            cancel,
+            redrive,
+            purge,
+            graph,
+            plan,
+            show,
         ]);
     let command = command.subcommands([
         super::lock::command(&name),

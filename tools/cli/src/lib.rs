@@ -14,6 +14,7 @@ mod detail;
 mod doctor;
 mod exit;
 mod filter;
+mod follow;
 mod input;
 mod interrupt;
 mod json;
@@ -165,6 +166,7 @@ impl Cli {
 
             "signal" => signal::signal(&args::parse::<SignalArgs>(matches)?, &self),
             "send" => send::send(&args::parse(matches)?, &self),
+            "follow" => follow::follow(&args::parse(matches)?, &self),
             "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, matches.get_flag("json"), &self),
             "resume" => {
                 let args = args::parse::<ResumeArgs>(matches)?.into();

@@ -60,7 +60,7 @@ impl Place {
     }
 
     /// The same store for the workflow of a command, which may be a descendant of the store's own.
-    fn of(self, cli: &Cli) -> Self {
+    pub(super) fn of(self, cli: &Cli) -> Self {
         match self {
             Place::Embedded(clouds) => Place::Embedded(Box::new(clouds.for_workflow(cli.definition().name))),
             Place::Elsewhere(client) => {

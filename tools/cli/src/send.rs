@@ -1,16 +1,18 @@
-//! `send`: sends a message to a run by its key, and tells the user how to do that.
+//! `send`: sends a message to a run or a series by its key, and tells the user how to do that.
 
-use std::{io, process::ExitCode};
+use std::{io, process::ExitCode, time::Duration};
 
 use clap::Args;
-use jointlambda_runtime::{Client, RunError, RunReport, SendError, random};
-use jointlambda_text::shell_word;
+use jointlambda_runtime::{Client, Fault, RunError, RunReport, SendError, Series, random};
+use jointlambda_text::{shell_word, typable};
 use serde::Serialize;
+use serde_json::value::RawValue;
 
 use crate::{
     Cli,
+    args::span,
     exit::{Trouble, say},
-    json,
+    input, json,
     place::{At, Use},
     print,
     run::runtime,
@@ -32,6 +34,15 @@ pub(super) struct SendArgs {
     /// An idempotency key for the message, so that it is safe to repeat the command; a new one unless given
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     message_id: Option<String>,
+    /// Wait for at most this long for the reply, such as `20s`, and print it
+    #[arg(long, value_name = "TIME", value_parser = span)]
+    wait: Option<Duration>,
+    /// KEY names a series: send to its open run, and start one if there is none
+    #[arg(long)]
+    series: bool,
+    /// The input of such a new run: JSON, or a file with JSON (`@FILE`)
+    #[arg(long, value_name = "JSON|FILE", allow_hyphen_values = true, requires = "series")]
+    input: Option<String>,
     #[command(flatten)]
     at: At,
     /// Print one JSON object: whether the message was accepted
@@ -46,44 +57,116 @@ struct Sent<'a> {
     message_id: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     why: Option<&'static str>,
+    /// The run of the series that has the message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reply: Option<&'a RawValue>,
+}
+
+/// A message as the command and the page have it.
+pub(super) struct Message<'a> {
+    pub(super) key: &'a str,
+    pub(super) topic: &'a str,
+    pub(super) id: &'a str,
+    pub(super) value: &'a str,
+    /// Set if the key is that of a series.
+    pub(super) series: Option<Series>,
+    pub(super) wait: Option<Duration>,
+}
+
+impl Message<'_> {
+    /// Returns the key of the run that has it, and the reply if one was waited for and has come.
+    pub(super) async fn send(&self, client: &Client) -> Result<(String, Option<String>), SendError> {
+        let Message { key, topic, id, value, .. } = *self;
+        let asking = match (&self.series, self.wait) {
+            (Some(series), None) => return Ok((series.send_json(topic, id, value).await?, None)),
+            (None, None) => {
+                return client.send_json(key, topic, id, value).await.map(|()| (key.to_owned(), None));
+            }
+            (Some(series), Some(_)) => series.ask_json(topic, id, value),
+            (None, Some(_)) => client.ask_json(key, topic, id, value),
+        };
+        let wait = self.wait.unwrap_or_default();
+        asking.until(Box::pin(async move { tokio::time::sleep(wait).await })).await
+    }
+}
+
+/// Checks the input of a series' new runs. `None` if it is left out, and the workflow needs one.
+pub(super) fn input_of_series(cli: &Cli, json: Option<Vec<u8>>) -> Result<Option<Vec<u8>>, Trouble> {
+    match (cli.parse)(json.as_deref().unwrap_or_default(), cli.workflow.parameters()) {
+        Ok(_) => Ok(Some(json.unwrap_or_default())),
+        Err(trouble) => json.map_or(Ok(None), |_| Err(trouble)),
+    }
+}
+
+/// A series that starts its runs with a [checked](input_of_series) input.
+pub(super) fn series(cli: &Cli, client: &Client, key: &str, input: Option<Vec<u8>>) -> Series {
+    let (parse, parameters) = (cli.parse, cli.workflow.parameters());
+    input.into_iter().fold(client.series(key), |series, json| {
+        series
+            .or_start_with(move || parse(&json, parameters).map_err(|trouble| Fault::Bound(trouble.lines())))
+    })
 }
 
 /// Sends a message, and prints whether it was accepted.
 pub(super) fn send(args: &SendArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let (SendArgs { key, topic, at, .. }, value) = (args, signal::read(&args.value, io::stdin().lock())?);
     let id = args.message_id.clone().unwrap_or_else(|| format!("{:016x}", random::rng().u64(..)));
+    let json = args.input.as_deref().map(|argument| input::read(argument, io::stdin().lock())).transpose()?;
+    let input = if args.series { input_of_series(cli, json)? } else { None };
     let ask = async |client: &Client| {
         let client = at.for_changes(client);
-        match client.send_json(key, topic, &id, &value).await {
+        let series = args.series.then(|| series(cli, &client, key, input.clone()));
+        match (Message { key, topic, id: &id, value: &value, series, wait: args.wait }).send(&client).await {
             Err(SendError::Fault(fault)) => Err(RunError::Fault(fault)),
             Err(SendError::NoSuchRun(_)) => Err(RunError::NoSuchRun(client.run_id(key))),
             sent => {
-                if sent.is_ok() && client.is_stranded(&client.run_id(key)).await.unwrap_or(false) {
+                if let Ok((key, None)) = &sent
+                    && client.is_stranded(&client.run_id(key)).await.unwrap_or(false)
+                {
                     say("warning: no worker runs the version of this run: it continues when one is started");
                 }
                 Ok(sent)
             }
         }
     };
+    let again = format!("send it again with `--message-id {}`", shell_word(&id));
     let sent = match runtime()?.block_on(at.ask(cli, Use::Change, ask))? {
         Err(RunError::NoSuchRun(_)) => Err(SendError::NoSuchRun(key.clone())),
-        sent => sent.map_err(|error| {
-            Trouble::of(&error)
-                .hint(format!("it may be stored: send it again with `--message-id {}`", shell_word(&id)))
-        })?,
+        sent => sent.map_err(|error| Trouble::of(&error).hint(format!("it may be stored: {again}")))?,
     };
     if args.json {
-        let why = sent.as_ref().err().map(word);
-        print(&json::document(
-            cli.definition().name,
-            Sent { accepted: sent.is_ok(), message_id: &id, why },
-        )?)?;
+        let (run, reply) = sent.as_ref().ok().map(|(key, reply)| (&**key, reply.as_deref())).unzip();
+        let sent = Sent {
+            accepted: matches!(sent, Ok(_) | Err(SendError::NoReply(_) | SendError::OtherReply { .. })),
+            message_id: &id,
+            why: sent.as_ref().err().map(word),
+            key: run.filter(|_| args.series),
+            reply: reply.flatten().and_then(|reply| serde_json::from_str(reply).ok()),
+        };
+        print(&json::document(cli.definition().name, sent)?)?;
     }
-    sent.map_err(|error| Trouble::of(&error))?;
-    say(match at.store {
-        Some(_) => "message accepted; if no process has the store open, `resume` continues the run",
-        None => "message accepted",
-    });
+    let (run, reply) = sent.map_err(|error| match error {
+        SendError::NoOpenRun(_) => Trouble::of(&error).hint("add `--input JSON`"),
+        SendError::Closing => Trouble::of(&error).hint(&again),
+        _ => Trouble::of(&error),
+    })?;
+    let by = if args.series { format!(" by the run {}", typable(&run)) } else { String::new() };
+    let idle = if at.store.is_some() {
+        "; if no process has the store open, `resume` continues the run"
+    } else {
+        ""
+    };
+    match reply {
+        Some(_) if args.json => {}
+        Some(reply) => print(&format!("{reply}\n"))?,
+        None if args.wait.is_some() => {
+            return Err(Trouble::new(format!("the message was accepted{by}, and has no reply yet{idle}"))
+                .hint(format!("to wait longer, {again}")));
+        }
+        None => say(&format!("message accepted{by}{idle}")),
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -120,6 +203,13 @@ fn word(error: &SendError) -> &'static str {
         SendError::OtherMessage => "other_message",
         SendError::Closed => "closed",
         SendError::Full { .. } => "full",
+        SendError::NoReplies(_) => "no_replies",
+        SendError::NoReply(_) => "no_reply",
+        SendError::OtherReply { .. } => "other_reply",
+        SendError::BadSeries { .. } => "bad_series",
+        SendError::Closing => "closing",
+        SendError::NoOpenRun(_) => "no_open_run",
+        SendError::Purged => "purged",
         _ => "unknown",
     }
 }

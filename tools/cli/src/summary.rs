@@ -112,6 +112,7 @@ fn node_cells(definition: &Definition, node: &NodeDef, fan_in: Option<NodeIndex>
                 (Some(WaitKind::Child), _) => format!("starts a child run, with a row on {home}"),
                 (Some(WaitKind::Message), _) => format!("waits for a message, with a row on {home}"),
                 (Some(WaitKind::Send), _) => format!("sends a message, with a row on {home}"),
+                (Some(WaitKind::Write), _) => format!("writes a row on {home}"),
                 (Some(WaitKind::Call), _) => format!("waits for a call and a time, with a row on {home}"),
                 (None, None) => format!("fan-in of {branches} on {home}"),
                 (None, Some(UNTIL_ERR)) => format!("fan-in of {branches} on {home}, or of the first `Err`"),

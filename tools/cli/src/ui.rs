@@ -17,16 +17,20 @@ use tokio::{runtime::Handle, task::block_in_place};
 use super::{
     Cli,
     exit::{Trouble, chain, one_line},
+    follow::text_of,
     interrupt, page,
     place::{At, Place, Use, folder_of, open_store, store_of},
     print,
     run::{SETTLE, runtime},
+    send,
     show::{Layout, Shown},
 };
 use jointlambda_local::{STORE_FILE, Storage, embedded::Embedded};
-use jointlambda_page::web::{Access, Action, Change, Matches, Refused, Runs, Told};
+use jointlambda_page::web::{
+    Access, Action, CallText, Change, Delivered, Matches, Message, Refused, Reply, Runs, StreamText, Told,
+};
 use jointlambda_runtime::{
-    Filter, Overview, StepValues, ValuesOf,
+    Filter, FollowError, Overview, StepValues, ValuesOf,
     client::{Bulk, Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
     id::RunId,
@@ -34,6 +38,12 @@ use jointlambda_runtime::{
 
 /// Of longer results only the beginning is shown, in bytes.
 const LONGEST_VALUE: usize = 4 << 20;
+
+/// How many of a stream's newest parts a page reads.
+const SHOWN_PARTS: u32 = 500;
+
+/// How long a page waits for a reply.
+const REPLY_WITHIN: Duration = Duration::from_secs(5);
 
 /// `ui`.
 #[derive(Debug, Args)]
@@ -212,6 +222,56 @@ impl Desk {
         }
     }
 
+    /// Makes a change. On embedded clouds this process then continues the run, whose key `changed` finds in the result.
+    fn changing<T>(
+        &self,
+        change: impl AsyncFn(&Client) -> Result<T, String>,
+        changed: impl FnOnce(&T) -> String,
+    ) -> Result<T, Refused> {
+        let held = self.at.store.as_ref().and_then(|store| block_in_place(|| self.hold(store)));
+        let done = self
+            .ask(Use::Change, async |client| {
+                let client = if held.is_some() { client.clone() } else { self.at.for_changes(client) };
+                Ok(change(&client).await)
+            })
+            .flatten();
+        if let Some(clouds) = held {
+            let run = done.as_ref().ok().map(|done| clouds.client().run_id(&changed(done)));
+            self.follow(clouds, run);
+        }
+        done.map_err(Refused::Failed)
+    }
+
+    async fn stream(
+        &self,
+        client: &Client,
+        key: &str,
+        name: &'static str,
+    ) -> Result<StreamText, FollowError> {
+        let mut follower = client.follow_named(key, name, 0).await?;
+        let (skipped, mut calls) = (follower.keep_last(SHOWN_PARTS).await?, Vec::<CallText>::new());
+        while let Some(part) = follower.try_next().await? {
+            let new = CallText {
+                call: part.call,
+                text: self.shows_values.then(String::new),
+                ..CallText::default()
+            };
+            let at = calls.iter().position(|known| known.call == new.call).unwrap_or(calls.len());
+            match calls.get_mut(at) {
+                Some(known) if part.replaces => *known = new,
+                Some(_) => {}
+                None => calls.push(new),
+            }
+            let CallText { chunks, text, done, .. } = &mut calls[at];
+            (*chunks, *done) = (*chunks + part.chunks.len(), part.done);
+            if let Some(text) = text {
+                text.push_str(&text_of(&part.chunks));
+                text.truncate(text.floor_char_boundary(LONGEST_VALUE / 16));
+            }
+        }
+        Ok(StreamText { name, skipped, calls })
+    }
+
     /// Opens the store for one more run. `None` if that fails, as when another process has it open.
     fn hold(&self, store: &Path) -> Option<Arc<Embedded>> {
         let mut working = locked(&self.working);
@@ -307,18 +367,38 @@ impl Runs for Desk {
     }
 
     async fn change(&self, key: &str, change: Change) -> Result<(), Refused> {
-        let held = self.at.store.as_ref().and_then(|store| block_in_place(|| self.hold(store)));
-        let changed = self
-            .ask(Use::Change, async |client| {
-                let client = if held.is_some() { client.clone() } else { self.at.for_changes(client) };
-                Ok(self.apply(&client, key, &change).await)
-            })
-            .flatten();
-        if let Some(clouds) = held {
-            let run = changed.is_ok().then(|| clouds.client().run_id(key));
-            self.follow(clouds, run);
-        }
-        changed.map_err(Refused::Failed)
+        self.changing(async |client| self.apply(client, key, &change).await, |()| key.to_owned())
+    }
+
+    async fn send(
+        &self,
+        key: &str,
+        Message { topic, id, value, series_input }: Message,
+    ) -> Result<Delivered, Refused> {
+        let has_replies = self.cli.workflow.topics_with_replies().any(|own| own == topic);
+        let json = |input: String| Some(input.into_bytes()).filter(|json| !json.trim_ascii().is_empty());
+        let input = series_input.map(|input| send::input_of_series(&self.cli, json(input))).transpose();
+        let input = input.map_err(|trouble| Refused::Failed(trouble.lines()))?;
+        let sent = async |client: &Client| {
+            let series = input.clone().map(|input| send::series(&self.cli, client, key, input));
+            let wait = has_replies.then_some(REPLY_WITHIN);
+            let message = send::Message { key, topic: &topic, id: &id, value: &value, series, wait };
+            message.send(client).await.map_err(|error| chain(&error))
+        };
+        let (key, reply) = self.changing(sent, |(key, _)| key.clone())?;
+        let shown = |reply| if self.shows_values { Reply::Given(reply) } else { Reply::Hidden };
+        Ok(Delivered { key, reply: has_replies.then(|| reply.map_or(Reply::Awaited, shown)) })
+    }
+
+    async fn streams(&self, key: &str) -> Result<Vec<StreamText>, Refused> {
+        let read = |name| {
+            let text = self.ask(Use::Look, async |client| match self.stream(client, key, name).await {
+                Err(FollowError::Fault(fault)) => Err(fault.into()),
+                text => Ok(text.ok()),
+            });
+            text.map_err(Refused::Failed).transpose()
+        };
+        self.cli.workflow.streams().filter_map(read).collect()
     }
 
     async fn find(&self, filter: &Filter, most: usize) -> Result<RunList, Refused> {

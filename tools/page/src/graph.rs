@@ -135,7 +135,7 @@ impl Drawing<'_, '_> {
         let state = summary.worst().map_or("idle", State::class);
         let icon = match self.definition.wait_of(index) {
             Some(WaitKind::Answers | WaitKind::Message) => "✉",
-            Some(WaitKind::Child | WaitKind::Send) => "↳",
+            Some(WaitKind::Child | WaitKind::Send | WaitKind::Write) => "↳",
             _ => "◷",
         };
         html! {

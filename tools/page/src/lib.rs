@@ -75,9 +75,14 @@ pub fn file(run: &Run<'_>) -> String {
 /// The part of the page that changes while the run goes on, without the frame. `actions` appear beside the
 /// status.
 pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
+    body_with(run, actions, &html! {})
+}
+
+/// The same with more cards, which come before the calls.
+fn body_with(run: &Run<'_>, actions: &Markup, cards: &Markup) -> Markup {
     let calls = Calls::of(run.definition, run.report, run.now);
     if run.report.is_of_another_version && run.report.instances.is_empty() {
-        return html! { (header::header(run, &calls, actions)) (values::cards(run)) };
+        return html! { (header::header(run, &calls, actions)) (values::cards(run)) (cards) };
     }
     let source = Source::of(run.definition, run.source);
     // Nobody bills a server of your own.
@@ -93,6 +98,7 @@ pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
                 (graph::graph(run.definition, &calls, &source))
             }
             div.main {
+                (cards)
                 (tree::cards(run.report))
                 (timeline::timeline(run.definition, &calls))
                 (data::table(run, &calls, &source))

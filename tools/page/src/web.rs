@@ -14,6 +14,7 @@ mod live;
 mod overview;
 mod run;
 mod safety;
+mod streams;
 
 use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
@@ -38,6 +39,7 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 
 use self::safety::Session;
+pub use self::streams::{CallText, StreamText};
 
 /// Access to the runs of a workflow, at any place.
 #[async_trait]
@@ -109,6 +111,48 @@ pub trait Runs: Send + Sync {
     fn topics(&self) -> Vec<&'static str> {
         Vec::new()
     }
+
+    /// Sends a message, and waits a moment for its reply if its topic has replies.
+    async fn send(&self, key: &str, Message { topic, id, value, .. }: Message) -> Result<Delivered, Refused> {
+        self.change(key, Change::Send { topic, id, value }).await?;
+        Ok(Delivered { key: key.to_owned(), reply: None })
+    }
+
+    /// The newest texts of each stream of a run.
+    async fn streams(&self, _key: &str) -> Result<Vec<StreamText>, Refused> {
+        Ok(Vec::new())
+    }
+}
+
+/// A message from a form. Values are JSON.
+#[derive(Clone, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the fields are those of the command")]
+pub struct Message {
+    pub topic: String,
+    pub id: String,
+    pub value: String,
+    /// Set if the key is that of a series: the input of a new run, which may be empty.
+    pub series_input: Option<String>,
+}
+
+/// What has become of a [`Message`].
+#[derive(Clone, PartialEq, Eq)]
+pub struct Delivered {
+    /// The key of the run that has it.
+    pub key: String,
+    /// Set if its topic has replies.
+    pub reply: Option<Reply>,
+}
+
+/// The reply to a [`Message`].
+#[derive(Clone, PartialEq, Eq)]
+pub enum Reply {
+    /// As JSON.
+    Given(String),
+    /// It has come, and values are not shown.
+    Hidden,
+    /// It has not come yet.
+    Awaited,
 }
 
 /// A change of a run. Values are JSON.
@@ -268,6 +312,7 @@ fn pages(app: App) -> Router {
             .route("/start", forms::route(forms::Kind::Start))
             .route("/signal", forms::route(forms::Kind::Signal))
             .route("/send", forms::route(forms::Kind::Send))
+            .route("/series", forms::route(forms::Kind::Series))
             .route("/bulk", get(bulk::count))
             .route("/job", get(bulk::show).post(bulk::advance))
             .route("/job/live", get(bulk::live));

@@ -326,6 +326,11 @@ impl<W> Harness<W> {
         self.driver.sweep_as_needed(&[]).await;
     }
 
+    /// Sweeps whenever something is due.
+    pub(crate) async fn sweep_for_ever(&self) -> Infallible {
+        self.driver.sweep_for_ever().await
+    }
+
     /// Waits until all late events have arrived. They must find nothing to do.
     pub async fn drain_events(&self) {
         tokio::time::sleep(LATEST).await;

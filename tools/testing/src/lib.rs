@@ -35,7 +35,7 @@
 //! # Mocks and effects
 //! [`Conditions::mock`] replaces a function with a closure, and [`Conditions::init`] the value of an `#[init]`.
 //! [`calls`](calls()) lists the calls that a run made, and [`Conditions::same_calls`] compares them with those of the
-//! direct call.
+//! direct call. [`replies`] and [`streamed`] return what the run's senders and followers have got.
 //!
 //! # Functions with I/O
 //! Time is skipped whenever every task waits, so by default tokio's sockets panic with "IO is disabled". Turn them on
@@ -55,6 +55,7 @@ pub mod harness;
 mod inboxes;
 mod messages;
 mod mocks;
+mod published;
 mod purity;
 mod rig;
 mod search;
@@ -75,6 +76,7 @@ pub use answers::Asked;
 pub use calls::{Call, calls};
 use mocks::Mocks;
 pub use mocks::{Function, Mock, MockMut};
+pub use published::{replies, streamed};
 #[doc(hidden)]
 pub use trial::Attempt;
 use trial::{Trials, decoded, merge_schedules};
@@ -134,6 +136,8 @@ pub struct Conditions {
     messages: messages::Messages,
     /// The key of the run, if the test chooses one.
     key: Option<String>,
+    /// Whether that is the key of a series.
+    is_series: bool,
     /// The functions whose results or arguments may differ from run to run.
     differing: Vec<String>,
     fusion: Fusion,
@@ -308,8 +312,8 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        let Attempt { ended, operations, happened, calls, winners, idle } =
+        let Attempt { ended, operations, happened, calls, published, winners, idle } =
             Trials::of::<W>(self, input, drop).under(schedule)?;
-        Ok(Attempt { ended: decoded(ended), operations, happened, calls, winners, idle })
+        Ok(Attempt { ended: decoded(ended), operations, happened, calls, published, winners, idle })
     }
 }

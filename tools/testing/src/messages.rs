@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, try_join_all};
 use jointlambda_runtime::{
-    Client, SendError, Travel,
+    Client, SendError, Series, Travel,
     testing::{Address, decode_value, encode_answer, encode_value},
     topic::Topic,
     untyped::AnyWorkflow,
@@ -26,8 +26,17 @@ use crate::{
 /// The key of the test's run, unless it chooses another.
 const KEY: &str = "test";
 
-/// Sends one message with a client, to the run of a key, and with an id.
-type Sender = dyn Fn(Client, String, String) -> BoxFuture<'static, Result<(), SendError>> + Send + Sync;
+/// Sends one message with an id. Returns the key of the run that has it.
+type Sender = dyn Fn(Recipient, String) -> BoxFuture<'static, Result<String, SendError>> + Send + Sync;
+
+/// How often a message is sent to a series whose run does not end. After a fault, that may take a sweep.
+const CLOSING_TRIES: usize = 1_000;
+
+#[derive(Clone)]
+enum Recipient {
+    Run(Client, String),
+    Series(Series),
+}
 
 /// The messages, in the order in which they are sent.
 #[derive(Clone, Default)]
@@ -51,6 +60,13 @@ impl Conditions {
         Conditions { key: Some(key.into()), ..self }
     }
 
+    /// Sends the messages to a series, so that each starts a run with the test's input if none is open. The result is that of
+    /// the run that has got the last one. The direct call makes only the first run.
+    #[must_use]
+    pub fn series(self) -> Self {
+        Conditions { is_series: true, ..self }
+    }
+
     /// Sends a message to a topic of the run, `after` its start: a [`Duration`], or a text such as `"2h"`. Messages of one
     /// time are sent in the order of these calls. One that comes after the end of the run, or after it has closed the
     /// topic, is dropped.
@@ -58,7 +74,7 @@ impl Conditions {
     /// # Panics
     /// If the message cannot be serialised, or the text is not a duration.
     #[must_use]
-    pub fn send<T: Travel>(mut self, after: impl Span, topic: &Topic<T>, message: T) -> Self {
+    pub fn send<T: Travel>(mut self, after: impl Span, topic: &Topic<T, impl Sized>, message: T) -> Self {
         self.messages.add(after.span(), None, topic.name(), &message);
         self
     }
@@ -69,7 +85,13 @@ impl Conditions {
     /// # Panics
     /// In the same cases. The run panics if no child of the workflow opens the topic.
     #[must_use]
-    pub fn send_to<T: Travel>(mut self, after: impl Span, key: &str, topic: &Topic<T>, message: T) -> Self {
+    pub fn send_to<T: Travel>(
+        mut self,
+        after: impl Span,
+        key: &str,
+        topic: &Topic<T, impl Sized>,
+        message: T,
+    ) -> Self {
         self.messages.add(after.span(), Some(key.to_owned()), topic.name(), &message);
         self
     }
@@ -102,7 +124,8 @@ impl Conditions {
         self.messages.0.iter().cloned().map(letter).collect()
     }
 
-    /// Sends the messages of a run that has `begun`. A recipient that has not started delays no other.
+    /// Sends the messages of a run that has `begun`. A recipient that has not started delays no other. Returns the keys of
+    /// the runs of the `series` that have got any.
     ///
     /// # Errors
     /// A run can never accept a message.
@@ -111,21 +134,28 @@ impl Conditions {
         workflow: AnyWorkflow,
         harness: &Harness,
         begun: Instant,
-    ) -> Result<(), String> {
+        series: Option<&Series>,
+    ) -> Result<Vec<String>, String> {
         let recipients: BTreeSet<_> = self.messages.0.iter().map(|message| &message.to).collect();
         let each = recipients.into_iter().map(async |to| {
+            let mut keys = Vec::new();
             for (id, message) in self.messages.0.iter().enumerate().filter(|(_, message)| message.to == *to) {
                 sleep_until(begun + message.after).await;
-                let client = match to {
-                    Some(key) => Client::clone(&harness.client)
-                        .for_workflow(started(workflow, harness, key, message.topic).await),
-                    None => Client::clone(&harness.client),
+                let client = Client::clone(&harness.client);
+                let recipient = match (to, series) {
+                    (Some(key), _) => Recipient::Run(
+                        client.for_workflow(started(workflow, harness, key, message.topic).await),
+                        key.clone(),
+                    ),
+                    (None, Some(series)) => Recipient::Series(series.clone()),
+                    (None, None) => Recipient::Run(client, self.run_key().to_owned()),
                 };
-                message.send(&client, &harness.faults, to.as_deref().unwrap_or(self.run_key()), id).await?;
+                keys.extend(message.send(&recipient, &harness.faults, id).await?.filter(|_| to.is_none()));
             }
-            Ok(())
+            keys.dedup();
+            Ok::<_, String>(keys)
         });
-        try_join_all(each).await.map(drop)
+        Ok(try_join_all(each).await?.concat())
     }
 }
 
@@ -133,9 +163,16 @@ impl Messages {
     fn add<T: Travel>(&mut self, after: Duration, to: Option<String>, topic: &'static str, message: &T) {
         let [encoded, value] = [encode_answer(message), encode_value(message)]
             .map(|bytes| bytes.unwrap_or_else(|fault| panic!("{fault}")));
-        let send: Arc<Sender> = Arc::new(move |client, key, id| {
-            let message = decode_value::<T>(&value);
-            Box::pin(async move { client.send(&key, &Topic::named(topic), &id, message?).await })
+        let send: Arc<Sender> = Arc::new(move |recipient, id| {
+            let (topic, message) = (Topic::named(topic), decode_value::<T>(&value));
+            Box::pin(async move {
+                match recipient {
+                    Recipient::Run(client, key) => {
+                        client.send(&key, &topic, &id, message?).await.map(|()| key)
+                    }
+                    Recipient::Series(series) => series.send(&topic, &id, message?).await,
+                }
+            })
         });
         let at = self.0.partition_point(|earlier| earlier.after <= after);
         self.0.insert(at, Message { after, to, topic, encoded, send });
@@ -144,25 +181,31 @@ impl Messages {
 
 impl Message {
     /// If the client crashes or freezes, another one sends the message again.
-    async fn send(&self, client: &Client, faults: &Arc<Faults>, key: &str, id: usize) -> Result<(), String> {
-        for _ in 0..CLIENT_TRIES {
+    async fn send(
+        &self,
+        recipient: &Recipient,
+        faults: &Arc<Faults>,
+        id: usize,
+    ) -> Result<Option<String>, String> {
+        let tries = if matches!(recipient, Recipient::Series(_)) { CLOSING_TRIES } else { CLIENT_TRIES };
+        for _ in 0..tries {
             let (faults, frozen) = (faults.clone(), Arc::<Notify>::default());
-            let (told, sending) =
-                (frozen.clone(), (self.send)(client.clone(), key.to_owned(), id.to_string()));
+            let (told, sending) = (frozen.clone(), (self.send)(recipient.clone(), id.to_string()));
             let sent = tokio::select! {
                 biased;
                 sent = tokio::spawn(async move { faults.watched_client(told, sending).await }) => sent.map_err(|error| error.to_string())?,
                 () = frozen.notified() => None,
             };
             match sent {
-                None | Some(Err(SendError::Fault(_))) => {}
-                Some(Ok(()) | Err(SendError::Ended(_) | SendError::Closed)) => break,
+                None | Some(Err(SendError::Fault(_) | SendError::Closing)) => {}
+                Some(Ok(key)) => return Ok(Some(key)),
+                Some(Err(SendError::Ended(_) | SendError::Closed)) => break,
                 Some(Err(error)) => {
                     return Err(format!("failed to send a message to `{}`: {error}", self.topic));
                 }
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 

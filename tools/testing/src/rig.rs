@@ -30,6 +30,7 @@ use crate::{
     calls::Call,
     inboxes::{Inboxes, Letter},
     mocks::Mocks,
+    published::Published,
 };
 
 /// Drives the sockets and tasks of functions. It outlives all runs, as the value of an `#[init]` does.
@@ -45,6 +46,9 @@ pub(crate) struct Around {
     mocks: Mocks,
     inboxes: RefCell<Inboxes>,
     delivered: Arc<Notify>,
+    /// The run that the test has started, and what it has published in a direct call.
+    root: Address,
+    published: RefCell<Published>,
     /// The detached runs of a direct call, until they are waited for.
     detached: RefCell<Vec<JoinHandle<()>>>,
     /// The runtime with virtual time, if functions use real I/O.
@@ -66,6 +70,8 @@ impl Around {
             family,
             inboxes: RefCell::new(Inboxes::new(conditions.address(workflow), conditions.letters(workflow))),
             delivered: Arc::default(),
+            root: conditions.address(workflow),
+            published: RefCell::default(),
             detached: RefCell::default(),
             mocks: conditions.mocks.for_one_run(),
             clock: conditions.has_real_io.then(Handle::current),
@@ -89,6 +95,10 @@ impl Around {
         while let Some(run) = next() {
             _ = run.await;
         }
+    }
+
+    pub(crate) fn published(&self) -> Published {
+        self.published.take()
     }
 
     /// The calls that have begun, in order.
@@ -176,6 +186,18 @@ impl Rig for Around {
 
     fn delivered(&self) -> Arc<Notify> {
         self.delivered.clone()
+    }
+
+    fn replied(&self, run: &Address, topic: &str, position: u32, reply: Bytes) {
+        if *run == self.root {
+            self.published.borrow_mut().add_reply(topic, (0, position), reply);
+        }
+    }
+
+    fn streamed(&self, run: &Address, stream: &str, chunks: Vec<String>) {
+        if *run == self.root {
+            self.published.borrow_mut().add_text(stream, chunks);
+        }
     }
 
     fn now(&self) -> Option<SystemTime> {

@@ -32,6 +32,7 @@ use crate::{
     Conditions,
     calls::{self, Call},
     harness::{Harness, Idle, LATEST, Parts},
+    published::Published,
     purity::PureCalls,
     rig::Around,
 };
@@ -48,11 +49,18 @@ pub struct Attempt<T> {
     pub happened: usize,
     /// The calls that began.
     pub calls: Vec<Call>,
+    pub(crate) published: Published,
     pub(crate) winners: Vec<(String, u32)>,
     pub(crate) idle: Idle,
 }
 
 impl<T> Attempt<T> {
+    /// Shows the test's thread what the run did.
+    fn remember(&self) {
+        calls::remember(&self.calls);
+        self.published.remember();
+    }
+
     /// The operations with their numbers, without idle sweeps, and without the stretches between two long pauses that
     /// repeat an earlier one.
     fn distinct_operations(&self) -> impl Iterator<Item = (usize, Operation)> {
@@ -73,7 +81,7 @@ impl<T> Attempt<T> {
 
 /// Calls the workflow function itself.
 pub(crate) fn direct<W: Workflow>(conditions: &Conditions, input: W::Input) -> W::Output {
-    let (output, calls) = on_new_thread(|| {
+    let (output, calls, published) = on_new_thread(|| {
         virtual_time(0, async {
             let ((around, _rig), _answering) =
                 (Around::functions(conditions, AnyWorkflow::of::<W>()), conditions.answers.plain());
@@ -86,10 +94,11 @@ pub(crate) fn direct<W: Workflow>(conditions: &Conditions, input: W::Input) -> W
                 )))
                 .await;
             finish_detached(&tasks, &around, AnyWorkflow::of::<W>()).await;
-            (output, around.calls())
+            (output, around.calls(), around.published())
         })
     });
     calls::remember(&calls);
+    published.remember();
     output
 }
 
@@ -118,9 +127,11 @@ pub(crate) struct Trials<'c> {
     expected: Option<Vec<Call>>,
 }
 
+type MakeInput = Arc<dyn Fn() -> AnyInput + Send + Sync>;
+
 /// What a run begins with.
 enum Begin {
-    Input(Box<dyn Fn() -> AnyInput + Sync>),
+    Input(MakeInput),
     /// An encoded [`Saved`].
     Saved(Vec<u8>),
 }
@@ -162,7 +173,7 @@ impl<'c> Trials<'c> {
         Trials {
             conditions,
             workflow: AnyWorkflow::of::<W>(),
-            begin: Begin::Input(Box::new(input)),
+            begin: Begin::Input(Arc::new(input)),
             expected,
         }
     }
@@ -198,7 +209,7 @@ impl<'c> Trials<'c> {
                 let attempt = attempt
                     .unwrap_or_else(|panic| resume_unwind(panic))
                     .unwrap_or_else(|why| panic!("{why}"));
-                calls::remember(&attempt.calls);
+                attempt.remember();
                 if attempt.winners == winners && !may_be_interrupted {
                     self.compare(&attempt);
                 }
@@ -228,7 +239,7 @@ impl<'c> Trials<'c> {
             (attempt, differing)
         });
         let attempt = attempt.unwrap_or_else(|why| panic!("{why}"));
-        calls::remember(&attempt.calls);
+        attempt.remember();
         if let Err(error) = &attempt.ended
             && error.to_string().contains("IO is disabled")
         {
@@ -257,8 +268,7 @@ impl<'c> Trials<'c> {
 
     /// Runs the workflow once with these faults.
     pub(crate) fn under(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
-        on_new_thread(|| virtual_time(0, self.attempt(schedule)))
-            .inspect(|attempt| calls::remember(&attempt.calls))
+        on_new_thread(|| virtual_time(0, self.attempt(schedule))).inspect(Attempt::remember)
     }
 
     async fn attempt(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
@@ -266,29 +276,17 @@ impl<'c> Trials<'c> {
         let harness = Harness::of_any(self.workflow, self, schedule, self.options())?;
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
-        let (guard, begun) = (starting.write().await, Instant::now());
-        let run = match &self.begin {
-            Begin::Input(input) => harness.start_any(self.conditions.run_key(), &**input).await?,
-            Begin::Saved(bytes) => Saved::read(bytes)
-                .expect("it was read before")
-                .restore(&harness.sweeper, self.conditions.run_key())
-                .await
-                .map_err(|why| format!("the run cannot move: {why}"))?,
-        };
-        drop(guard);
-        let ends = async {
-            let ended = harness.any_ends_of(&[run]).await?.remove(0);
-            if self.workflow.children().next().is_some() {
-                _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
-            }
-            Ok::<_, String>(ended)
-        };
-        let ended = tokio::select! {
-            biased;
-            Err(refused) = self.conditions.send_all(self.workflow, &harness, begun) => return Err(refused),
-            ended = ends => ended?,
+        let (ended, keys) = match &self.begin {
+            Begin::Input(input) if self.conditions.is_series => self.run_series(&harness, input).await?,
+            _ => (
+                self.run_once(&harness, starting.write().await).await?,
+                vec![self.conditions.run_key().to_owned()],
+            ),
         };
         harness.drain_events().await;
+        let published = Published::of(self.workflow, &harness.observer, &keys).await;
+        let published =
+            published.map_err(|error| format!("failed to read what the run has published: {error}"))?;
         let broken = |why| format!("the run broke a promise of jointlambda's: {why}");
         harness.check().map_err(broken)?;
         let mut calls = around.calls();
@@ -307,7 +305,63 @@ impl<'c> Trials<'c> {
             }
         }
         let (winners, idle) = (faults.winners(), harness.idle());
-        Ok(Attempt { ended, operations: faults.log(), happened: faults.happened(), calls, winners, idle })
+        Ok(Attempt {
+            ended,
+            operations: faults.log(),
+            happened: faults.happened(),
+            calls,
+            published,
+            winners,
+            idle,
+        })
+    }
+
+    /// Starts the run, sends it the messages, and waits for its end. Answers wait for `starting`.
+    async fn run_once(
+        &self,
+        harness: &Harness,
+        starting: impl Sized,
+    ) -> Result<Result<AnyOutput, RunError>, String> {
+        let begun = Instant::now();
+        let run = match &self.begin {
+            Begin::Input(input) => harness.start_any(self.conditions.run_key(), &**input).await?,
+            Begin::Saved(bytes) => Saved::read(bytes)
+                .expect("it was read before")
+                .restore(&harness.sweeper, self.conditions.run_key())
+                .await
+                .map_err(|why| format!("the run cannot move: {why}"))?,
+        };
+        drop(starting);
+        let ends = async {
+            let ended = harness.any_ends_of(&[run]).await?.remove(0);
+            if self.workflow.children().next().is_some() {
+                _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
+            }
+            Ok(ended)
+        };
+        tokio::select! {
+            biased;
+            Err(refused) = self.conditions.send_all(self.workflow, harness, begun, None) => Err(refused),
+            ended = ends => ended,
+        }
+    }
+
+    /// Sends all messages to a series, and waits for the end of the run that has got the last one. Also returns the keys of
+    /// the runs that have got any.
+    async fn run_series(
+        &self,
+        harness: &Harness,
+        input: &MakeInput,
+    ) -> Result<(Result<AnyOutput, RunError>, Vec<String>), String> {
+        let input = input.clone();
+        let series = harness.client.series(self.conditions.run_key()).or_start_with(move || Ok(input()));
+        let keys = tokio::select! {
+            biased;
+            keys = self.conditions.send_all(self.workflow, harness, Instant::now(), Some(&series)) => keys?,
+            never = harness.sweep_for_ever() => match never {},
+        };
+        let last = keys.last().ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
+        Ok((harness.any_ends_of(&[harness.client.run_id(last)]).await?.remove(0), keys))
     }
 
     fn options(&self) -> Options {

@@ -1,6 +1,9 @@
 //! The OpenAPI document.
 
-use jointlambda_runtime::{client::MAX_KEY_BYTES, http::Schemas};
+use jointlambda_runtime::{
+    client::{MAX_KEY_BYTES, MAX_SERIES_BYTES},
+    http::Schemas,
+};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
@@ -13,7 +16,7 @@ const REFUSALS: [(u16, &str); 6] = [
     (400, "The request cannot be read"),
     (401, "The token is missing, wrong or expired"),
     (403, "The token does not allow this"),
-    (404, "There is no such run or topic, or the key or id is too long"),
+    (404, "There is no such run, topic or stream, or the key or id is too long"),
     (409, "The key or id was used with another value, or by another version"),
     (503, "A store has failed, or the server is busy: send the request again"),
 ];
@@ -41,6 +44,7 @@ pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value
             "started_at": time,
             "ended_at": time,
             "shown": { "type": "object", "description": "The variables of `show(…)`" },
+            "reply": { "description": "The reply to a message" },
             "result": { "description": "What the workflow returned" },
             "error": { "description": "The `Err` that it returned" },
             "failure": { "type": "object", "description": "Where and why the run failed" },
@@ -60,41 +64,119 @@ pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value
         "servers": [{ "url": "." }],
         "security": [{ "token": [] }],
         "paths": paths,
-        "components": { "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } }, "schemas": schemas },
+        "components": {
+            "securitySchemes": {
+                "token": { "type": "http", "scheme": "bearer" },
+                "token_in_url": { "type": "apiKey", "in": "query", "name": "token", "description": "Only a token for one key" },
+            },
+            "schemas": schemas,
+        },
     })
 }
 
 fn add(served: &Served, paths: &mut Map<String, Value>, schemas: &mut Schemas) {
-    let (name, key) = (served.name(), in_path("key", "The idempotency key that names the run"));
-    let mut path = |rest: &str, item| paths.insert(format!("/{name}/runs/{{key}}{rest}"), item);
-    let start = operation(name, "start", &[(200, "The run exists")], input(served, schemas));
-    let status = operation(name, "status", &[(200, "The status of the run")], None);
-    path(
-        "",
-        json!({ "summary": served.workflow.definition.doc, "parameters": [key], "put": start, "get": status }),
-    );
+    let (name, input) = (served.name(), input(served, schemas));
+    let mut runs = items(served, Of::Run, schemas);
+    runs[0].1["put"] = operation(name, "start", &[(200, "The run exists")], input);
+    paths.extend(runs.into_iter().map(|(rest, item)| (format!("/{name}/runs/{{key}}{rest}"), item)));
+    // Only a message starts a run of a series.
+    if served.workflow.topics().next().is_some() {
+        let series = items(served, Of::Series, schemas);
+        paths.extend(series.into_iter().map(|(rest, item)| (format!("/{name}/series/{{key}}{rest}"), item)));
+    }
+}
 
-    let wait = json!({
-        "name": "wait",
-        "in": "query",
-        "description": "How long to wait for the end, such as `20s`. The server waits for at most 25 s",
-        "schema": { "type": "string", "pattern": "^[0-9]{1,4}s$" },
-    });
-    let result = operation(name, "result", &[(200, "The run has ended"), (202, "It is still open")], None);
-    path("/result", json!({ "parameters": [key, wait], "get": result }));
-    let cancel = operation(name, "cancel", &[(200, "The run is cancelled, or had ended")], None);
-    path("/cancel", json!({ "parameters": [key], "post": cancel }));
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Of {
+    Run,
+    Series,
+}
 
-    for (topic, schema) in served.workflow.topics().zip(served.types.topics) {
-        let (topic, id) =
-            (utf8_percent_encode(topic, IN_PATH), in_path("id", "The idempotency key of the message"));
+/// The paths below a run or a series, the empty one first.
+fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)> {
+    let (key, prefix) = match of {
+        Of::Run => (in_path("key", "The idempotency key that names the run", MAX_KEY_BYTES), ""),
+        Of::Series => {
+            (in_path("key", "The key of the series, for its newest run", MAX_SERIES_BYTES), "series_")
+        }
+    };
+    let operation =
+        |verb: &str, own: &[_], body| operation(served.name(), &format!("{prefix}{verb}"), own, body);
+    let wait = |what: &str| {
+        let what =
+            format!("How long to wait for the {what}, such as `20s`. The server waits for at most 25 s");
+        in_query("wait", &what, json!({ "type": "string", "pattern": "^[0-9]{1,4}s$" }))
+    };
+    let status = operation("status", &[(200, "The status of the run")], None);
+    let result = operation("result", &[(200, "The run has ended"), (202, "It is still open")], None);
+    let cancel = operation("cancel", &[(200, "The run is cancelled, or had ended")], None);
+    let mut items = vec![
+        (
+            String::new(),
+            json!({ "summary": served.workflow.definition.doc, "parameters": [key], "get": status }),
+        ),
+        ("/result".to_owned(), json!({ "parameters": [key, wait("end")], "get": result })),
+        ("/cancel".to_owned(), json!({ "parameters": [key], "post": cancel })),
+    ];
+    let types = served.types;
+    for ((topic, message), reply) in served.workflow.topics().zip(types.topics).zip(types.replies) {
+        let has_replies = served.workflow.topics_with_replies().any(|own| own == topic);
+        let topic = utf8_percent_encode(topic, IN_PATH);
+        let mut parameters =
+            vec![key.clone(), in_path("id", "The idempotency key of the message", MAX_KEY_BYTES)];
         let responses = [
             (200, "The message is stored"),
             (409, "The run has ended, the topic is closed or full, or the id has another message"),
+            (202, "The message is stored, and has no reply yet: send it again"),
         ];
-        let send = operation(name, &format!("send_{topic}"), &responses, Some(schema(schemas)));
-        path(&format!("/messages/{topic}/{{id}}"), json!({ "parameters": [key, id], "put": send }));
+        let responses = &responses[..2 + usize::from(has_replies)];
+        let mut send = operation(&format!("send_{topic}"), responses, Some(message(schemas)));
+        if has_replies {
+            parameters.push(wait("reply"));
+            let text = json!({ "type": "string" });
+            send["responses"]["200"]["content"]["application/json"]["schema"] = json!({
+                "type": "object",
+                "required": ["workflow", "key", "run"],
+                "properties": { "workflow": text, "key": text, "run": text, "reply": reply(schemas) },
+            });
+        }
+        if of == Of::Series && !served.workflow.definition.params.is_empty() {
+            parameters.push(in_query(
+                "input",
+                "The input of a new run, as JSON",
+                json!({ "type": "string" }),
+            ));
+        }
+        items.push((format!("/messages/{topic}/{{id}}"), json!({ "parameters": parameters, "put": send })));
     }
+    for (stream, chunk) in served.workflow.streams().zip(types.streams) {
+        let stream = utf8_percent_encode(stream, IN_PATH);
+        let mut follow =
+            operation(&format!("follow_{stream}"), &[(200, "Server-sent events, one for each part")], None);
+        follow["responses"]["200"]["content"] = json!({ "text/event-stream": { "schema": { "type": "string" }, "x-event-data": part(chunk(schemas)) } });
+        follow["security"] = json!([{ "token": [] }, { "token_in_url": [] }]);
+        let ids = if of == Of::Run { "^[0-9]{1,9}$" } else { "^[0-9a-f]{8}\\.[0-9]{1,9}:[0-9]{1,9}$" };
+        let what = "The id of the last event that the client has. The header `Last-Event-ID` overrides it";
+        let after = in_query("after", what, json!({ "type": "string", "pattern": ids }));
+        items.push((format!("/streams/{stream}"), json!({ "parameters": [key, after], "get": follow })));
+    }
+    items
+}
+
+/// The data of an event.
+fn part(chunk: Value) -> Value {
+    json!({
+        "type": "object",
+        "required": ["key", "index", "call", "replaces", "chunks", "done"],
+        "properties": {
+            "key": { "type": "string" },
+            "index": { "type": "integer" },
+            "call": { "type": "string" },
+            "replaces": { "type": "boolean", "description": "Whether the earlier chunks of this call no longer count" },
+            "chunks": { "type": "array", "items": chunk },
+            "done": { "type": "boolean" },
+        },
+    })
 }
 
 fn input(served: &Served, schemas: &mut Schemas) -> Option<Value> {
@@ -130,12 +212,16 @@ fn operation(workflow: &str, verb: &str, own: &[(u16, &str)], body: Option<Value
     operation
 }
 
-fn in_path(name: &str, what: &str) -> Value {
+fn in_path(name: &str, what: &str, most_bytes: usize) -> Value {
     json!({
         "name": name,
         "in": "path",
         "required": true,
-        "description": format!("{what}, of up to {MAX_KEY_BYTES} bytes"),
-        "schema": { "type": "string", "minLength": 1, "maxLength": MAX_KEY_BYTES },
+        "description": format!("{what}, of up to {most_bytes} bytes"),
+        "schema": { "type": "string", "minLength": 1, "maxLength": most_bytes },
     })
+}
+
+fn in_query(name: &str, what: &str, schema: Value) -> Value {
+    json!({ "name": name, "in": "query", "description": what, "schema": schema })
 }

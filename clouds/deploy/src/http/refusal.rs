@@ -3,7 +3,7 @@
 use std::{error::Error, fmt::Display};
 
 use http::{HeaderValue, StatusCode};
-use jointlambda_runtime::{Fault, RunError, SendError, StartError, error::chain};
+use jointlambda_runtime::{Fault, FollowError, RunError, SendError, StartError, error::chain};
 
 use super::{Response, Unread, json};
 
@@ -99,14 +99,25 @@ impl From<RunError> for Refusal {
 impl From<SendError> for Refusal {
     fn from(error: SendError) -> Self {
         let status = match error {
-            SendError::NoSuchRun(_) | SendError::NoSuchTopic { .. } | SendError::BadId { .. } => {
-                StatusCode::NOT_FOUND
+            SendError::NoSuchRun(_)
+            | SendError::NoSuchTopic { .. }
+            | SendError::BadId { .. }
+            | SendError::BadSeries { .. } => StatusCode::NOT_FOUND,
+            SendError::NoReplies(_) => StatusCode::BAD_REQUEST,
+            SendError::NotStarted(error) => return error.into(),
+            SendError::Closing => return Refusal::try_again(&error.to_string()),
+            SendError::NoOpenRun(_) => {
+                let why = "the series has no open run: to start one, the token needs `start`, and the workflow its `input`";
+                return Refusal::new(StatusCode::CONFLICT, why);
             }
             SendError::Ended(_)
             | SendError::Closed
             | SendError::Full { .. }
             | SendError::OtherMessage
             | SendError::OtherType
+            | SendError::NoReply(_)
+            | SendError::OtherReply { .. }
+            | SendError::Purged
             | SendError::OtherDeployment(_) => StatusCode::CONFLICT,
             SendError::NotOfItsType { .. } => StatusCode::UNPROCESSABLE_ENTITY,
             SendError::Fault(ref fault) if fault.is_damage() => return Refusal::damaged(),
@@ -114,5 +125,17 @@ impl From<SendError> for Refusal {
             _ => return Refusal::unavailable(&error),
         };
         Refusal::new(status, error)
+    }
+}
+
+impl From<FollowError> for Refusal {
+    fn from(error: FollowError) -> Self {
+        match error {
+            FollowError::NoSuchRun(_) | FollowError::NoSuchStream { .. } => {
+                Refusal::new(StatusCode::NOT_FOUND, error)
+            }
+            FollowError::Fault(fault) if fault.is_damage() => Refusal::damaged(),
+            _ => Refusal::unavailable(&error),
+        }
     }
 }

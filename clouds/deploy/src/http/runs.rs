@@ -2,25 +2,23 @@
 
 use std::{borrow::Cow, collections::BTreeMap, fmt::Display, time::Duration};
 
-use futures_util::future::OptionFuture;
-use http::{
-    Request, StatusCode,
-    header::{CONTENT_TYPE, RETRY_AFTER},
-};
+use http::{Request, StatusCode, header::CONTENT_TYPE};
 use jointlambda_runtime::{
-    Client, RunError, RunSummary, Status,
+    Client, Fault, RunError, RunSummary, Series, Status,
     envelope::Failure,
     from_json::{self, Misfit},
     http::Http,
     id::RunId,
-    untyped::AnyWorkflow,
+    token::{Scope, Verb},
+    untyped::{AnyInput, AnyWorkflow},
 };
 use serde::{Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
 use super::{
-    Body, Content, MAX_BODY, NoWaiting, ReadOn, Refusal, Response, Unread, WaitingRoom, encoding_of, json,
-    route::Action,
+    Body, Content, MAX_BODY, ReadOn, Refusal, Response, Unread, encoding_of, json,
+    route::{Action, Send, Target},
+    waiting::Waiting,
 };
 
 /// A workflow of the API.
@@ -44,6 +42,8 @@ struct Run<'r> {
     ended_at: Option<u64>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     shown: BTreeMap<String, serde_json::Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reply: Option<Box<RawValue>>,
     #[serde(flatten)]
     end: Option<End>,
 }
@@ -72,29 +72,33 @@ impl Served {
         self.workflow.definition.name
     }
 
+    /// Carries out any request but one to follow a stream.
     pub(super) async fn act(
         &self,
-        key: &str,
+        target: &Target,
         action: Action,
         request: Request<Body>,
-        waiting_room: Option<&WaitingRoom>,
+        (scope, waiting): (&Scope, Waiting<'_>),
     ) -> Result<Response, Refusal> {
+        if let Action::Send(send) = action {
+            let may_start = scope.allows(self.name(), Verb::Start, &target.key);
+            return self.send(target, send, &text(&read(request).await?)?, (may_start, waiting)).await;
+        }
+        let key = &self.key_of(target).await?;
         let (client, id) = (&self.client, self.client.run_id(key));
-        let mut run = Run { workflow: self.name(), key, run: id.to_string(), ..Run::default() };
+        let mut run = self.run(key);
         match action {
+            Action::Send(_) | Action::Follow(_) => unreachable!("they have their own responses"),
             Action::Start => self.start(key, &text(&read(request).await?)?).await?,
-            Action::Send { topic, id } => {
-                client.send_json(key, &topic, &id, &text(&read(request).await?)?).await?
-            }
             Action::Cancel => run.status = self.cancel(&id).await?.name(),
             Action::Result { wait } => {
-                let may_wait = request.extensions().get::<NoWaiting>().is_none();
-                let has_waited = wait.is_zero() || may_wait && self.wait(&id, wait, waiting_room).await;
-                let mut response = self.result(run, &id).await?;
-                if !has_waited && response.status() == StatusCode::ACCEPTED {
-                    response.headers_mut().insert(RETRY_AFTER, 1.into());
+                tokio::select! {
+                    biased;
+                    () = waiting.at_most(wait) => {}
+                    // The summary tells how that went.
+                    _ = client.any_result(&id) => {}
                 }
-                return Ok(response);
+                return Ok(waiting.advise(self.result(run, &id).await?));
             }
             Action::Status => {
                 let summary = client.summary(&id).await?;
@@ -108,6 +112,66 @@ impl Served {
         Ok(json(StatusCode::OK, &run))
     }
 
+    /// The key of the run that a request is about.
+    pub(super) async fn key_of(&self, Target { key, is_series }: &Target) -> Result<String, Refusal> {
+        if !is_series {
+            return Ok(key.clone());
+        }
+        let missing = || Refusal::new(StatusCode::NOT_FOUND, "this series has no run: send it a message");
+        self.client.series(key).current().await?.ok_or_else(missing)
+    }
+
+    fn run<'r>(&'r self, key: &'r str) -> Run<'r> {
+        Run { workflow: self.name(), key, run: self.client.run_id(key).to_string(), ..Run::default() }
+    }
+
+    async fn send(
+        &self,
+        Target { key, is_series }: &Target,
+        Send { topic, id, wait, input }: Send,
+        message: &str,
+        (may_start, waiting): (bool, Waiting<'_>),
+    ) -> Result<Response, Refusal> {
+        let series = is_series.then(|| self.series(key, input, may_start)).transpose()?;
+        let (key, reply) = match (&series, wait) {
+            (Some(series), None) => (series.send_json(&topic, &id, message).await?, None),
+            (None, None) => {
+                (self.client.send_json(key, &topic, &id, message).await.map(|()| key.clone())?, None)
+            }
+            (_, Some(wait)) => {
+                let asking = match &series {
+                    Some(series) => series.ask_json(&topic, &id, message),
+                    None => self.client.ask_json(key, &topic, &id, message),
+                };
+                asking.until(Box::pin(waiting.at_most(wait))).await?
+            }
+        };
+        let status = if wait.is_some() && reply.is_none() { StatusCode::ACCEPTED } else { StatusCode::OK };
+        let reply = reply.and_then(|reply| RawValue::from_string(reply).ok());
+        Ok(waiting.advise(json(status, &Run { reply, ..self.run(&key) })))
+    }
+
+    /// A series, which starts a run if the token allows that, and the workflow has its input.
+    fn series(&self, key: &str, input: Option<String>, may_start: bool) -> Result<Series, Refusal> {
+        let (series, read, parameters) =
+            (self.client.series(key), self.types.input, self.workflow.parameters());
+        match &input {
+            Some(_) if !may_start => {
+                return Err(Refusal::new(
+                    StatusCode::FORBIDDEN,
+                    "the token does not allow `start`, which `input` needs",
+                ));
+            }
+            Some(json) => drop(self.input(json)?),
+            None if !may_start || read("", parameters).is_err() => return Ok(series),
+            None => {}
+        }
+        let json = input.unwrap_or_default();
+        Ok(series.or_start_with(move || {
+            read(&json, parameters).map_err(|misfit| Fault::Bound(misfit.to_string()))
+        }))
+    }
+
     async fn start(&self, key: &str, json: &str) -> Result<(), Refusal> {
         if self.workflow.has_schedule() && key.starts_with(&format!("{}@", self.name())) {
             return Err(Refusal::new(
@@ -115,8 +179,13 @@ impl Served {
                 "such keys belong to the ticks of the schedule: use another key",
             ));
         }
+        self.client.start_any(key, self.input(json)?.read_from(json)).await?;
+        Ok(())
+    }
+
+    fn input(&self, json: &str) -> Result<AnyInput, Refusal> {
         let parameters = self.workflow.parameters();
-        let input = (self.types.input)(json, parameters).map_err(|misfit| {
+        (self.types.input)(json, parameters).map_err(|misfit| {
             let message = match misfit {
                 Misfit::Unwanted => "the workflow takes no input".to_owned(),
                 Misfit::Empty => "the body is empty: send the input as JSON".to_owned(),
@@ -126,9 +195,7 @@ impl Served {
                 _ => format!("the input {misfit}"),
             };
             Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, message)
-        })?;
-        self.client.start_any(key, input.read_from(json)).await?;
-        Ok(())
+        })
     }
 
     /// Another version stops its own run, which may take a minute. Sweeps finish what is interrupted here.
@@ -138,15 +205,6 @@ impl Served {
             Err(late) => Some(self.client.status(id).await?)
                 .filter(|status| *status != Status::Running)
                 .ok_or_else(|| Refusal::unavailable(&late)),
-        }
-    }
-
-    /// Waits for the end of a run, at most for some time. Returns `false` if there was no room for that.
-    async fn wait(&self, id: &RunId, wait: Duration, waiting_room: Option<&WaitingRoom>) -> bool {
-        tokio::select! {
-            // The summary tells how that went.
-            _ = tokio::time::timeout(wait, self.client.any_result(id)) => true,
-            Some(()) = OptionFuture::from(waiting_room.map(WaitingRoom::full)) => false,
         }
     }
 

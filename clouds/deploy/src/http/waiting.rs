@@ -7,11 +7,12 @@ use std::{
     env,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use http::{StatusCode, header::RETRY_AFTER};
 use jointlambda_providers::deployed::WAITING_INSTANCES;
 use jointlambda_runtime::{
     backend::{Arrival, ArrivalMode, Table},
@@ -19,6 +20,7 @@ use jointlambda_runtime::{
     random,
 };
 
+use super::Response;
 use crate::Mistake;
 
 /// How many instances may wait, unless the environment says otherwise.
@@ -28,6 +30,39 @@ const MOST_INSTANCES: u32 = 1_000;
 const PERIOD_MS: u64 = 5_000;
 /// Clocks differ, and a request may be late.
 const KEPT_MS: u64 = 3_600_000;
+
+/// Whether, and where, one request may wait.
+#[derive(Clone, Copy)]
+pub(super) struct Waiting<'a> {
+    /// `false` if its server has no room.
+    pub(super) is_allowed: bool,
+    pub(super) room: Option<&'a WaitingRoom>,
+    pub(super) was_cut_short: &'a AtomicBool,
+}
+
+impl Waiting<'_> {
+    /// Ends after some time, or when there is no room to wait.
+    pub(super) async fn at_most(self, time: Duration) {
+        let no_room = async {
+            match self.room {
+                _ if !self.is_allowed => {}
+                Some(room) => room.full().await,
+                None => std::future::pending().await,
+            }
+        };
+        if !time.is_zero() && tokio::time::timeout(time, no_room).await.is_ok() {
+            self.was_cut_short.store(true, Relaxed);
+        }
+    }
+
+    /// Tells a client that could not wait when to ask again.
+    pub(super) fn advise(self, mut response: Response) -> Response {
+        if self.was_cut_short.load(Relaxed) && response.status() == StatusCode::ACCEPTED {
+            response.headers_mut().insert(RETRY_AFTER, 1.into());
+        }
+        response
+    }
+}
 
 /// The places of the instances that wait, as one instance sees them.
 pub(crate) struct WaitingRoom {
@@ -63,7 +98,7 @@ impl WaitingRoom {
     }
 
     /// Ends when this instance must stop waiting.
-    pub(super) async fn full(&self) {
+    async fn full(&self) {
         loop {
             let now = self.table.now();
             let period = now / PERIOD_MS;

@@ -17,7 +17,7 @@ use super::{functions, objects, table};
 use jointlambda_runtime::{
     backend::{
         Arrival, Arrived, Catalog, Created, Fence, Functions, IndexPart, Invocation, Invoked, Limiter, Look,
-        Measured, NewRow, Objects, Page, Row, Sent, Sql, StoreError, Subscription, Table, Timestamp,
+        Measured, NewRow, Objects, Page, Row, Sent, Sql, StoreError, Subscription, Table, Timestamp, Watched,
     },
     envelope::first_byte_of_run,
     id::{DeploymentId, Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
@@ -172,6 +172,10 @@ impl Table for Sharded<table::Table> {
 
     async fn changed(&self, key: &RowKey) {
         self.of(key.as_str()).changed(key).await;
+    }
+
+    async fn watch(&self, key: &RowKey, watched: Watched) {
+        self.of(key.as_str()).watch(key, watched).await;
     }
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {

@@ -28,7 +28,7 @@ use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{
         self, Arrival, Arrived, Catalog, Created, IndexPart, Invocation, Limiter, Look, NewRow, Page, Row,
-        Sent, StoreError, Subscription, Timestamp,
+        Sent, StoreError, Subscription, Timestamp, Watched,
     },
     id::{DeploymentId, Incarnation, RowKey, RunId},
 };
@@ -154,10 +154,11 @@ impl backend::Table for Table {
     }
 
     async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError> {
-        let is_at_run = arrival.incarnation().is_some();
-        let arrived = self.arrivals.arrive(&self.stored(key).await?, arrival).await?;
+        let (is_at_run, stored) = (arrival.incarnation().is_some(), self.stored(key).await?);
+        let arrived = self.arrivals.arrive(&stored, arrival).await?;
         if is_at_run && arrived.fresh {
             self.waiters.wake(key, arrived.row.as_ref());
+            self.database.watches.wake(stored.as_str(), Watched::FirstSlot);
         }
         Ok(arrived)
     }
@@ -238,6 +239,13 @@ impl backend::Table for Table {
     async fn changed(&self, key: &RowKey) {
         let least = self.inbox.offer().map_or(Duration::ZERO, |_| RARE_POLLS);
         tokio::time::sleep(self.polls.next(key).max(least)).await;
+    }
+
+    async fn watch(&self, key: &RowKey, watched: Watched) {
+        match self.stage.stored(key).await {
+            Ok(stored) => self.database.watches.watch(stored, watched).await,
+            Err(_) => self.changed(key).await,
+        }
     }
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {

@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     capacity::Capacity, group::Groups, held::HeldKeys, inbox::Inbox, is_child, limits::Limits, reads::Reads,
-    uncommitted::Uncommitted, waiters::Waiters,
+    uncommitted::Uncommitted, waiters::Waiters, watches::Watches,
 };
 use crate::connect::{
     address::Address,
@@ -36,6 +36,7 @@ pub(crate) struct Database {
     pub(crate) capacity: Arc<Capacity>,
     pub(crate) groups: Groups,
     pub(crate) reads: Reads,
+    pub(crate) watches: Arc<Watches>,
     pub(crate) limits: Limits,
     pub(crate) held: HeldKeys,
     pub(crate) uncommitted: Uncommitted,
@@ -71,6 +72,7 @@ impl Database {
             let database = Arc::new(Database {
                 groups: Groups::new(pool.clone()),
                 reads: Reads::new(pool.clone()),
+                watches: Watches::new(pool.clone()),
                 limits: Limits::new(pool.clone()),
                 held: HeldKeys::default(),
                 uncommitted: Uncommitted::default(),

@@ -9,6 +9,7 @@ pub(crate) mod limits;
 pub(crate) mod reads;
 pub(crate) mod uncommitted;
 pub(crate) mod waiters;
+pub(crate) mod watches;
 
 /// Set in a process that workers have started for one event, to their identity: see `workers/isolated.rs`.
 pub(crate) const CHILD_VARIABLE: &str = "JOINTLAMBDA_ALONE";

@@ -2,13 +2,14 @@
 //! workers of a process that listen on the same address share one endpoint.
 
 use std::{
+    convert::Infallible,
     io,
     net::{SocketAddr, TcpListener},
     sync::{Arc, Mutex, Weak},
 };
 
 use bytes::Bytes;
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full, combinators::UnsyncBoxBody};
 use hyper::{
     Method, Request, StatusCode,
     header::{ALLOW, CONTENT_TYPE, HeaderName, HeaderValue},
@@ -154,16 +155,16 @@ async fn answer(request: Request<Body>, members: &[Arc<Member>]) -> Response {
 
 /// Passes a request to the API.
 async fn call(api: &Api, mut request: Request<Body>, main: &Handle) -> Response {
-    let Some(working) = front::room_to_work() else { return Api::busy().map(Full::new) };
-    let waiting = request.uri().path().ends_with("/result").then(front::room_to_wait);
+    let Some(working) = front::room_to_work() else { return Api::busy().map(whole) };
+    let waiting = Api::waits(&request).then(front::room_to_wait);
     if matches!(waiting, Some(None)) {
         request.extensions_mut().insert(NoWaiting);
     }
     request.extensions_mut().insert(ReadOn(Handle::current()));
-    let answered = api.answer(request);
+    let answered = api.answer_open(request, waiting);
     // The task keeps its room, also if its client has left.
-    match main.spawn(async move { (answered.await, working, waiting) }).await {
-        Ok((response, ..)) => response.map(Full::new),
+    match main.spawn(async move { (answered.await, working) }).await {
+        Ok((response, _)) => response,
         Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "failed to serve the request\n"),
     }
 }
@@ -211,8 +212,12 @@ async fn signal(request: Request<Body>, members: &[Arc<Member>]) -> Result<Reply
     Ok(said)
 }
 
+fn whole(body: Bytes) -> UnsyncBoxBody<Bytes, Infallible> {
+    Full::new(body).boxed_unsync()
+}
+
 fn plain(status: StatusCode, text: &str) -> Response {
-    let mut response = Response::new(Full::new(Bytes::copy_from_slice(text.as_bytes())));
+    let mut response = Response::new(whole(Bytes::copy_from_slice(text.as_bytes())));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     response

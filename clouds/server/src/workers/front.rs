@@ -15,7 +15,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http_body_util::Full;
+use http_body_util::combinators::UnsyncBoxBody;
 use hyper::{
     Request,
     body::{self, Frame, Incoming, SizeHint},
@@ -61,7 +61,7 @@ static FRONT: LazyLock<Front> = LazyLock::new(|| {
     }
 });
 
-pub(super) type Response = hyper::Response<Full<Bytes>>;
+pub(super) type Response = jointlambda_deploy::http::OpenResponse;
 pub(super) type Answer = Arc<dyn Fn(Request<Body>) -> BoxFuture<'static, Response> + Send + Sync>;
 
 struct Front {
@@ -71,7 +71,7 @@ struct Front {
     open: Mutex<HashMap<usize, Arc<Connection>>>,
     /// The requests that are being served. There is room for more than are kept, so those that stall keep none out.
     working: Semaphore,
-    /// Those of them that wait for the end of a run.
+    /// The requests that wait for a result or a reply, and the followers of streams.
     waiting: Semaphore,
     scraping: Semaphore,
 }
@@ -88,12 +88,18 @@ pub(super) struct Body {
     connection: Arc<Connection>,
 }
 
+/// The body of a response. While its next events are waited for, its connection is busy.
+struct Outgoing {
+    body: UnsyncBoxBody<Bytes, Infallible>,
+    connection: Arc<Connection>,
+}
+
 /// Room for a request that uses the database. `None` if there are too many.
 pub(super) fn room_to_work() -> Option<SemaphorePermit<'static>> {
     FRONT.working.try_acquire().ok()
 }
 
-/// Room for a request that waits for the end of a run.
+/// Room for a request that waits, or follows a stream.
 pub(super) fn room_to_wait() -> Option<SemaphorePermit<'static>> {
     FRONT.waiting.try_acquire().ok()
 }
@@ -166,7 +172,7 @@ impl Connection {
             async move {
                 let response = response.await;
                 connection.set_busy(false);
-                Ok::<_, Infallible>(response)
+                Ok::<_, Infallible>(response.map(|body| Outgoing { body, connection }))
             }
         });
         let served = http1::Builder::new()
@@ -204,5 +210,27 @@ impl body::Body for Body {
 
     fn size_hint(&self) -> SizeHint {
         self.incoming.size_hint()
+    }
+}
+
+impl body::Body for Outgoing {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(context);
+        self.connection.set_busy(frame.is_pending());
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }

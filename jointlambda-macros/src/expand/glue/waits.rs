@@ -60,7 +60,7 @@ impl Context<'_> {
         let value = match slept(on) {
             _ if matches!(
                 lowered.nodes[node].kind,
-                NodeKind::Join { wait: Some(Wait::Child | Wait::Message | Wait::Send), .. }
+                NodeKind::Join { wait: Some(Wait::Child | Wait::Message | Wait::Send | Wait::Write), .. }
             ) =>
             {
                 value

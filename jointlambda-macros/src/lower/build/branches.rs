@@ -22,6 +22,9 @@ impl Builder<'_> {
         if let Some((cursor, read)) = topics::received(awaited) {
             return self.message(awaited, cursor, read);
         }
+        if let Some((cursor, value)) = topics::replied(awaited) {
+            return self.reply(awaited, cursor, value);
+        }
         if let Some((call, workflow)) = topics::sent(awaited) {
             return self.send(call, workflow);
         }

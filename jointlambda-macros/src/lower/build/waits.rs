@@ -87,6 +87,17 @@ impl Builder<'_> {
         self.path(option)
     }
 
+    /// Lowers `cursor.reply(value)`.
+    pub(super) fn reply(&mut self, written: &Expr, cursor: &Expr, value: &Expr) -> Expr {
+        let mut on: ExprCall =
+            parse_quote_spanned!(written.span()=> ::jointlambda::private::reply(&mut #cursor));
+        on.args.insert(0, value.clone());
+        let (node, result) =
+            self.wait_for(&Expr::Call(on), Wait::Write, "reply", format!("reply to {}", compact(cursor)));
+        self.label_reader(node, cursor);
+        result
+    }
+
     /// The glue that asks a cursor for its next message.
     pub(super) fn request(&self, cursor: &Expr) -> Expr {
         parse_quote_spanned!(cursor.span()=> ::jointlambda::private::request(&mut #cursor))
@@ -95,7 +106,7 @@ impl Builder<'_> {
     /// Ends the state with a wait. Returns its node, and an expression for the result.
     pub(super) fn wait_for(&mut self, on: &Expr, wait: Wait, name: &str, drawn: String) -> (NodeId, Expr) {
         // A wait for a time has no branches. A wait for answers has one for each ticket.
-        let branches = matches!(wait, Wait::Time | Wait::PreciseTime).then_some(0);
+        let branches = matches!(wait, Wait::Time | Wait::PreciseTime | Wait::Write).then_some(0);
         let (span, taken) = (on.span(), self.taken_by(on));
         let on = self.value(on);
         let home = self.model.workflow.home();

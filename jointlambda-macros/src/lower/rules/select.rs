@@ -10,7 +10,7 @@ use crate::lower::{
     build::{is_field, may_fail},
     constructs::{guarded, lent, selected},
     path_ident,
-    topics::{Read, received},
+    topics::{Read, received, replied},
 };
 
 /// Parses the arms of a `select!` into the form that [`selected`] describes.
@@ -88,6 +88,10 @@ impl Checker<'_> {
             (None, future) if matches!(received(future), Some((_, Read::Within(_) | Read::OrClose))) => {
                 self.error(future, "an arm of `select!` waits for a message with `.next()` alone\nhelp: for a time limit, add an arm with `sleep`");
             }
+            (None, future) if replied(future).is_some() => self.error(
+                future,
+                "a reply takes no time, so it is no arm of `select!`\nhelp: reply before the `select!`, or in the handler of an arm",
+            ),
             (None, _) => return Some(arm),
         }
         None

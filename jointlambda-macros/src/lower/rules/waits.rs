@@ -84,6 +84,11 @@ impl Checker<'_> {
     pub(super) fn child_or_message(&mut self, awaited: &Expr) -> bool {
         let (operands, time): (Vec<_>, _) = match (children::started(awaited), topics::received(awaited)) {
             _ if let Some((call, _)) = topics::sent(awaited) => (call.args.iter().collect(), None),
+            _ if let Some((_, value)) =
+                topics::replied(awaited).filter(|_| !self.model.topics.is_empty()) =>
+            {
+                (vec![value], None)
+            }
             (Some(child), _) => {
                 if child.call.args.len() != 1 {
                     self.error(&child.call.func, "`child` takes the input of its workflow as one value\nhelp: write a tuple for several parameters, and `()` for none");

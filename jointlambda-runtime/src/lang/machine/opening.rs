@@ -142,6 +142,12 @@ impl Machine {
                 self.last_opened().vars.push((REQUEST, Value::Inline(codec::pack(&message?))));
                 (Some(1), 1)
             }
+            Some(Wanted::Write(write)) => {
+                // This time is in the past by every clock.
+                wait.until = Some(0);
+                self.last_opened().vars.push((REQUEST, Value::Inline(codec::pack(&write?))));
+                (None, 0)
+            }
             Some(Wanted::Message(Requested { topic, position, number, closes })) => {
                 let unknown = || {
                     Fault::Bound(format!(

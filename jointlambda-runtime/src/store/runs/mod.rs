@@ -17,7 +17,7 @@ pub(crate) use self::{
 };
 use super::{instance::Home, payload::Values, rows::Rows};
 use crate::{
-    backend::{Fence, Row, Subscription},
+    backend::{Fence, Row, Subscription, Watched},
     codec,
     definition::CloudIndex,
     error::Fault,
@@ -70,6 +70,11 @@ impl Run {
 
     pub(crate) fn is_open(&self) -> bool {
         self.state.is_open()
+    }
+
+    /// Whether it has ended, and no move continues it.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.state.end().is_some() && !self.state.is_move()
     }
 
     /// When it ended.
@@ -154,6 +159,18 @@ impl Rows<'_> {
             Either::Left((row, _)) => row.map(|row| Run::of(run.clone(), &row)).transpose(),
             Either::Right(_) => Ok(None),
         }
+    }
+
+    /// Waits until a row may exist, or a run may have ended.
+    pub(crate) async fn until_row_or_end(self, row: &RowKey, run: &RunId) {
+        const _: () = assert!(state::END == 0);
+        select(self.table.watch(row, Watched::Body), self.table.watch(&RowKey::run(run), Watched::FirstSlot))
+            .await;
+    }
+
+    /// Waits until a run may exist.
+    pub(crate) async fn until_started(self, run: &RunId) {
+        self.table.watch(&RowKey::run(run), Watched::Body).await;
     }
 
     /// The start time for a run that is created now.

@@ -59,8 +59,13 @@ impl Rows<'_> {
         let (runtime, term, started_at) = (self.runtime, &record.term, record.term.started_at);
         // A redriven child is parked until its parent waits for it, which `at_most` may delay.
         let is_parked = runtime.is_guest && term.origin.is_some();
-        let first_check = if is_parked { term.deadline } else { runtime.next_check(term, started_at) };
-        let note = Note { parent_deadline: term.parent_deadline, ..note };
+        let is_unsent = runtime.is_passive && !runtime.is_guest;
+        let first_check = match (is_parked, is_unsent) {
+            (true, _) => term.deadline,
+            (_, true) => started_at,
+            _ => runtime.next_check(term, started_at),
+        };
+        let note = Note { parent_deadline: term.parent_deadline, is_unsent, ..note };
         let reserved = END_BYTES + note.after(Bytes::new()).len();
         let body = runtime.with_excerpt(runtime.definition.home, codec::pack_row(record), input, reserved);
         let row = NewRow {

@@ -137,7 +137,9 @@ impl FanIn {
                     Some(WaitKind::Message) => of == 1 && matches!(source, Some(Source::Message(_))),
                     Some(WaitKind::Send) => of == 1 && matches!(source, Some(Source::Send(_))),
                     _ if source.is_some() => false,
-                    Some(WaitKind::Time | WaitKind::PreciseTime) => of == 0 && until.is_some(),
+                    Some(WaitKind::Time | WaitKind::PreciseTime | WaitKind::Write) => {
+                        of == 0 && until.is_some()
+                    }
                     Some(WaitKind::Call) => of == 1 && until.is_some(),
                     Some(WaitKind::Answers) => watch.is_none() || of == 1,
                     None => false,

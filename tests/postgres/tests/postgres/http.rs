@@ -58,7 +58,7 @@ async fn schemathesis_finds_nothing() {
     let said = String::from_utf8_lossy(&found.stdout);
     println!("{said}");
     assert!(
-        found.status.success() && said.contains("Tested: 5"),
+        found.status.success() && said.contains("Tested: 9"),
         "{}",
         String::from_utf8_lossy(&found.stderr)
     );

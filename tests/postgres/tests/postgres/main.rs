@@ -26,6 +26,7 @@ mod installed;
 mod leases;
 mod limits;
 mod lists;
+mod live;
 mod poison;
 mod pooled;
 mod prelude;

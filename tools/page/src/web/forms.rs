@@ -1,4 +1,4 @@
-//! Starts a run, answers a wait, or sends a message. A refused form comes back with its text and the reason.
+//! Starts a run, answers a wait, or sends a message to a run or a series. A refused form comes back with its text and the reason.
 
 use axum::{
     extract::{Form, Query, State},
@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use crate::{
     header::key,
-    web::{App, Change, Refusal, Refused, filter::tags, home, page},
+    web::{App, Change, Delivered, Message, Refusal, Refused, Reply, filter::tags, home, page},
 };
 
 #[derive(Clone, Copy)]
@@ -19,6 +19,7 @@ pub(crate) enum Kind {
     Start,
     Signal,
     Send,
+    Series,
 }
 
 #[derive(Default, Deserialize)]
@@ -27,6 +28,8 @@ struct Fields {
     key: String,
     value: String,
     tags: String,
+    /// The input of a series' new run.
+    input: String,
     /// The ticket or the topic.
     to: String,
     /// The id of a message. A form that is sent twice delivers it once.
@@ -37,7 +40,7 @@ struct Fields {
 pub(crate) fn route(kind: Kind) -> MethodRouter<App> {
     let blank = move |State(app), Query(Fields { key, .. })| async move {
         let id = format!("{:016x}", getrandom::u64().map_err(|error| Refused::Failed(error.to_string()))?);
-        let key = if key.is_empty() { id.clone() } else { key };
+        let key = if key.is_empty() && !matches!(kind, Kind::Series) { id.clone() } else { key };
         form(&app, kind, &Fields { key, id, ..Fields::default() }, None).await
     };
     get(blank).post(move |State(app), Query(of): Query<Fields>, Form(fields): Form<Fields>| async move {
@@ -53,14 +56,41 @@ async fn submit(app: &App, kind: Kind, fields: Fields) -> Result<Response, Refus
         let change = match kind {
             Kind::Start => Change::Start { input: value, tags: tags(&fields.tags).map_err(Refused::Failed)? },
             Kind::Signal => Change::Signal { ticket: to, value },
-            Kind::Send => Change::Send { topic: to, id: fields.id.clone(), value },
+            Kind::Send | Kind::Series => {
+                let series_input = matches!(kind, Kind::Series).then(|| fields.input.clone());
+                return app
+                    .runs
+                    .send(&fields.key, Message { topic: to, id: fields.id.clone(), value, series_input })
+                    .await;
+            }
         };
-        app.runs.change(&fields.key, change).await
+        app.runs
+            .change(&fields.key, change)
+            .await
+            .map(|()| Delivered { key: fields.key.clone(), reply: None })
     };
     match changed.await {
-        Ok(()) => Ok(Redirect::to(&app.address("/run", &fields.key)).into_response()),
+        Ok(Delivered { key, reply: Some(reply) }) => Ok(replied(app, &key, &reply)),
+        Ok(Delivered { key, .. }) => Ok(Redirect::to(&app.address("/run", &key)).into_response()),
         Err(refused) => form(app, kind, &fields, Some(refused)).await,
     }
+}
+
+/// Loading this page again repeats the message with its id, and so only asks for the reply again.
+fn replied(app: &App, run: &str, reply: &Reply) -> Response {
+    let body = html! {
+        (home(app))
+        section.card.confirm {
+            h1 dir="auto" { "The message is in " (key(run)) }
+            @match reply {
+                Reply::Given(json) => { p { "The run has replied:" } pre dir="auto" tabindex="0" { (json) } }
+                Reply::Hidden => p { "The run has replied. To see replies, start " code { "ui" } " with " code { "--show-values" } "." },
+                Reply::Awaited => p { "The run has not replied yet. Load this page again: that sends nothing twice." },
+            }
+            div.actions { a.button href=(app.address("/run", run)) { "Show the run" } }
+        }
+    };
+    page("Reply", &body).into_response()
 }
 
 async fn form(app: &App, kind: Kind, fields: &Fields, refused: Option<Refused>) -> Result<Response, Refusal> {
@@ -71,11 +101,14 @@ async fn form(app: &App, kind: Kind, fields: &Fields, refused: Option<Refused>) 
         Kind::Send => {
             (format!("Send a message to {run}"), app.address("/send", &fields.key), "Send the message")
         }
+        Kind::Series => {
+            (format!("Send to a series of {}", definition.name), app.path("/series"), "Send the message")
+        }
     };
     let (what, choices) = match kind {
         Kind::Start => ("", Vec::new()),
         Kind::Signal => ("Wait", waits(app, &fields.key).await?),
-        Kind::Send => (
+        Kind::Send | Kind::Series => (
             "Topic",
             app.runs.topics().into_iter().map(|topic| (topic.to_owned(), topic.to_owned())).collect(),
         ),
@@ -92,15 +125,22 @@ async fn form(app: &App, kind: Kind, fields: &Fields, refused: Option<Refused>) 
                     label { "Key" input name="key" value=(fields.key) required; }
                     label { "Tags" input name="tags" value=(fields.tags) placeholder="customer=42, region=eu"; }
                 } @else {
+                    @if let Kind::Series = kind { label { "Key of the series" input name="key" value=(fields.key) required; } }
                     label { (what) select name="to" required { @for (value, text) in &choices { option value=(value) selected[*value == fields.to] { (text) } } } }
                 }
                 label {
                     @if let Kind::Start = kind { "Input as JSON (" (definition.params.join(", ")) ")" } @else { "Value as JSON" }
                     textarea name="value" rows="8" spellcheck="false" { (fields.value) }
                 }
+                @if matches!(kind, Kind::Series) && !definition.params.is_empty() {
+                    label {
+                        "Input as JSON, if no run is open (" (definition.params.join(", ")) ")"
+                        textarea name="input" rows="3" spellcheck="false" { (fields.input) }
+                    }
+                }
                 div.actions {
                     button.button.act type="submit" { (button) }
-                    a.button href=(if let Kind::Start = kind { app.path("") } else { app.address("/run", &fields.key) }) { "Back" }
+                    a.button href=(if let Kind::Start | Kind::Series = kind { app.path("") } else { app.address("/run", &fields.key) }) { "Back" }
                 }
             }
         }

@@ -79,7 +79,12 @@ fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Markup
         header.card.run {
             div.title {
                 h1 { (definition.name) }
-                @if may_change { div.actions { a.button.act href=(app.path("/start")) { "Start a run…" } } }
+                @if may_change {
+                    div.actions {
+                        @if !app.runs.topics().is_empty() { a.button href=(app.path("/series")) { "Send to a series…" } }
+                        a.button.act href=(app.path("/start")) { "Start a run…" }
+                    }
+                }
             }
             @if !definition.doc.is_empty() { p.note { (definition.doc) } }
         }

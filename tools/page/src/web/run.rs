@@ -3,11 +3,12 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::{
-    Run, body,
+    Run, body_with,
     web::{
         Access, App, Refusal, Told, base, encoded, home,
         live::{Now, news, state},
         page as framed,
+        streams::{self, StreamText},
     },
 };
 use axum::{
@@ -34,7 +35,7 @@ pub(crate) async fn page(
 ) -> Result<Html<String>, Refusal> {
     let told = app.runs.run(&key).await?;
     let title = format!("{key} · {}", app.runs.definition().name);
-    Ok(framed(&title, &view(&app, &told)))
+    Ok(framed(&title, &view(&app, &told, &app.runs.streams(&told.report.key).await?)))
 }
 
 pub(crate) async fn live(State(app): State<App>, Query(Of { key, shown }): Query<Of>) -> impl IntoResponse {
@@ -43,12 +44,17 @@ pub(crate) async fn live(State(app): State<App>, Query(Of { key, shown }): Query
         async move {
             let told = app.runs.run(&key).await?;
             let is_last = told.report.ended_at.is_some();
-            Ok(Now { page: view(&app, &told), state: state(&told.report), is_last })
+            let streams = app.runs.streams(&told.report.key).await?;
+            Ok(Now {
+                page: view(&app, &told, &streams),
+                state: state(&(&told.report, &streams[..])),
+                is_last,
+            })
         }
     })
 }
 
-fn view(app: &App, told: &Told) -> Markup {
+fn view(app: &App, told: &Told, streams: &[StreamText]) -> Markup {
     let bill = app
         .runs
         .replicas()
@@ -65,10 +71,10 @@ fn view(app: &App, told: &Told) -> Markup {
     };
     let is_open = told.report.ended_at.is_none();
     html! {
-        @if is_open { span data-live={ (app.address("/run/live", &told.report.key)) "&shown=" (state(&told.report)) } hidden {} }
+        @if is_open { span data-live={ (app.address("/run/live", &told.report.key)) "&shown=" (state(&(&told.report, streams))) } hidden {} }
         span data-step=(app.address("/run/step", &told.report.key)) hidden {}
         (home(app))
-        (body(&run, &actions(app, told)))
+        (body_with(&run, &actions(app, told), &streams::cards(streams)))
     }
 }
 

@@ -11,6 +11,7 @@ use jointlambda_runtime::{
     backend::{
         Arrival, Arrived, Backend, Catalog, Created, Fence, Functions, IndexPart, Invocation, Invoked,
         Limiter, Look, Measured, NewRow, Objects, Page, Row, Sent, Sql, Subscription, Table, Timestamp,
+        Watched,
     },
     id::{DeploymentId, Incarnation, ObjectKey, ObjectsOf, RowKey, RunId},
 };
@@ -187,6 +188,10 @@ impl<L: Layer> Table for Layered<L> {
 
     async fn changed(&self, key: &RowKey) {
         self.layer.changed(&self.beneath, key).await;
+    }
+
+    async fn watch(&self, key: &RowKey, _: Watched) {
+        self.changed(key).await;
     }
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {

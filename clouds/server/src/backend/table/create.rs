@@ -10,7 +10,7 @@ use crate::{
     sql::{LIMIT, signed, statements},
 };
 use jointlambda_runtime::{
-    backend::{Created, Invocation, NewRow, Sent, StoreError},
+    backend::{Created, Invocation, NewRow, Sent, StoreError, Watched},
     id::RowKey,
 };
 
@@ -31,6 +31,7 @@ impl Table {
             let is_any_queued = events.iter().any(|event| event.reservation.is_none());
             let write = Write::Create { row: row.clone(), part: part.clone(), events };
             if let Written::Created = self.database.groups.write(key.as_str(), write).await? {
+                self.database.watches.wake(key.as_str(), Watched::Body);
                 if is_any_queued {
                     self.inbox.sent.notify_one();
                 }

@@ -1,0 +1,24 @@
+//! Makes the [`Write`] that a wait carries.
+
+use super::Decider;
+use crate::{
+    codec,
+    error::Fault,
+    store::{instance::Full, topics},
+    wire::{continuation::REQUEST, wait::WaitFor, write::Write},
+};
+
+impl Decider<'_> {
+    /// Makes the write of a wait that is over, if it has one. It can be repeated.
+    pub(super) async fn write_for(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
+        let write = frame.vars.iter().rfind(|(index, _)| *index == REQUEST);
+        let (Some(WaitFor::Time), Some((_, write))) = (frame.wait_for(), write) else { return Ok(()) };
+        let (runtime, actor) = (self.runtime, &join.actor);
+        match codec::unpack(&self.values.fetch(&actor.of, write).await?, "a write")? {
+            Write::Reply { topic, position, value } => {
+                let topic = topics::stored_name(runtime, actor, &topic).await?;
+                topics::replies(runtime, actor, &topic).put(position, value).await.map(drop)
+            }
+        }
+    }
+}

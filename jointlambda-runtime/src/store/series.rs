@@ -1,0 +1,105 @@
+//! The rows of a series: runs that follow each other under one key.
+//!
+//! A [cell](super::cell) names the current run, and only moves forward. A row for each message id records the run at which its
+//! first sender began. `client/series.rs` has the protocol.
+
+use serde::{Deserialize, Serialize};
+
+use super::cell::Cell;
+use crate::{
+    backend::NewRow,
+    codec,
+    error::{Fault, StoreError},
+    id::{Digest, MAX_KEY_BYTES, RowKey},
+    random,
+    runtime::Runtime,
+};
+
+/// The longest key of a series. The keys of its runs are longer.
+pub const MAX_SERIES_BYTES: usize = MAX_KEY_BYTES - "@ffffffff.4294967295".len();
+
+/// A swap fails only if another one has succeeded, which seldom leaves anything to do.
+const SWAPS: usize = 16;
+
+/// One run of a series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Member {
+    /// Drawn when the series begins. Runs may outlive a cell that is forgotten, and their keys must not be used again.
+    generation: u32,
+    number: u32,
+}
+
+impl Member {
+    /// The first run of a new series.
+    pub(crate) fn first() -> Self {
+        Member { generation: random::rng().u32(..), number: 0 }
+    }
+
+    /// The series and the member that the key of a run names.
+    pub(crate) fn of(key: &str) -> Option<(&str, Self)> {
+        let (series, rest) = key.rsplit_once('@')?;
+        let (generation, number) = rest.split_once('.')?;
+        let member =
+            Member { generation: u32::from_str_radix(generation, 16).ok()?, number: number.parse().ok()? };
+        (member.key(series) == key).then_some((series, member))
+    }
+
+    pub(crate) fn key(self, series: &str) -> String {
+        format!("{series}@{:08x}.{}", self.generation, self.number)
+    }
+
+    pub(crate) fn next(self) -> Self {
+        Member { number: self.number.saturating_add(1), ..self }
+    }
+
+    pub(crate) fn previous(self) -> Option<Self> {
+        Some(Member { number: self.number.checked_sub(1)?, ..self })
+    }
+
+    /// Whether a cell that has named `other` can name this one later.
+    pub(crate) fn is_after(self, other: Self) -> bool {
+        self.generation != other.generation || self.number > other.number
+    }
+}
+
+/// The rows of one series.
+#[derive(Clone, Copy)]
+pub(crate) struct SeriesRows<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) key: &'r str,
+}
+
+impl SeriesRows<'_> {
+    /// The run that the cell names. It may not have been started yet.
+    pub(crate) async fn current(self) -> Result<Option<Member>, Fault> {
+        Cell::read(self.runtime, &self.name()).await?.value()
+    }
+
+    /// Makes the cell name this run, unless it names a later one or another generation. Either way the cell is kept for
+    /// another week. Returns the run that it names.
+    pub(crate) async fn advance(self, to: Member) -> Result<Member, Fault> {
+        for _ in 0..SWAPS {
+            let cell = Cell::read(self.runtime, &self.name()).await?;
+            let there: Option<Member> = cell.value()?;
+            let kept = there.filter(|there| *there == to || there.is_after(to));
+            if kept.is_some() && cell.is_of_today() || cell.swap(&kept.or(Some(to))).await? {
+                return Ok(kept.unwrap_or(to));
+            }
+        }
+        Err(StoreError::Throttled.into())
+    }
+
+    /// The run at which the first sender of a message id began.
+    pub(crate) async fn first_try(self, id: &str, now: Member) -> Result<Member, Fault> {
+        let rows = self.runtime.home_rows();
+        let key = RowKey::series(&Digest::of(self.name().as_bytes()), &Digest::of(id.as_bytes()));
+        let expires_at = rows.now().saturating_add(self.runtime.retention_ms());
+        let row = NewRow { body: codec::pack_row(&now), expires_at, ..NewRow::default() };
+        let earlier = rows.insert(&key, row, &[]).await?.0.and_then(|row| row.body);
+        earlier.map_or(Ok(now), |body| codec::unpack_row(&body, "the id of a message"))
+    }
+
+    fn name(self) -> String {
+        format!("series\n{}\n{}", self.runtime.definition.name, self.key)
+    }
+}

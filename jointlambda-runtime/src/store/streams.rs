@@ -1,0 +1,330 @@
+//! The rows of a stream: a [log](super::log) that all executions of its calls share.
+//!
+//! An execution appends *begin*, chunks, and *end* with its value, and reads each row that it passes. Only the execution
+//! that has begun last appends chunks, so text is never mixed. An older one continues in silence, because two that gave up
+//! could use up each other's attempts. If it is the first to end, its *end* has its whole text. The first *end* counts.
+
+use std::{mem, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, try_join_all};
+use jointlambda_providers::Storage;
+use serde::{Deserialize, Serialize};
+
+use super::log::Log;
+use crate::{
+    backoff::CONCURRENCY,
+    codec,
+    error::{Fault, StoreError},
+    id::{Digest, RowKey},
+    lang::stream::{Earlier, Opened, Opening, Writer},
+    random,
+    runtime::{Runtime, actor::Actor},
+    time::Timestamp,
+    wire::value::ROW_INLINE_MAX,
+};
+
+/// How many rows a stream has at most.
+const MAX_ROWS: u32 = 1_000_000;
+
+/// How many rows one request reads at most.
+const PAGE: u32 = 64;
+
+/// How long chunks gather between two writes: in a database, and where each write has a price.
+const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(100)];
+
+/// The most that a chunk takes in a row besides its text.
+const CHUNK_BYTES: usize = 3;
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Entry {
+    call: String,
+    /// By this an execution knows its own row, if the response was lost.
+    writer: u64,
+    event: Event,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Event {
+    /// `run_started_at` orders the requests of a call.
+    #[serde(rename = "b")]
+    Begin { request: Digest, run_started_at: Timestamp, replaces: bool },
+    #[serde(rename = "c")]
+    Chunks(Vec<String>),
+    /// An encoded [`Ending`] is `first`, and then as many further rows as `more` says.
+    #[serde(rename = "e")]
+    End { request: Digest, replaces: bool, first: Bytes, more: u32 },
+}
+
+#[derive(Serialize, Deserialize)]
+struct Ending {
+    chunks: Vec<String>,
+    value: Bytes,
+}
+
+/// A row as followers see it. Its chunks are JSON.
+pub(crate) struct Update {
+    pub(crate) call: String,
+    pub(crate) replaces: bool,
+    pub(crate) chunks: Vec<String>,
+    pub(crate) done: bool,
+}
+
+/// The rows of one stream of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct StreamRows<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) actor: &'r Actor,
+    pub(crate) name: &'r str,
+}
+
+impl<'r> StreamRows<'r> {
+    pub(crate) fn at(self, position: u32) -> RowKey {
+        self.log().at(position)
+    }
+
+    pub(crate) async fn len(self) -> Result<u32, Fault> {
+        Ok(self.log().end().await?.0)
+    }
+
+    /// The rows from a position on: more than the caller has got the last time, or all that are there. It stops after an
+    /// *end* of several rows, which may be large.
+    pub(crate) async fn updates(self, from: u32, last_time: usize) -> Result<Vec<Update>, Fault> {
+        let mut updates = Vec::new();
+        for Entry { call, writer, event } in self.page(from, last_time).await? {
+            let is_large = matches!(event, Event::End { more: 1.., .. });
+            let (replaces, chunks, done) = match event {
+                Event::Begin { replaces, .. } => (replaces, Vec::new(), false),
+                Event::Chunks(chunks) => (false, chunks, false),
+                Event::End { replaces, first, more, .. } => {
+                    (replaces, self.ending(writer, replaces, first, more).await?.chunks, true)
+                }
+            };
+            updates.push(Update { call, replaces, chunks, done });
+            if is_large {
+                break;
+            }
+        }
+        Ok(updates)
+    }
+
+    fn log(self) -> Log<'r, Entry> {
+        Log::new(self.runtime, self.actor, self.name, 's')
+    }
+
+    /// A missing row is billed, too. So pages grow only while they are full.
+    async fn page(self, from: u32, last_time: usize) -> Result<Vec<Entry>, Fault> {
+        self.log().page(from, (last_time.pow(2) as u32).clamp(2, PAGE)).await
+    }
+
+    fn piece(self, writer: u64, replaces: bool, number: usize) -> RowKey {
+        let row = format_args!("w{writer:x}.{}.{number}", u8::from(replaces));
+        RowKey::topic(&self.actor.origin(), self.name, row)
+    }
+
+    async fn ending(self, writer: u64, replaces: bool, first: Bytes, more: u32) -> Result<Ending, Fault> {
+        let (mut whole, more) = (first.to_vec(), more as usize);
+        for from in (0..more).step_by(PAGE as usize) {
+            let numbers = from..more.min(from + PAGE as usize);
+            let keys: Vec<_> = numbers.map(|number| self.piece(writer, replaces, number)).collect();
+            for row in self.runtime.home_rows().get_many(&keys).await? {
+                let missing = || StoreError::Corrupt("the end of a stream lacks a row".to_owned());
+                whole.extend(codec::unpack_row::<Bytes>(
+                    &row.and_then(|row| row.body).ok_or_else(missing)?,
+                    "a piece",
+                )?);
+            }
+        }
+        codec::unpack(&whole, "the end of a stream")
+    }
+}
+
+/// One execution of a call that writes a stream.
+pub(crate) struct StreamWriter {
+    runtime: Runtime,
+    actor: Actor,
+    opening: Opening,
+    call: String,
+    /// The digest of the call's arguments and types. A move or a repair may change them, and keeps the id.
+    request: Digest,
+    id: u64,
+    /// The first row that it has not passed.
+    position: u32,
+    standing: Standing,
+    /// What followers have of the call until it begins, and from then on its own text.
+    text: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Standing {
+    /// It has not begun. The text that followers have may be of another request.
+    Reading {
+        may_resume: bool,
+    },
+    Visible,
+    /// Another execution has begun later.
+    Hidden,
+    /// A later run has made the call with another request, so this execution cannot commit.
+    Superseded,
+}
+
+impl StreamWriter {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        actor: &Actor,
+        (call, args): (String, &Bytes),
+        opening: Opening,
+    ) -> Self {
+        StreamWriter {
+            runtime: runtime.clone(),
+            actor: actor.clone(),
+            opening,
+            call,
+            request: Digest::of(&codec::pack(&(Digest::of(&codec::canonical(args)), opening.shapes))),
+            id: random::rng().u64(..),
+            position: 0,
+            standing: Standing::Reading { may_resume: false },
+            text: Vec::new(),
+        }
+    }
+
+    fn rows(&self) -> StreamRows<'_> {
+        StreamRows { runtime: &self.runtime, actor: &self.actor, name: self.opening.stream }
+    }
+
+    /// Tries to append an event. If another row is there, it passes all rows up to the end of the log.
+    async fn put(&mut self, event: Event) -> Result<Put, Fault> {
+        if self.position >= MAX_ROWS {
+            let name = self.opening.stream;
+            return Err(Fault::Bound(format!(
+                "the stream `{name}` is full with {MAX_ROWS} rows: continue in another run"
+            )));
+        }
+        let entry = Entry { call: self.call.clone(), writer: self.id, event };
+        let mut passed = vec![self.rows().log().put(self.position, entry).await?];
+        if passed[0].writer == self.id {
+            self.position += 1;
+            return Ok(Put::Appended);
+        }
+        while !passed.is_empty() {
+            let count = passed.len();
+            for entry in passed {
+                if let Some(value) = self.pass(entry).await? {
+                    return Ok(Put::Ended(value));
+                }
+            }
+            passed = self.rows().page(self.position, count).await?;
+        }
+        Ok(Put::Passed)
+    }
+
+    /// Reads a row of another execution. Returns the value, if it ends this request.
+    async fn pass(&mut self, Entry { call, writer, event }: Entry) -> Result<Option<Bytes>, Fault> {
+        self.position += 1;
+        match (event, self.standing) {
+            _ if call != self.call => {}
+            (Event::End { request, replaces, first, more }, _) if request == self.request => {
+                return Ok(Some(self.rows().ending(writer, replaces, first, more).await?.value));
+            }
+            (_, Standing::Superseded) => {}
+            (Event::Begin { request, run_started_at, .. }, _)
+                if request != self.request && run_started_at > self.actor.term.started_at =>
+            {
+                self.standing = Standing::Superseded;
+            }
+            (Event::Begin { request, replaces, .. }, Standing::Reading { .. }) => {
+                let may_resume = request == self.request && self.opening.earlier == Earlier::Kept;
+                self.standing = Standing::Reading { may_resume };
+                self.text.retain(|_| may_resume && !replaces);
+            }
+            (Event::Chunks(chunks), Standing::Reading { may_resume: true }) => self.text.extend(chunks),
+            (Event::Begin { .. }, _) => self.standing = Standing::Hidden,
+            (Event::Chunks(_) | Event::End { .. }, _) => {}
+        }
+        Ok(None)
+    }
+
+    /// The *end* with these chunks. Writes the rows that it needs besides its own.
+    async fn end_with(&self, replaces: bool, chunks: Vec<String>, value: Bytes) -> Result<Event, Fault> {
+        let mut rest = codec::pack(&Ending { chunks, value });
+        let first = rest.split_to(rest.len().min(ROW_INLINE_MAX));
+        let pieces: Vec<_> = rest.chunks(ROW_INLINE_MAX).enumerate().collect();
+        for pieces in pieces.chunks(CONCURRENCY) {
+            let each = pieces.iter().map(|&(number, piece)| {
+                let (key, body) =
+                    (self.rows().piece(self.id, replaces, number), codec::pack_row(&rest.slice_ref(piece)));
+                async move { self.runtime.home_rows().create(&key, &self.actor.term, body).await }
+            });
+            try_join_all(each.collect::<Vec<_>>()).await?;
+        }
+        Ok(Event::End { request: self.request, replaces, first, more: pieces.len() as u32 })
+    }
+}
+
+enum Put {
+    Appended,
+    Passed,
+    /// Another execution has ended with this value.
+    Ended(Bytes),
+}
+
+impl Writer for StreamWriter {
+    fn begin(&mut self) -> BoxFuture<'_, Result<Opened, Fault>> {
+        Box::pin(async move {
+            self.position = self.rows().log().first_end(Digest::of(self.call.as_bytes())).await?;
+            while let Standing::Reading { may_resume } = self.standing {
+                let (request, run_started_at) = (self.request, self.actor.term.started_at);
+                match self.put(Event::Begin { request, run_started_at, replaces: !may_resume }).await? {
+                    Put::Appended => self.standing = Standing::Visible,
+                    Put::Passed => {}
+                    Put::Ended(value) => return Ok(Opened::Ended(value)),
+                }
+            }
+            Ok(Opened::After(self.text.last().cloned()))
+        })
+    }
+
+    fn append(&mut self, chunks: Vec<String>) -> BoxFuture<'_, Result<Option<Bytes>, Fault>> {
+        Box::pin(async move {
+            let mut written = self.text.len();
+            self.text.extend(chunks);
+            while self.standing == Standing::Visible && written < self.text.len() {
+                let (rest, mut bytes) = (&self.text[written..], 0);
+                let fit = rest.iter().take_while(|chunk| {
+                    bytes += chunk.len() + CHUNK_BYTES;
+                    bytes <= ROW_INLINE_MAX
+                });
+                let count = fit.count().max(1);
+                match self.put(Event::Chunks(rest[..count].to_vec())).await? {
+                    Put::Appended => written += count,
+                    Put::Passed => {}
+                    Put::Ended(value) => return Ok(Some(value)),
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    fn end(&mut self, last: Vec<String>, value: Bytes) -> BoxFuture<'_, Result<Option<Bytes>, Fault>> {
+        Box::pin(async move {
+            while self.standing != Standing::Superseded {
+                let (standing, replaces) = (self.standing, self.standing == Standing::Hidden);
+                let earlier = if replaces { mem::take(&mut self.text) } else { Vec::new() };
+                let end = self.end_with(replaces, [earlier, last.clone()].concat(), value.clone()).await?;
+                while self.standing == standing {
+                    match self.put(end.clone()).await? {
+                        Put::Appended => return Ok(None),
+                        Put::Passed => {}
+                        Put::Ended(value) => return Ok(Some(value)),
+                    }
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    fn pause(&self) -> Duration {
+        let home = &self.runtime.clouds[usize::from(self.runtime.definition.home)];
+        PAUSES[usize::from(!matches!(home.provider.row().storage, Storage::Database))]
+    }
+}

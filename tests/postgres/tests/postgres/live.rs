@@ -1,0 +1,102 @@
+//! Replies, series and streams, with the one statement that looks for all awaited rows.
+
+use std::{
+    fs::{self, File},
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpStream,
+    time::{Duration, SystemTime},
+};
+
+use jointlambda::http::{Scope, Verb};
+use jointlambda_runtime::keys::Keys;
+use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS, converses};
+use serde_json::Value;
+
+use crate::{prelude::*, shards::schemas};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_database_shards_and_pgbouncer_keep_the_contract() {
+    let servers = [(); 3].map(|()| Postgres::shared());
+    let pooler = PgBouncer::before(&servers[2], "pool_mode = transaction\ndefault_pool_size = 3");
+    for address in [servers[0].address(), schemas(&servers[1], "abc"), pooler.address()] {
+        let workers = serve::<Tally>(without_repair(&address)).await;
+        in_time(converses(&client(&address))).await;
+        workers.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_in_another_process_has_the_text_once_after_a_worker_is_killed() {
+    let server = Postgres::shared();
+    let (client, start_worker) = (client::<Tally>(&server.address()), || {
+        worker("tally-server", &server.address(), &["--lease", "2s"])
+    });
+    let mut first = start_worker();
+    start(&client, "one", 0).await;
+    client.send("one", &COMMANDS, "a", Command::Say(100)).await.unwrap();
+    let (mut follower, mut texts) = (client.follow("one", &WORDS, 0).await.unwrap(), Texts::default());
+    for _ in 0..3 {
+        texts.add(&in_time(follower.next()).await.unwrap().unwrap());
+    }
+    first.kill();
+    let _second = start_worker();
+    let reply = in_time(client.ask("one", &COMMANDS, "a", Command::Say(100)).into_future()).await.unwrap();
+    assert_eq!(in_time(texts.read(&mut follower, 1)).await.done, [reply]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn workers_keep_one_response_open_and_log_no_token() {
+    let (server, address, secret) = (Postgres::shared(), free_address(), Keys::secret_from(b"one"));
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut command = worker_command("tally-server", &server.address(), &["--listen", &address.to_string()]);
+    command
+        .env("JOINTLAMBDA_KEYS", &secret)
+        .env("RUST_LOG", "trace")
+        .stderr(File::create(log.path()).unwrap());
+    let _workers = Program::spawn(&mut command);
+    let scope =
+        Scope::new(&["tally"], &Verb::ALL.map(|(verb, _)| verb), SystemTime::now() + Duration::from_hours(1));
+    let token = scope.only_key("one").sign(&secret.parse().unwrap()).unwrap();
+    let request = |line: &str, body: &str| {
+        let mut connection = TcpStream::connect(address).ok()?;
+        let authorization =
+            if body.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
+        let head = format!(
+            "{line} HTTP/1.0\r\n{authorization}content-type: application/json\r\ncontent-length: {}",
+            body.len()
+        );
+        write!(connection, "{head}\r\n\r\n{body}").ok()?;
+        Some(BufReader::new(connection).lines().map(Result::unwrap))
+    };
+    eventually("the run to start", async || {
+        request("PUT /v1/tally/runs/one", "0")?.next().filter(|line| line.contains(" 200 "))
+    })
+    .await;
+
+    let mut events = request(&format!("GET /v1/tally/runs/one/streams/words?token={token}"), "").unwrap();
+    assert!(events.next().unwrap().contains(" 200 "));
+    let ask = |id, message| -> Value {
+        let response = request(&format!("PUT /v1/tally/runs/one/messages/commands/{id}?wait=25s"), message);
+        serde_json::from_str(&response.unwrap().last().unwrap()).unwrap()
+    };
+    let said = [ask("a", r#"{"Say": 5}"#), ask("b", r#"{"Say": 5}"#)]
+        .map(|json| json["reply"].as_str().unwrap().to_owned());
+    ask("c", r#""End""#);
+    let lines: Vec<_> = events.collect();
+    let parts =
+        lines.iter().filter_map(|line| serde_json::from_str::<Value>(line.strip_prefix("data: ")?).ok());
+    let chunks = parts
+        .flat_map(|part| serde_json::from_value::<Vec<String>>(part["chunks"].clone()).unwrap_or_default());
+    assert_eq!(chunks.collect::<String>(), said.concat());
+    assert!(lines.contains(&"event: end".to_owned()), "{lines:?}");
+
+    assert!(
+        request(&format!("GET /v1/tally/runs/one/streams/other?token={token}"), "")
+            .unwrap()
+            .next()
+            .unwrap()
+            .contains(" 404 ")
+    );
+    let log = fs::read_to_string(log.path()).unwrap();
+    assert!(!log.is_empty() && !log.contains("jlt_"), "{log}");
+}

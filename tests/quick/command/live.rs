@@ -1,0 +1,30 @@
+//! `send --wait`, `send --series` and `follow`, beside the process that has the store open.
+
+use super::*;
+
+#[test]
+fn a_series_replies_and_its_stream_is_printed() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = directory.path().join("runs");
+    let with = |args: &[&str]| run("tally", &[args, &["--store", store.to_str().unwrap()]].concat());
+    let send = |args: &[&str]| with(&[&["send", "ada", "commands", "--series", "--value"], args].concat());
+    let running = Running::until("tally", &stored(&store, "host", "0"), "run host in ");
+
+    assert!(send(&[r#"{"Add": 2}"#]).error().contains("add `--input JSON`"));
+    assert_eq!(send(&[r#"{"Add": 2}"#, "--input", "5", "--wait", "5m"]).stdout, "\"7\"\n");
+    let said = send(&[r#"{"Say": 3}"#, "--wait", "5m", "--json"]).json();
+    let follower =
+        spawn(command("tally").args(["follow", "ada", "words", "--store", store.to_str().unwrap()]));
+    assert_eq!(send(&[r#""End""#, "--wait", "5m"]).stdout, "\"7\"\n");
+    assert_eq!(finish(follower, b"").stdout, format!("{}\n", said["reply"].as_str().unwrap()));
+    assert_eq!(with(&["status", "ada", "--json"]).json()["key"], said["key"]);
+    assert!(with(&["follow", "ada", "letters"]).error().contains("name one of `words`"));
+
+    drop(running);
+    let parts = with(&["follow", "ada", "words", "--from", "1", "--json"]).stdout;
+    let parts: Vec<serde_json::Value> =
+        parts.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    parts.iter().for_each(check_shape);
+    assert!(parts[0]["index"] == 1 && parts.last().unwrap()["done"] == true, "{parts:?}");
+    assert!(send(&[r#"{"Add": 1}"#, "--input", "0", "--wait", "0s"]).error().contains("has no reply yet"));
+}

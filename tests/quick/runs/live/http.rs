@@ -1,0 +1,156 @@
+//! The same over HTTP.
+
+use std::time::{Duration, SystemTime};
+
+use jointlambda_deploy::http::{Api, NoWaiting, Request};
+use jointlambda_runtime::{
+    keys::Keys,
+    token::{Scope, Verb},
+};
+use jointlambda_testing::harness::Harness;
+use jointlambda_trials::live::Tally;
+use serde_json::{Value, json};
+
+struct Caller {
+    _harness: Harness<Tally>,
+    api: Api,
+}
+
+impl Caller {
+    fn new() -> Self {
+        let harness = super::tally();
+        let api = Api::of(&harness.client, Keys::secret_from(b"one").parse().unwrap()).unwrap();
+        Caller { _harness: harness, api }
+    }
+
+    fn token(&self, verbs: &[Verb], key: Option<&str>) -> String {
+        let scope = Scope::new(&["tally"], verbs, SystemTime::now() + Duration::from_hours(1));
+        self.api.token(&key.into_iter().fold(scope, Scope::only_key))
+    }
+
+    async fn ask(&self, token: &str, path: &str, message: Option<Value>) -> (u16, String) {
+        let request = Request::builder().method(if message.is_some() { "PUT" } else { "GET" });
+        let mut request = request.uri(format!("/v1/{path}")).header("content-type", "application/json");
+        if !token.is_empty() {
+            request = request.header("authorization", format!("Bearer {token}"));
+        }
+        let response = self
+            .api
+            .answer(request.body(message.map(|json| json.to_string()).unwrap_or_default()).unwrap())
+            .await;
+        (response.status().as_u16(), String::from_utf8(response.body().to_vec()).unwrap())
+    }
+
+    async fn send(&self, status: u16, path: &str, message: Value) -> Value {
+        let token = self.token(&[Verb::Start, Verb::Send], Some("ada"));
+        let (given, body) =
+            self.ask(&token, &format!("tally/series/ada/messages/commands/{path}"), Some(message)).await;
+        assert_eq!(given, status, "{body}");
+        serde_json::from_str(&body).unwrap()
+    }
+}
+
+/// The ids and the data of server-sent events.
+fn events(body: &str) -> Vec<(&str, Value)> {
+    let each = body.split("\n\n").filter_map(|event| event.strip_prefix("id: ")?.split_once("\ndata: "));
+    each.map(|(id, data)| (id, serde_json::from_str(data).unwrap())).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_starts_a_run_and_gets_its_reply() {
+    let caller = Caller::new();
+    caller.send(409, "a", json!({ "Add": 2 })).await;
+    caller.send(422, "a?input=true", json!({ "Add": 2 })).await;
+    caller.send(400, "a?input=5&colour=red", json!({ "Add": 2 })).await;
+    let first = caller.send(200, "a?input=5&wait=20s", json!({ "Add": 2 })).await;
+    assert_eq!(first["reply"], "7");
+    assert_eq!(caller.send(202, "b?wait=1s", json!({ "Say": 100 })).await["key"], first["key"]);
+    assert!(caller.send(200, "b?wait=20s", json!({ "Say": 100 })).await["reply"].is_string());
+    caller.send(409, "c?wait=20s", json!("Quit")).await;
+
+    let (status, body) =
+        caller.ask(&caller.token(&[Verb::Result], Some("ada")), "tally/series/ada/result", None).await;
+    assert_eq!((status, &serde_json::from_str::<Value>(&body).unwrap()["result"]), (200, &json!(7)));
+    // A token that only sends starts nothing.
+    let sender = caller.token(&[Verb::Send], None);
+    for (query, status) in [("", 409), ("?input=5", 403)] {
+        let path = format!("tally/series/ada/messages/commands/d{query}");
+        assert_eq!(caller.ask(&sender, &path, Some(json!("End"))).await.0, status);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_comes_back_with_its_last_id_through_the_runs_of_a_series() {
+    let caller = Caller::new();
+    let mut said = String::new();
+    for run in ["a", "b"] {
+        said += caller.send(200, &format!("{run}?input=0&wait=20s"), json!({ "Say": 9 })).await["reply"]
+            .as_str()
+            .unwrap();
+        caller.send(200, &format!("{run}-end?wait=20s"), json!("End")).await;
+    }
+    let newest = caller.send(200, "b?wait=0s", json!({ "Say": 9 })).await["key"].as_str().unwrap().to_owned();
+    let token = caller.token(&[Verb::Result], Some("ada"));
+    let (mut last, mut text) = (format!("{}.0:0", &newest[4..12]), String::new());
+    while text != said {
+        let (_, body) =
+            caller.ask("", &format!("tally/series/ada/streams/words?token={token}&after={last}"), None).await;
+        assert!(!events(&body).is_empty(), "{text} of {said}: {body}");
+        for (id, part) in events(&body) {
+            text.extend(part["chunks"].as_array().unwrap().iter().map(|chunk| chunk.as_str().unwrap()));
+            last = id.to_owned();
+        }
+    }
+    let all = caller.token(&[Verb::Result], None);
+    let path = format!("tally/runs/{newest}/streams/words?after={}", last.split_once(':').unwrap().1);
+    assert!(caller.ask(&all, &path, None).await.1.ends_with("event: end\ndata: {}\n\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_gets_only_what_its_token_allows() {
+    let caller = Caller::new();
+    caller.send(200, "a?input=0&wait=20s", json!({ "Say": 1 })).await;
+    let [own, other, wide] = [Some("ada"), Some("eve"), None].map(|key| caller.token(&[Verb::Result], key));
+    let sender = caller.token(&[Verb::Send], Some("ada"));
+    for (rest, status) in [
+        (format!("words?token={own}"), 200),
+        (format!("words?token={other}"), 403),
+        (format!("words?token={sender}"), 403),
+        (format!("words?token={wide}"), 401),
+        (format!("letters?token={own}"), 404),
+        (format!("words?token={own}&after=x@00000000.0:0"), 400),
+        (format!("words?token={own}&{own}"), 400),
+    ] {
+        let (given, body) = caller.ask("", &format!("tally/series/ada/streams/{rest}"), None).await;
+        assert!(given == status && !body.contains("jlt_"), "{rest}: {given} {body}");
+    }
+    assert_eq!(caller.ask("", &format!("tally/series/ada/result?token={own}"), None).await.0, 400);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_room_says_so_and_lets_the_follower_come_back() {
+    let caller = Caller::new();
+    caller.send(200, "a?input=0", json!({ "Add": 1 })).await;
+    let url =
+        format!("/v1/tally/series/ada/streams/words?token={}", caller.token(&[Verb::Result], Some("ada")));
+    let response =
+        caller.api.answer(Request::get(url).extension(NoWaiting).body(String::new()).unwrap()).await;
+    let body = String::from_utf8_lossy(response.body());
+    assert!(
+        response.status() == 200 && body.contains("too many followers") && body.contains("retry: 1000"),
+        "{body}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_document_has_series_replies_and_streams() {
+    let caller = Caller::new();
+    let document: Value =
+        serde_json::from_str(&caller.ask(&caller.token(&[], None), "openapi.json", None).await.1).unwrap();
+    let send = &document["paths"]["/tally/series/{key}/messages/commands/{id}"]["put"]["responses"];
+    assert!(
+        send["200"]["content"]["application/json"]["schema"]["properties"]["reply"].is_object()
+            && send["202"].is_object()
+    );
+    assert!(document["paths"]["/tally/runs/{key}/streams/words"]["get"]["responses"]["200"]["content"]["text/event-stream"].is_object());
+}

@@ -1,0 +1,132 @@
+//! `follow`: prints what the functions of a run emit to a stream.
+
+use std::{
+    collections::HashMap,
+    io::{self, IsTerminal as _},
+    process::ExitCode,
+};
+
+use clap::{Args, Command};
+use jointlambda_runtime::{FollowError, Part, RunError};
+use serde_json::value::RawValue;
+
+use crate::{
+    Cli,
+    exit::{Trouble, say},
+    json,
+    place::{At, Place, Use},
+    print,
+    run::runtime,
+};
+
+/// `follow`.
+#[derive(Debug, Args)]
+pub(super) struct FollowArgs {
+    /// The key of a run, or of a series for its newest run
+    #[arg(value_name = "KEY", allow_negative_numbers = true)]
+    key: String,
+    /// The name of the stream
+    #[arg(value_name = "STREAM")]
+    stream: String,
+    /// Begin at the part with this index
+    #[arg(long, value_name = "INDEX", default_value_t = 0)]
+    from: u32,
+    /// Continue with the next runs of the series, for ever
+    #[arg(long)]
+    series: bool,
+    #[command(flatten)]
+    at: At,
+    /// Print one JSON object for each part, as soon as it is there
+    #[arg(long)]
+    json: bool,
+}
+
+/// The command, and its help.
+pub(super) fn command(name: &str) -> Command {
+    FollowArgs::augment_args(Command::new("follow"))
+        .about("Print what the functions of a run emit to a stream, until the run ends")
+        .after_help(format!("Example:\n  {name} follow KEY STREAM --store runs"))
+}
+
+pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let mut printer = Printer { is_live: io::stdout().is_terminal(), ..Printer::default() };
+    let failed = |error: RunError| Trouble::of(&error);
+    runtime()?.block_on(async {
+        let mut place = args.at.open(cli, args.at.owners(cli)[0], Use::Look).await?.of(cli);
+        let (mut key, mut from) = (place.client().key_of(&args.key).await.map_err(failed)?, args.from);
+        loop {
+            let follower = place.client().follow_named::<Box<RawValue>>(&key, &args.stream, from).await;
+            let mut follower = follower.map_err(|error| Trouble::of(&error))?;
+            if args.series {
+                follower = follower.across_runs();
+            }
+            // While this process has the store open, no function runs.
+            let is_idle = matches!(place, Place::Embedded(_));
+            loop {
+                match if is_idle { follower.try_next().await } else { follower.next().await } {
+                    Ok(Some(part)) => {
+                        let text =
+                            if args.json { json::document(cli.definition().name, &part)? } else { printer.text(&part) };
+                        print(&text)?;
+                        (key, from) = (part.key, part.index + 1);
+                    }
+                    Ok(None) if follower.has_ended() => return Ok(ExitCode::SUCCESS),
+                    Ok(None) => {
+                        say("no process has the store open, so nothing follows: `resume` continues an open run");
+                        return Ok(ExitCode::SUCCESS);
+                    }
+                    // The process that had the store open has ended.
+                    Err(FollowError::Fault(_)) if args.at.store.is_some() && !is_idle => break,
+                    Err(error) => return Err(Trouble::of(&error)),
+                }
+            }
+            place = args.at.open(cli, args.at.owners(cli)[0], Use::Look).await?.of(cli);
+        }
+    })
+}
+
+/// Turns parts into text. What is printed cannot be replaced, so a file or a pipe gets only complete texts.
+#[derive(Default)]
+struct Printer {
+    is_live: bool,
+    /// By call.
+    texts: HashMap<String, String>,
+    /// The call whose text a terminal shows as it grows.
+    shown: Option<String>,
+}
+
+impl Printer {
+    fn text(&mut self, part: &Part<Box<RawValue>>) -> String {
+        let (text, new) = (self.texts.entry(part.call.clone()).or_default(), text_of(&part.chunks));
+        let was_replaced = part.replaces && !std::mem::take(text).is_empty();
+        text.push_str(&new);
+        let mut printed = match &self.shown {
+            Some(call) if *call == part.call && was_replaced => format!(" […replaced by:]\n{new}"),
+            Some(call) if *call == part.call => new,
+            None if self.is_live => {
+                self.shown = Some(part.call.clone());
+                text.clone()
+            }
+            Some(_) if part.done => {
+                // The other call may never end. Its text is printed again if it does.
+                self.shown = None;
+                format!(" […]\n{text}")
+            }
+            None if part.done => text.clone(),
+            _ => String::new(),
+        };
+        if part.done {
+            printed.extend(self.texts.remove(&part.call).filter(|text| !text.ends_with('\n')).map(|_| '\n'));
+            self.shown = None;
+        }
+        printed
+    }
+}
+
+/// Texts as they are, and any other chunk as a line of JSON.
+pub(super) fn text_of(chunks: &[Box<RawValue>]) -> String {
+    chunks
+        .iter()
+        .map(|chunk| serde_json::from_str(chunk.get()).unwrap_or_else(|_| format!("{chunk}\n")))
+        .collect()
+}
