@@ -17,10 +17,12 @@ use crate::{
     permits::Permits,
     quorum::{Quorum, Request},
     scripts::Scripts,
+    series::{self, Series},
     shapes::{
         ALL, BRANCH, CHAIN, CHOICE, Cloud, EMPTY, GATHER, LATE, LINE, LINES, LONG, MAP_IMPURE, MAP_PURE,
         NodeIndex, RACE, Shape,
     },
+    streams::Streams,
     transactions::Transactions,
     tree::Tree,
     versions::Versions,
@@ -297,6 +299,20 @@ pub fn children_and_messages() -> impl Iterator<Item = Report> {
     children.chain(std::iter::once_with(|| Messages { mutation: None }.check(1)))
 }
 
+/// Checks two executions of a call that writes a stream with a crash, and three without.
+pub fn streams() -> impl Iterator<Item = Report> {
+    let all = [(2, false, 1), (2, true, 1), (3, false, 0), (3, true, 0)];
+    all.into_iter()
+        .map(|(executions, resumes, crashes)| Streams { executions, resumes, mutation: None }.check(crashes))
+}
+
+/// Checks three senders to a series, two of them with the same message, beside each fate of its first run.
+pub fn series() -> impl Iterator<Item = Report> {
+    use series::Fate::*;
+    let fates = [Returns, HandsOver, HandsOverOrIsCancelled, IsCancelled, IsRedriven];
+    fates.into_iter().map(|fate| Series { senders: &[0, 0, 1], fate, mutation: None }.check(1))
+}
+
 /// Checks a move beside signals, and beside a cancellation.
 pub fn moves() -> impl Iterator<Item = Report> {
     [Beside::TwoSignals, Beside::Cancel].into_iter().map(|beside| Moves { beside, mutation: None }.check(2))
@@ -405,7 +421,11 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
     let others = others.chain(std::iter::once_with(|| losers().check()));
     let others =
         others.chain(children_and_messages()).chain(moves()).chain(moved_calls()).chain(transactions());
-    let others = others.chain(permits()).chain(versions().into_iter().map(Versions::check));
+    let others = others
+        .chain(streams())
+        .chain(series())
+        .chain(permits())
+        .chain(versions().into_iter().map(Versions::check));
     let others = others.chain(waits.into_iter().map(Waits::check));
     let others = others.chain(limited().into_iter().map(Limited::check));
     let others = others.chain(chunks().into_iter().map(Chunks::check));

@@ -6,6 +6,7 @@ mod clocks;
 mod holds;
 mod incarnations;
 mod limited;
+mod live;
 mod losers;
 mod mutants;
 mod permits;
