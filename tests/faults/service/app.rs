@@ -20,6 +20,7 @@ pub(crate) enum Kind {
     Shipment,
     Order,
     Campaign,
+    Talk,
     Report,
     Credit,
     Meter,
@@ -28,7 +29,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// Those that an operator starts.
-    pub(crate) const STARTED: [Kind; 8] = [
+    pub(crate) const STARTED: [Kind; 9] = [
         Kind::Tab,
         Kind::Approval,
         Kind::Transfer,
@@ -37,6 +38,7 @@ impl Kind {
         Kind::Shipment,
         Kind::Order,
         Kind::Campaign,
+        Kind::Talk,
     ];
 
     pub(crate) fn child(self) -> Option<Kind> {
@@ -50,7 +52,7 @@ impl Kind {
 }
 
 /// The workflows of one release, in the order of [`Kind`].
-pub(crate) type Release = [AnyWorkflow; 12];
+pub(crate) type Release = [AnyWorkflow; 13];
 
 /// One execution of a function.
 #[derive(Clone, Debug)]
@@ -111,7 +113,7 @@ macro_rules! release {
         mod $name {
             use std::time::Duration;
 
-            use jointlambda::{Tick, Topic, child, prelude::*, select};
+            use jointlambda::{Stream, Successor, Tick, Topic, child, prelude::*, select};
 
             use super::{OUTSIDE, is_whole, line, work};
             use crate::limits::{API, Request};
@@ -122,6 +124,10 @@ macro_rules! release {
             const PAID: Topic<u32> = Topic::named("paid");
             #[topic]
             const PICKED: Topic<u32> = Topic::named("picked");
+            #[topic]
+            const SAID: Topic<u32, (u32, Vec<u64>)> = Topic::with_replies("said");
+            #[stream]
+            const WORDS: Stream<u64> = Stream::named("words");
 
             #[derive(Serialize, Deserialize)]
             struct Cart {
@@ -237,6 +243,24 @@ macro_rules! release {
                 Ok(replies.iter().sum::<u32>() + prompt(id, 4).await?)
             }
 
+            /// Each message is a bit. A run that has read two hands them to its successor.
+            #[workflow(child, $($lock)*)]
+            pub(super) async fn talk(id: u32, mut heard: u32) -> Result<u32, String> {
+                if super::IS_AUDITED { $($parent)* }
+                let (mut said, mut count) = (SAID.open(), 0_u32);
+                loop {
+                    let in_time = if count < 2 { said.next().within("2m").await.ok() } else { None };
+                    let next = if in_time.is_some() { in_time } else { said.next_or_close().await };
+                    let Some(bit) = next else { break };
+                    (heard, count) = (heard | bit, count + 1);
+                    said.reply((heard, speak(id, bit).await)).await;
+                }
+                if count >= 2 {
+                    child::<Talk>((id, heard)).detach(Successor).await;
+                }
+                Ok(heard)
+            }
+
             #[workflow(schedule(every = "5m"), $($lock)*)]
             pub(super) async fn report(_tick: Tick) -> u32 {
                 if super::IS_AUDITED { $($parent)* }
@@ -340,6 +364,28 @@ macro_rules! release {
                 work(id, "peek", 0, 2).await;
             }
 
+            /// Each execution has other words.
+            #[function]
+            async fn speak(id: u32, bit: u32) -> Vec<u64> {
+                let has_ended = |one: &super::Execution| (one.function, one.argument) == ("ponder", bit);
+                let is_written = crate::oracle::executions(id).iter().any(has_ended);
+                let spoken = WORDS.write(async |out| {
+                    if is_written {
+                        work(id, "speak again", bit, 0).await;
+                    }
+                    let execution = OUTSIDE.with_borrow(|outside| outside.executions.len() as u64);
+                    let words = [0, 1, 2].map(|number| execution << 8 | number);
+                    for word in words {
+                        out.emit(word);
+                        work(id, "speak", bit, 3).await;
+                    }
+                    Ok::<_, ()>(words.to_vec())
+                });
+                let words = spoken.await.unwrap();
+                work(id, "ponder", bit, 20).await;
+                words
+            }
+
             #[function(at_most_once)]
             async fn charge(id: u32) {
                 work(id, "charge", 0, 10).await;
@@ -415,13 +461,13 @@ release!(
 );
 
 macro_rules! workflows {
-    ($release:ident) => { workflows!($release: Tab Approval Transfer Subscription Pair Shipment Order Campaign Report Credit Meter Courier) };
+    ($release:ident) => { workflows!($release: Tab Approval Transfer Subscription Pair Shipment Order Campaign Talk Report Credit Meter Courier) };
     ($release:ident: $($name:ident)*) => { [$(AnyWorkflow::of::<$release::$name>()),*] };
 }
 
 /// A change of the parents, one of them and a child, and a rollback. `lock` runs for each.
 pub(crate) fn with_lock_files() -> Vec<Release> {
-    let mut files: [File; 12] = Default::default();
+    let mut files: [File; 13] = Default::default();
     let lock = |mut release: Release| {
         for (workflow, file) in release.iter_mut().zip(&mut files) {
             workflow.described().unwrap().record(file, false).unwrap();

@@ -226,15 +226,13 @@ async fn wait_for_end(operator: &Operator, release: usize) -> Status {
     operator.status(&client).await.expect("the run exists")
 }
 
-/// Redrives a run until it returns, and checks it. All releases have workers, and all functions are fixed.
-async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
-    let (run, kind, client) = (operator.run, operator.kind, operator.client(newest));
+/// Redrives a run until it returns. Also returns the response to the last redrive.
+pub(crate) async fn redrive_to_end(
+    operator: &mut Operator,
+    newest: usize,
+) -> (Status, Result<(), RedriveError>) {
     let (mut status, mut refusal) = (wait_for_end(operator, newest).await, Ok(()));
-    let promise = if operator.known.met.contains("cancel") || status == Status::Cancelled {
-        Promise::CancelCanBeUndone
-    } else {
-        Promise::FailureCanBeRedriven
-    };
+    operator.known.met.extend((status == Status::Cancelled).then_some("cancel"));
     // Each redrive repeats the calls that ended the run, and another one may have failed beside them.
     for _ in 0..3 {
         for release in (0..=newest).rev() {
@@ -248,6 +246,18 @@ async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
         }
         status = wait_for_end(operator, newest).await;
     }
+    (status, refusal)
+}
+
+/// Brings a run to its end, and checks it. All releases have workers, and all functions are fixed.
+async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
+    let (run, kind, client) = (operator.run, operator.kind, operator.client(newest));
+    if kind == Kind::Talk {
+        return operator.finish_conversation(newest).await;
+    }
+    let (status, refusal) = redrive_to_end(operator, newest).await;
+    let was_cancelled = operator.known.met.contains("cancel");
+    let promise = if was_cancelled { Promise::CancelCanBeUndone } else { Promise::FailureCanBeRedriven };
     operator.known.check_executions(run, kind);
     match &status {
         Status::Returned => {

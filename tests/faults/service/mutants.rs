@@ -31,6 +31,10 @@ pub(crate) enum Mutant {
     CancelDeletesValues,
     /// A swap of a cell that has lost counts as won.
     SwapsNeverLose,
+    /// No row records at which run of a series a message id was first tried.
+    NoRowForId,
+    /// No row records where the executions of a call begin to read a stream.
+    NoRowForCall,
 }
 
 /// The backend of a mutant.
@@ -66,6 +70,8 @@ impl Layer for Mutated {
             Mutant::SwapsNeverLose if key.as_str().contains("/s/") => {
                 return layer::create(beneath, key, row, events).await.map(|(_, sent)| (Created::New, sent));
             }
+            Mutant::NoRowForId if key.as_str().contains("/n/") => return Ok((Created::New, Sent::No)),
+            Mutant::NoRowForCall if key.as_str().contains("/si") => return Ok((Created::New, Sent::No)),
             _ => {}
         }
         layer::create(beneath, key, row, events).await
@@ -116,4 +122,14 @@ fn a_cancellation_is_final_if_it_deletes_large_values() {
 fn a_limit_is_exceeded_if_swaps_never_lose() {
     assert!(is_killed(Mutant::SwapsNeverLose, Promise::AtOnce));
     assert!(is_killed(Mutant::SwapsNeverLose, Promise::Rate));
+}
+
+#[test]
+fn a_message_is_read_by_two_runs_without_the_row_of_its_id() {
+    assert!(is_killed(Mutant::NoRowForId, Promise::ReadOnce));
+}
+
+#[test]
+fn a_whole_text_is_written_again_without_the_row_of_the_call() {
+    assert!(is_killed(Mutant::NoRowForCall, Promise::WrittenOnce));
 }

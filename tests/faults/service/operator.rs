@@ -40,7 +40,7 @@ macro_rules! repeat {
 
 impl Operator {
     pub(crate) fn key(&self) -> String {
-        format!("run {}", self.run)
+        self.known.conversation.current.clone().unwrap_or_else(|| format!("run {}", self.run))
     }
 
     pub(crate) fn client(&self, release: usize) -> Client {
@@ -50,6 +50,9 @@ impl Operator {
     pub(crate) async fn request(&mut self, verb: Verb, release: usize) {
         let client = &self.client(release);
         match (verb, self.kind) {
+            (Verb::Start, Kind::Talk) => self.say(client, 1 << 12).await,
+            (Verb::Send(number), Kind::Talk) => self.say(client, 1 << number).await,
+            (Verb::Inspect, Kind::Talk) => {}
             (Verb::Start, _) => self.start(client).await,
             _ if self.known.started.is_none() => {}
             (Verb::Send(number), Kind::Tab) => self.send(client, 1 << number).await,

@@ -7,7 +7,10 @@ use std::{
 
 use tokio::time::Instant;
 
-use crate::app::{Execution, Kind, OUTSIDE};
+use crate::{
+    app::{Execution, Kind, OUTSIDE},
+    conversation::Conversation,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// Two things that are closer than this may count in either order.
@@ -57,6 +60,16 @@ pub(crate) enum Promise {
     AtOnce,
     /// The executions of a key cost no more than its rate and its burst.
     Rate,
+    /// Each message that a series has accepted is read by one run, once.
+    ReadOnce,
+    /// Each accepted message gets a reply, which never changes.
+    ReplyStays,
+    /// Unless a run is cancelled, the next one of its series begins with the state that it hands over.
+    StateIsHandedOver,
+    /// A follower never has mixed text, and ends with that of the committed value.
+    TextOnce,
+    /// Once the text of a call is whole, later executions get its value without writing it again.
+    WrittenOnce,
 }
 
 /// A broken promise.
@@ -81,6 +94,7 @@ pub(crate) struct Known {
     pub(crate) redrives: usize,
     /// The features that it has met while it was open.
     pub(crate) met: BTreeSet<&'static str>,
+    pub(crate) conversation: Conversation,
     pub(crate) violations: Vec<Violation>,
 }
 
@@ -151,7 +165,8 @@ impl Known {
         let (charges, redrives) = (all.iter().filter(|one| one.function == "charge").count(), self.redrives);
         self.expect(charges <= 1 + redrives, Promise::AtMostOnce, || format!("it charged {charges} times"));
         let is_of_meter = |one: &Execution| one.function == "measure";
-        if let Some(cancelled) = self.cancelled {
+        // The next run of a series makes calls of its own.
+        if let Some(cancelled) = self.cancelled.filter(|_| kind != Kind::Talk) {
             // Each open branch may have a call that a frozen worker still begins.
             let branches = 1 + usize::from(kind >= Kind::Pair) + usize::from(kind == Kind::Campaign);
             let late = calls_after(cancelled, &|_| kind.child().is_none());
