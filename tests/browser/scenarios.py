@@ -1,5 +1,5 @@
 """Tests the pages about runs in a browser: `scenarios.py FOLDER`, where FOLDER has the helper binaries of the suites
-`quick` and `postgres`, as `target/debug` does.
+`quick` and `postgres` and the example `chat`, as `target/debug` does.
 
 Each scenario is a function, and its docstring says what it checks. The screenshots go to the folder `pictures` beside
 the Python that runs this.
@@ -224,6 +224,66 @@ def runs_are_started_answered_and_sent_messages(new_page, store):
             expect(page.get_by_label("Result")).to_contain_text(f"shipped {MARKUP}")
             expect(page.locator(".tag").first).to_have_text(f"by={MARKUP}")
             click(page, "Runs")
+
+
+def series_replies_and_shows_its_stream(new_page, store: str) -> None:
+    """A message to a series starts a run and gets its reply, and the page of the run shows what it has emitted."""
+    tally = linked("tally")
+    subprocess.run([tally, "run", "--input", "0", "--detach", "--store", store], check=True, capture_output=True)
+    with Ui(store, "--show-values", program=tally) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "Send to a series…")
+        page.get_by_label("Key of the series").fill(MARKUP)
+        page.get_by_label("Value as JSON").fill('{"Say": 3}')
+        click(page, "Send the message")
+        expect(page.get_by_role("alert")).to_contain_text("has no open run")
+        page.get_by_label("Input as JSON").fill("5")
+        click(page, "Send the message")
+        while "not replied yet" in page.locator(".confirm").inner_text():
+            page.reload()
+        said = json.loads(page.locator("pre").inner_text())
+        click(page, "Show the run")
+        expect(page.get_by_label("Stream words").locator("pre")).to_have_text(said)
+        page.screenshot(path=PICTURES / "stream.png")
+
+
+def chat_has_its_answer_once_after_a_kill(new_page, store: str) -> None:
+    """The example's worker is killed in mid-sentence. After a reload the sentence is there once, and a table is booked."""
+    command = [BINARIES / "chat-web", "--port", "0", "--store", store]
+    page = new_page()
+
+    def say(text: str) -> None:
+        page.get_by_label("Message").fill(text)
+        page.keyboard.press("Enter")
+
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            address = server.stdout.readline().strip()
+            page.goto(address)
+            say(MARKUP)
+            # Unlike `expect`, this looks in each frame.
+            page.wait_for_function("document.querySelector('.token')?.textContent.includes('evening')")
+        finally:
+            server.kill()
+    command[2] = address.rsplit(":", 1)[1].strip("/")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            server.stdout.readline()
+            page.reload()
+            greeting = "Good evening! I would be glad to find you a table at our restaurant. How many guests will you be?"
+            expect(page.locator(".token.done")).to_have_text(greeting)
+            expect(page.get_by_role("log").locator("p")).to_have_text([MARKUP, greeting])
+            say("We are 4, on Friday")
+            expect(page.get_by_role("button", name="Approve")).to_be_visible()
+            say("Hello?")
+            expect(page.get_by_role("alert")).to_have_text("approve or decline first")
+            page.screenshot(path=PICTURES / "chat.png")
+            page.get_by_role("button", name="Approve").click()
+            expect(page.locator(".token.done").last).to_contain_text("Your table is booked.")
+            expect(page.locator(".tool")).to_have_count(2)
+        finally:
+            server.kill()
 
 
 def many_runs_are_cancelled_in_two_goes(new_page, store):
@@ -476,7 +536,6 @@ def nothing_overlaps(new_page, store):
     """At three window widths, in light and in dark, no text overlaps another or leaves the window."""
     run(store, "refused", ["refuse"], code=1)
     run(store, "one", [f"page {index}" for index in range(80)], pause_ms=20)
-    PICTURES.mkdir(exist_ok=True)
     with Ui(store, "--show-values") as ui:
         page = new_page()
         page.goto(ui.address)
@@ -496,6 +555,8 @@ SCENARIOS = (
     failed_run_is_redriven,
     stuck_order_is_found_and_redriven,
     runs_are_started_answered_and_sent_messages,
+    series_replies_and_shows_its_stream,
+    chat_has_its_answer_once_after_a_kill,
     many_runs_are_cancelled_in_two_goes,
     waiting_runs_are_upgraded,
     wide_map_is_a_small_page,
@@ -510,6 +571,7 @@ SCENARIOS = (
 
 
 def main():
+    PICTURES.mkdir(exist_ok=True)
     chosen = [scenario for scenario in SCENARIOS if re.search(os.environ.get("SCENARIO", ""), scenario.__name__)]
     with sync_playwright() as playwright:
         flags = ["--disable-background-networking", "--disable-component-update", "--no-first-run"]
