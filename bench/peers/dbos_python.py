@@ -90,6 +90,23 @@ async def map_of(steps):
     return sum(await asyncio.gather(*(add_beside(x) for x in range(steps))))
 
 
+@DBOS.workflow()
+def echo() -> None:
+    while True:
+        DBOS.set_event(DBOS.recv(timeout_seconds=3600), 1)
+
+
+@functools.cache
+def open_echo() -> str:
+    return DBOS.start_workflow(echo).workflow_id
+
+
+def ask(_steps: int) -> int:
+    request = os.urandom(8).hex()
+    DBOS.send(open_echo(), request)
+    return DBOS.get_event(open_echo(), request)
+
+
 def enqueued(name: str, **limits: object) -> Callable[[int], int]:
     """Runs a chain through a queue. The queue is made on first use, so that other loads do not pay for its polls."""
     register = functools.cache(lambda: DBOS.register_queue(name, polling_interval_sec=POLL_S, **limits))
@@ -134,6 +151,7 @@ def main():
         return asyncio.run_coroutine_threadsafe(map_of(steps), loop).result()
 
     runs = {"chain": chain, "map": run_map, "history": history, "carried": carried, "text": text, "bytes": binary}
+    runs["ask"] = ask
     runs["free"] = enqueued("free", global_concurrency=1_000, limiter={"limit": 1_000_000, "period": 1})
     runs["queued"] = enqueued("eight", global_concurrency=8)
     print("ready", flush=True)

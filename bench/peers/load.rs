@@ -26,6 +26,8 @@ pub(crate) enum Shape {
     Free,
     /// One step with a limit of 8 at once.
     Queued,
+    /// One message to an open run, and its reply.
+    Ask,
 }
 
 /// Prints `ready`, and answers one load after another until the standard input ends. `run` does one run with
@@ -54,8 +56,9 @@ where
             "bytes" => (Shape::Bytes, steps),
             "free" => (Shape::Free, 1),
             "queued" => (Shape::Queued, 1),
+            "ask" => (Shape::Ask, 1),
             _ => panic!(
-                "`{shape}` is no shape: write chain, map, history, carried, text, bytes, free or queued"
+                "`{shape}` is no shape: write chain, map, history, carried, text, bytes, free, queued or ask"
             ),
         };
         let begin = Instant::now();
