@@ -123,7 +123,7 @@ async fn main() {
             Shape::Chain => Load::Carried(0),
             Shape::Text => Load::Text,
             Shape::Bytes => Load::Bytes,
-            Shape::Map | Shape::Free | Shape::Queued => panic!("another program runs this load"),
+            Shape::Map | Shape::Free | Shape::Queued | Shape::Ask => panic!("another program runs this load"),
         };
         async move { client.run(&key, (steps, load)).await.expect("the run has a result") }
     })

@@ -165,7 +165,7 @@ pub(super) fn send(args: &SendArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
             return Err(Trouble::new(format!("the message was accepted{by}, and has no reply yet{idle}"))
                 .hint(format!("to wait longer, {again}")));
         }
-        None => say(&format!("message accepted{by}{idle}")),
+        None => say(format!("message accepted{by}{idle}")),
     }
     Ok(ExitCode::SUCCESS)
 }
