@@ -1,6 +1,6 @@
 //! The HTTP API of workflows with `#[workflow(http)]`, for a server of your own.
 
-pub use jointlambda_deploy::http::{Api, Streaming};
+pub use jointlambda_deploy::http::{Api, RunContext, Streaming};
 use jointlambda_runtime::App;
 pub use jointlambda_runtime::token::{Scope, Verb};
 

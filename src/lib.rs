@@ -242,6 +242,8 @@ pub use jointlambda_runtime::{
     RunError, StartError, Status, Tick, Travel, Workflow,
     backend::{StoreError, Transaction, TransactionError},
     child::{Child, Successor, child},
+    cleanup::{AbortReason, Aborted, Cleanup, add_compensation},
+    context,
     current::{CurrentCall, call},
     envelope::Failure,
     id::RunId,
@@ -317,6 +319,7 @@ pub use jointlambda_sql::{Pool, transaction};
 mod app_macro;
 #[cfg(feature = "deployed")]
 mod deployed;
+pub mod hook;
 #[cfg(feature = "deployed")]
 pub mod http;
 #[cfg(feature = "cli")]
@@ -341,12 +344,12 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        Activity, Asking, ChildReport, Condition, ErrorGroup, FailedAttempt, Filter, FollowError, Follower,
-        InstanceReport, InstanceState, Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket,
-        OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError,
-        Rate, RedriveError, RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError,
-        ScheduleReport, SendError, Series, Shown, SignalError, StepValues, UnseenCloud, UpgradeError,
-        UpgradeMode, Upgraded, ValuesOf, VersionLoad, WaitsFor,
+        Activity, Asking, ChildReport, CleanupReport, CleanupState, Condition, ErrorGroup, FailedAttempt,
+        Filter, FollowError, Follower, InstanceReport, InstanceState, Kept, LimitError, LimitNumbers,
+        LimitReport, MAX_UPGRADED, NoTicket, OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview,
+        ParentRun, Part, Period, PurgeError, Rate, RedriveError, RunList, RunReport, RunSummary, RunUpgrade,
+        ScheduleChange, ScheduleError, ScheduleReport, SendError, Series, Shown, SignalError, StepValues,
+        UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf, VersionLoad, WaitsFor,
         backend::{KeyLoad, LimitChange, LimitRule, Queue, Timestamp},
         envelope::LimitKey,
         id::DeploymentId,
@@ -365,6 +368,7 @@ pub mod language {
     pub use jointlambda_runtime::{
         Reply, Sending,
         child::{ChildRun, Detach, DetachedKey},
+        cleanup::AddCompensation,
         plain::{Caught, Construct, FanOut},
         topic::{Next, NoReplies},
         wait::{Sleep, Span, Within},

@@ -41,6 +41,7 @@ pub(crate) struct FunctionArgs {
     pub(crate) transaction: Option<Ident>,
     pub(crate) batch: Option<BatchArgs>,
     pub(crate) limit: Option<Limit>,
+    pub(crate) interrupt_ms: Option<WithSpan<u64>>,
 }
 
 /// The keys of `retry(…)`.
@@ -83,6 +84,8 @@ pub(crate) struct WorkflowArgs {
     pub(crate) lock: Option<WithSpan<String>>,
     pub(crate) schedule: Option<Schedule>,
     pub(crate) has_http: bool,
+    pub(crate) has_context: bool,
+    pub(crate) cleanup: Option<syn::Path>,
 }
 
 /// A cloud that a key may name.
@@ -142,6 +145,7 @@ const FUNCTION: &[Key] = &[
     key("batch", BATCH_EXAMPLE),
     key("transaction", "transaction"),
     key("limit", limit::EXAMPLE),
+    key("interrupt", "interrupt = \"2s\""),
 ];
 
 const RETRY: &[Key] = &[
@@ -172,6 +176,8 @@ const WORKFLOW: &[Key] = &[
     key("lock", "lock = \"orders.lock\""),
     key("schedule", schedule::EXAMPLE),
     key("http", "http"),
+    key("context", "context"),
+    key("cleanup", "cleanup = Refund"),
 ];
 
 const UPGRADE: &[Key] = &[
@@ -203,6 +209,7 @@ pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> Func
             "pure" => function.pure = entry.flag(diagnostics),
             "isolate" => function.isolate = entry.flag(diagnostics),
             "limit" => function.limit = limit::read(&entry, diagnostics),
+            "interrupt" => function.interrupt_ms = entry.value(value::DURATION, value::duration, diagnostics),
             _ => function.batch = Some(batch(&entry, diagnostics)),
         }
     }
@@ -227,6 +234,8 @@ pub(crate) fn workflow(args: TokenStream, diagnostics: &mut Diagnostics) -> Work
             }
             "schedule" => workflow.schedule = schedule::read(&entry, diagnostics),
             "http" => workflow.has_http = entry.flag(diagnostics).is_some(),
+            "context" => workflow.has_context = entry.flag(diagnostics).is_some(),
+            "cleanup" => workflow.cleanup = entry.path("the type of a workflow", diagnostics),
             "show" => workflow.show = entry.variables(diagnostics),
             _ => workflow.public_callbacks = entry.value("`public`", value::public, diagnostics),
         }
@@ -438,6 +447,17 @@ impl Entry {
             && let Ok(function @ (syn::Expr::Path(_) | syn::Expr::Closure(_))) = syn::parse2(tokens.clone())
         {
             return Some(function);
+        }
+        self.wrong(expected, self.key.example, diagnostics);
+        None
+    }
+
+    /// Reads `key = path::to::It`.
+    fn path(&self, expected: &str, diagnostics: &mut Diagnostics) -> Option<syn::Path> {
+        if let Shape::Value(tokens) = &self.shape
+            && let Ok(path) = syn::parse2(tokens.clone())
+        {
+            return Some(path);
         }
         self.wrong(expected, self.key.example, diagnostics);
         None

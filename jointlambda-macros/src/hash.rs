@@ -8,6 +8,7 @@
 //! - `failover`: rows live in the table of `on`, wherever a copy runs;
 //! - `dedupe`: it changes the order of a read and a call, and no name depends on it;
 //! - `isolate`: a call has the same row in any process;
+//! - `interrupt`: it only drops a function whose outcome no longer counts;
 //! - `schedule` and `http`: they only start runs;
 //! - where the code stands in its file.
 //!
@@ -101,6 +102,12 @@ fn sources(text: &mut String, model: &Model, lowered: &Lowered, bodies: Bodies) 
     _ = writeln!(text, "workflow {} {}", normal::signature(sig), block(body));
     if model.workflow.is_child {
         text.push_str("child\n");
+    }
+    if model.workflow.has_context {
+        text.push_str("context\n");
+    }
+    if let Some(cleanup) = model.workflow.cleanup.as_ref().and_then(|path| path.segments.last()) {
+        _ = writeln!(text, "cleanup {}", cleanup.ident);
     }
     if model.workflow.lock.is_some() {
         text.push_str("lock\n");

@@ -118,6 +118,7 @@ pub(crate) struct Placement {
     pub(crate) isolate: bool,
     pub(crate) batch: Option<Batch>,
     pub(crate) limit: Option<crate::attr::Limit>,
+    pub(crate) interrupt_ms: Option<u64>,
 }
 
 /// `batch(size, wait)`.
@@ -181,6 +182,10 @@ pub(crate) struct Workflow {
     pub(crate) schedule: Option<crate::attr::Schedule>,
     /// `http`.
     pub(crate) has_http: bool,
+    /// `context`.
+    pub(crate) has_context: bool,
+    /// `cleanup = …`.
+    pub(crate) cleanup: Option<syn::Path>,
 }
 
 impl Workflow {

@@ -42,7 +42,8 @@ pub(crate) fn resolve(
         .flat_map(|(_, args)| args.on.ident().into_iter().chain(args.choices.named()).chain(&args.failover));
     let clouds_named: Vec<_> = named.chain(args.home.ident()).cloned().collect();
     // A child may run on any cloud that its parent declares.
-    let keeps_all = is_parent || placed().any(|(_, args)| args.on.ident().is_none());
+    let keeps_all =
+        is_parent || args.cleanup.is_some() || placed().any(|(_, args)| args.on.ident().is_none());
     // Run rows are on the first cloud unless `home` names another, even if no function is there any more.
     let is_home = |at: usize| at == 0 && args.home.ident().is_none();
     let used = source.clouds().enumerate();
@@ -149,6 +150,8 @@ fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Work
         show: args.show.clone(),
         schedule: args.schedule.clone(),
         has_http: args.has_http,
+        has_context: args.has_context,
+        cleanup: args.cleanup.clone(),
         lock: args.lock.as_ref().map(|path| syn::LitStr::new(&path.value, path.span)),
     })
 }
@@ -196,6 +199,7 @@ fn placement(args: &FunctionArgs, clouds: &[Cloud]) -> Option<Placement> {
         // A call that may have to wait needs an event of its own.
         isolate: args.isolate.is_some() || args.limit.is_some(),
         limit: args.limit.clone(),
+        interrupt_ms: value(args.interrupt_ms),
         batch: match &args.batch {
             Some(batch) => Some(Batch { size: value(batch.size)?, wait_ms: value(batch.wait_ms)? }),
             None => None,

@@ -18,6 +18,7 @@ use crate::{
 
 mod batch;
 mod calls;
+mod interrupt;
 mod placement;
 mod schedule;
 mod signature;
@@ -43,6 +44,7 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
         home(source, diagnostics);
         placement::validate(source, diagnostics);
         batch::validate(source, diagnostics);
+        interrupt::validate(source, diagnostics);
         transaction::validate(source, diagnostics);
     }
     schedule::validate(source, diagnostics);

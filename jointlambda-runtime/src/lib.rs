@@ -56,11 +56,11 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    Activity, Asking, ChildReport, Client, Condition, ErrorGroup, Filter, FollowError, Follower, LimitError,
-    LimitReport, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview,
-    ParentRun, Part, Period, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, RunUpgrade,
-    ScheduleChange, ScheduleError, ScheduleReport, SendError, Series, Shown, SignalError, StartError, Status,
-    UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
+    Activity, Asking, ChildReport, CleanupReport, CleanupState, Client, Condition, ErrorGroup, Filter,
+    FollowError, Follower, LimitError, LimitReport, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED,
+    OpenFanOut, OtherDeployment, Overview, ParentRun, Part, Period, PurgeError, RedriveError, RunError,
+    RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError,
+    Series, Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
 };
 #[doc(hidden)]
 pub use codec::from_json;
@@ -76,7 +76,9 @@ pub use lang::private;
 pub use lang::{
     app,
     app::App,
-    child, current, http, machine,
+    around, child, cleanup,
+    context::context,
+    current, http, machine,
     machine::{Travel, Workflow},
     plain,
     reply::Reply,
@@ -95,11 +97,12 @@ pub use recovery::{
 pub use runtime::{Options, Runtime, clocks::ClocksApart, pace};
 #[doc(hidden)]
 pub use store::layout;
-pub use store::runs::unnumbered;
+pub use store::runs::{CLEANUP_PREFIX, unnumbered};
 pub use sweep::{Swept, sweep_all};
 #[doc(hidden)]
 pub use upgrade::saved::Saved;
 pub use wire::{
+    context::TRACE_HEADERS,
     envelope, keys,
     ticket::{NoTicket, Ticket},
     token, trace_id,

@@ -182,8 +182,7 @@ pub(crate) fn send<'a>(
         };
         let kept = KeptCall::of(body)?;
         let (actor, objects) = (kept.actor(), kept.objects());
-        let term = actor.term;
-        let cancel = async || timers.cancel(key, &term, SPARE_SLOT).await.map(|()| false);
+        let cancel = async || timers.cancel(key, &actor.term, SPARE_SLOT).await.map(|()| false);
         if decider.cleaner.is_over(&actor, objects).await? {
             return cancel().await;
         }
@@ -200,7 +199,7 @@ pub(crate) fn send<'a>(
             }
             // The next functions may not know of the object, so this row keeps track of it until the run has
             // ended.
-            let next = now.saturating_add(runtime.pause(now.saturating_sub(term.started_at)));
+            let next = now.saturating_add(runtime.pause(now.saturating_sub(actor.term.started_at)));
             return timers.set(key, Timer::Retry, next, now).await.map(|()| false);
         }
         let (mode, since) = match (Phase::of(row), row.looked_at) {
@@ -209,7 +208,7 @@ pub(crate) fn send<'a>(
         };
         // Sweeps of several clouds may have read the same row, and two copies would be two attempts. So the sweep that
         // claims the next slot sends the call. If it crashes, the next sweep claims the slot after that.
-        if !rows.claim(key, &term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
+        if !rows.claim(key, &actor.term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
             return Ok(false);
         }
         // This comes first, so that no other sweep also sends the call if this one crashes.

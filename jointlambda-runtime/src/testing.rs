@@ -11,10 +11,12 @@ use tokio::time::Instant;
 pub use crate::{
     client::ask::replies_of,
     id::remembered::RememberedDigests,
+    lang::cleanup::direct::with_cleanup,
     lang::direct::{Address, run as direct_run},
     lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
     lang::rig::{ChildMock, Mock, Rig, Running, use_rig, with_io},
     send::batch::peek as member_of_batch,
+    wire::context::Context,
     wire::envelope::path,
 };
 use crate::{

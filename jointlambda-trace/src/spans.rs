@@ -79,9 +79,10 @@ pub enum Errors {
 /// of errors.
 pub fn spans(definition: &Definition, run: &Traced, options: &Options) -> Vec<Span> {
     let (root, started_at) = run.parent.map_or((run.of, run.started_at), |parent| parent.root);
-    let trace = match options.ids {
-        Ids::W3c => TraceId::of(&root),
-        Ids::XRay => TraceId::for_x_ray(&root, started_at),
+    let trace = match (run.caller, options.ids) {
+        (Some(caller), _) => caller.trace,
+        (None, Ids::W3c) => TraceId::of(&root),
+        (None, Ids::XRay) => TraceId::for_x_ray(&root, started_at),
     };
     let writer = Writer { definition, run, options, trace, tree: Tree::of(definition, &run.instances) };
     let (mut spans, mut before) = (vec![writer.start()], Before::default());
@@ -152,9 +153,14 @@ impl<'t> Writer<'t> {
         // If trace ids contain a time, the trace of the first run is unknown.
         let first = run.origin.filter(|_| self.options.ids == Ids::W3c);
         let links = first.map(|first| Link {
-            trace: if run.parent.is_some() { self.trace } else { TraceId::of(&first) },
+            trace: if run.parent.is_some() || run.caller.is_some() {
+                self.trace
+            } else {
+                TraceId::of(&first)
+            },
             span: SpanId::of_start(&first),
         });
+        let starter = run.starter.map(|start| Link { trace: start.trace, span: start.span });
         let mut attributes = vec![
             ("jointlambda.workflow", Value::from(self.definition.name.to_owned())),
             ("jointlambda.redriven", run.origin.is_some().into()),
@@ -163,10 +169,10 @@ impl<'t> Writer<'t> {
             attributes.push(("jointlambda.run.key", run.key.clone().into()));
         }
         Span {
-            parent: run.parent.map(|parent| parent.span),
+            parent: run.parent.map(|parent| parent.span).or(run.caller.map(|caller| caller.span)),
             from: run.started_at,
             until: run.started_at,
-            links: links.into_iter().collect(),
+            links: links.into_iter().chain(starter).collect(),
             ..self.span(SpanId::of_start(&run.of), format!("run {}", self.definition.name), attributes)
         }
     }

@@ -9,6 +9,7 @@ mod fused;
 mod given_up;
 mod keys_used_again;
 mod later;
+mod lifecycle;
 mod limited;
 mod live;
 mod many_faults;

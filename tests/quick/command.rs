@@ -5,6 +5,7 @@ mod app;
 mod doctor;
 mod elsewhere;
 mod input;
+mod lifecycle;
 mod live;
 mod operate;
 mod operator;

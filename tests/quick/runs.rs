@@ -6,6 +6,7 @@ mod damage;
 mod deadlines;
 mod filters;
 mod http;
+mod lifecycle;
 mod limits;
 mod live;
 mod messages;

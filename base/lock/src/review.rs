@@ -114,8 +114,10 @@ impl Move<'_> {
             .then(|| format!("continues at `{}`, with its old end time", new.text));
         let only_in = |sites: &[Site], own: &Site, other: &Version| {
             let calls = sites.iter().filter(|site| !are_siblings(site, own)).filter(|site| {
-                matches!(site.kind, Kind::Call | Kind::Child | Kind::Detach | Kind::Send | Kind::Reply)
-                    && other.site(&site.id).is_none()
+                matches!(
+                    site.kind,
+                    Kind::Call | Kind::Child | Kind::Detach | Kind::Send | Kind::Reply | Kind::Compensation
+                ) && other.site(&site.id).is_none()
             });
             Some(calls.map(|site| &*site.text).collect::<Vec<_>>().join("`, `")).filter(|all| !all.is_empty())
         };

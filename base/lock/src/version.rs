@@ -104,6 +104,7 @@ pub enum Kind {
     Detach,
     Send,
     Reply,
+    Compensation,
     Within,
     Map,
     First,
@@ -206,7 +207,8 @@ impl Kind {
 
     /// Whether other sites are inside it.
     pub fn has_branches(self) -> bool {
-        !self.is_wait() && !matches!(self, Kind::Call | Kind::Detach | Kind::Send | Kind::Reply)
+        !self.is_wait()
+            && !matches!(self, Kind::Call | Kind::Detach | Kind::Send | Kind::Reply | Kind::Compensation)
     }
 }
 

@@ -65,6 +65,7 @@ pub(crate) fn reached_by(app: &AnyApp, workflow: AnyWorkflow) -> impl Iterator<I
         .chain(sharing)
         .chain(descendants)
         .chain(workflow.topics().map(|_| workflow))
+        .chain(workflow.cleanup().map(|_| workflow))
         .chain(workflow.http().map(|_| workflow));
     all.map(|other| other.definition.name).collect::<BTreeSet<_>>().into_iter()
 }

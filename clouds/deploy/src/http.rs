@@ -1,6 +1,7 @@
 //! The HTTP API: start, status, result, send, follow and cancel. Every request is idempotent, and needs a token.
 
 mod body;
+mod context;
 mod events;
 mod openapi;
 mod refusal;
@@ -33,8 +34,11 @@ use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::{Client, Workflow, app::AnyApp, keys::Keys, token::Scope, untyped::AnyWorkflow};
 use tokio::sync::Semaphore;
 
-pub use self::body::{Content, MAX_BODY, Unread};
 pub(crate) use self::waiting::WaitingRoom;
+pub use self::{
+    body::{Content, MAX_BODY, Unread},
+    context::RunContext,
+};
 use self::{
     events::Events,
     refusal::Refusal,
@@ -51,7 +55,10 @@ pub const PREFIX: &str = "/v1/";
 const CORS: [(&str, &str); 5] = [
     ("access-control-allow-origin", "*"),
     ("access-control-allow-methods", "GET, HEAD, POST, PUT"),
-    ("access-control-allow-headers", "authorization, content-encoding, content-type, last-event-id"),
+    (
+        "access-control-allow-headers",
+        "authorization, content-encoding, content-type, last-event-id, traceparent, tracestate",
+    ),
     ("access-control-expose-headers", "retry-after"),
     ("access-control-max-age", "7200"),
 ];
@@ -267,6 +274,7 @@ impl Api {
             was_cut_short: &AtomicBool::new(false),
         };
         let Action::Follow(follow) = action else {
+            let served = served.for_request(&request);
             return served.act(&target, action, request, (&scope, waiting)).await.map(Answer::Whole);
         };
         let headers = request.into_parts().0.headers;

@@ -1,6 +1,7 @@
-//! How a workflow is connected: its children, its topics and streams, its schedule, its limits, and its types for HTTP.
+//! How a workflow is connected: its children, its topics and streams, its schedule, its limits, its cleanup, and its types
+//! for HTTP.
 
-use proc_macro2::{Ident, TokenStream};
+use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::spanned::Spanned as _;
 
@@ -17,7 +18,16 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let schedule = model.workflow.schedule.as_ref().map(|keys| schedule(keys, &model.workflow));
     let http = model.workflow.has_http.then(|| http(model, lowered));
     let limited = limits::expand(model);
+    let (has_context, cleanup) = (model.workflow.has_context, cleanup(model, lowered));
+    let interrupted = model.functions.iter().enumerate().filter_map(|(at, function)| {
+        let (at, ms) = (tables::index(at), function.placement.interrupt_ms?);
+        Some(quote!((__private::FunctionIndex(#at), #ms)))
+    });
+    let interrupted: Vec<_> = interrupted.collect();
     if !is_child
+        && !has_context
+        && cleanup.is_none()
+        && interrupted.is_empty()
         && limited.is_none()
         && schedule.is_none()
         && http.is_none()
@@ -29,7 +39,8 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     }
     let children = lowered.children.iter().map(|(node, workflow)| {
         let node = tables::index(*node);
-        quote_spanned!(workflow.span()=> __private::child_site::<<#workflow as __private::Sound<__COMPILES>>::Itself>(#node))
+        let site = quote_spanned!(workflow.span()=> __private::child_site::<<#workflow as __private::Sound<__COMPILES>>::Itself>(#node));
+        if has_context { checked(&site, workflow.span(), quote!(__site.has_context), NO_CONTEXT) } else { site }
     });
     let topics =
         lowered.topics.iter().map(|topic| quote_spanned!(topic.span()=> __private::any_topic(&#topic)));
@@ -42,7 +53,7 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     });
     let imports = imports(lowered);
     let limited = limited.unwrap_or_else(|| quote!(&[]));
-    let [schedule, http] = [schedule, http].map(|value| match value {
+    let [schedule, http, cleanup] = [schedule, http, cleanup].map(|value| match value {
         Some(value) => quote!(::core::option::Option::Some(#value)),
         None => quote!(::core::option::Option::None),
     });
@@ -57,8 +68,32 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
             schedule: #schedule,
             http: #http,
             limited: #limited,
+            has_context: #has_context,
+            cleanup: #cleanup,
+            interrupted: &[#(#interrupted),*],
         }
     })
+}
+
+const NO_CONTEXT: &str = "this workflow would lose the context of the run that starts it: write `context` in its `#[workflow(…)]`, too";
+
+fn cleanup(Model { workflow, .. }: &Model, lowered: &Lowered) -> Option<TokenStream> {
+    let (cleanup, has_compensations) = (workflow.cleanup.as_ref()?, lowered.has_compensations);
+    let span = cleanup.span();
+    let site = quote_spanned!(span=> __private::cleanup_site::<<#cleanup as __private::Sound<__COMPILES>>::Itself>(#has_compensations));
+    let why = "a cleanup workflow has no cleanup of its own: remove `cleanup` from it, and redrive a cleanup that has failed";
+    let site = checked(&site, span, quote!(!__site.run.has_cleanup), why);
+    Some(if workflow.has_context {
+        checked(&site, span, quote!(__site.run.has_context), NO_CONTEXT)
+    } else {
+        site
+    })
+}
+
+/// The site of another workflow, with a compile error unless a condition on `__site` holds.
+fn checked(site: &TokenStream, span: Span, condition: TokenStream, why: &str) -> TokenStream {
+    let assertion = quote_spanned!(span=> ::core::assert!(#condition, #why));
+    quote!({ let __site = #site; #assertion; __site })
 }
 
 fn schedule(schedule: &Schedule, workflow: &Workflow) -> TokenStream {

@@ -270,9 +270,19 @@ fn expand_impl(model: &Model) -> TokenStream {
     let input = quote_spanned!(first=> type Input = #input;);
     let output = quote_spanned!(workflow.output.span()=> type Output = #output;);
     let name = function.to_string();
-    let child = workflow
-        .is_child
-        .then(|| quote!(impl __private::Child for #ident { const NAME: &'static str = #name; }));
+    let context = workflow.has_context.then(|| {
+        quote!(
+            const HAS_CONTEXT: bool = true;
+        )
+    });
+    let cleanup = workflow.cleanup.is_some().then(|| {
+        quote!(
+            const HAS_CLEANUP: bool = true;
+        )
+    });
+    let child = workflow.is_child.then(
+        || quote!(impl __private::Child for #ident { const NAME: &'static str = #name; #context #cleanup }),
+    );
     quote! {
         #child
         #[cfg(not(rust_analyzer))]

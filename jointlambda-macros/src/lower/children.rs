@@ -48,8 +48,13 @@ pub(super) fn started(awaited: &Expr) -> Option<Started<'_>> {
 
 /// The `W` of `child::<W>(…)`.
 pub(super) fn workflow_of(call: &ExprCall) -> Option<&Type> {
+    type_given(call, "child")
+}
+
+/// The `W` of `function::<W>(…)`.
+pub(super) fn type_given<'e>(call: &'e ExprCall, function: &str) -> Option<&'e Type> {
     let PathArguments::AngleBracketed(generics) =
-        &named(&call.func).filter(|name| name.ident == "child")?.arguments
+        &named(&call.func).filter(|name| name.ident == function)?.arguments
     else {
         return None;
     };

@@ -193,6 +193,7 @@ pub(super) fn is_wait(expr: &Expr) -> bool {
     match unwrapped(expr) {
         Expr::Path(_) | Expr::Field(_) => true,
         other if topics::sent(other).is_some() || topics::replied(other).is_some() => true,
+        other if super::compensations::added(other).is_some() => true,
         Expr::MethodCall(call) if TAKING.iter().any(|name| call.method == name) => true,
         other => {
             slept(other).is_some() || children::started(other).is_some() || topics::received(other).is_some()

@@ -15,6 +15,7 @@ mod arm;
 mod build;
 mod changes;
 mod children;
+mod compensations;
 mod constructs;
 mod downcasts;
 mod flow;
@@ -85,6 +86,8 @@ pub(crate) struct Lowered {
     pub(crate) answers: Vec<Type>,
     /// The workflow that each child's node starts.
     pub(crate) children: Vec<(NodeId, Type)>,
+    /// Whether it awaits `add_compensation`.
+    pub(crate) has_compensations: bool,
     /// The constants of the topics that are opened.
     pub(crate) topics: Vec<Ident>,
     /// The positions in [`Model::declared`] of the subroutines.

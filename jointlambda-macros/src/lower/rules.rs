@@ -295,6 +295,9 @@ impl Checker<'_> {
         } else if children::workflow_of(call).is_some() && self.model.imports_child {
             self.holds_future = true;
             self.error(&call.func, "the child run is not awaited\nhelp: write `child::<…>(input).await`; to start it without waiting, `child::<…>(input).detach(key).await`");
+        } else if super::compensations::cleanup_of(call).is_some() && self.model.workflow.cleanup.is_some() {
+            self.holds_future = true;
+            self.error(&call.func, "the compensation is not added unless this is awaited in place\nhelp: write `add_compensation::<…>(…).await`");
         } else if let Some(word) = is_sleep(&call.func) {
             let name = word.name();
             self.holds_future = true;

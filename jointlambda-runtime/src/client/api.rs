@@ -5,7 +5,8 @@ use std::{fmt, marker::PhantomData, sync::Arc, time::Duration};
 
 use super::{
     Core, Locate, PurgeError, RedriveError, RunError, RunList, RunReport, RunSummary, SendError, Shown,
-    SignalError, StartError, Status, StoreProbe, Which, locate::Locator, report::Versions, send::Message,
+    SignalError, StartError, Status, StoreProbe, Which, cancel::Cleanup, locate::Locator, report::Versions,
+    send::Message,
 };
 use crate::{
     backend::{Backend, Table},
@@ -89,6 +90,7 @@ impl Client {
             notify: Notify::Now,
             upgrades: false,
             tags: Vec::new(),
+            context: Vec::new(),
             locator: None,
         };
         Client { core, workflow: PhantomData }
@@ -307,12 +309,22 @@ impl<W> Client<W> {
     /// If a cancellation is interrupted, the next sweep finishes it, or another call of this function. A run of over
     /// a million parts with late branches among them may be too large for this, and is cancelled at its deadline.
     ///
-    /// The run keeps its data, so [`redrive`](Self::redrive) undoes a cancellation.
+    /// The run keeps its data, so [`redrive`](Self::redrive) undoes a cancellation. If its workflow has `cleanup`, that
+    /// starts afterwards, and this does not wait for it.
     ///
     /// # Errors
     /// [`RunError::NoSuchRun`] if no run was started with its key.
     pub async fn cancel(&self, run: &RunId) -> Result<Status, RunError> {
-        self.core.located().await?.cancel(run).await
+        self.core.located().await?.cancel(run, Cleanup::Follows).await
+    }
+
+    /// Like [`cancel`](Self::cancel), but no cleanup run starts. It also takes a run that has ended, and whose cleanup has not
+    /// started yet. The run's children keep their own cleanups.
+    ///
+    /// # Errors
+    /// [`RunError::CleanupHasStarted`], and the errors of [`cancel`](Self::cancel).
+    pub async fn cancel_without_cleanup(&self, run: &RunId) -> Result<Status, RunError> {
+        self.core.located().await?.cancel(run, Cleanup::Skipped).await
     }
 
     /// Resumes a run that stopped half-way, as [`start`](Self::start) does with the same key and input.
@@ -338,7 +350,8 @@ impl<W> Client<W> {
     /// # Errors
     /// [`RedriveError::NotFailed`] if the run is open without a failed branch, or has returned a value.
     /// [`RedriveError::OwnErr`] if the `Err` came from the workflow's own code, not from a function.
-    /// [`RedriveError::TooLate`] if the rows of the run expire soon.
+    /// [`RedriveError::TooLate`] if the rows of the run expire soon. [`RedriveError::HasCompensations`] if it has ended, and
+    /// its workflow adds compensations.
     pub async fn redrive(&self, run: &RunId) -> Result<RunId, RedriveError> {
         self.core.located().await?.redrive(run).await
     }
@@ -434,6 +447,17 @@ impl<W> Client<W> {
     pub fn tagged(&self, name: &str, value: impl fmt::Display) -> Self {
         let mut client = self.clone();
         client.core.tags.push(format!("{name}={value}"));
+        client
+    }
+
+    /// A client that gives the runs that it starts one more value in their [context](crate::context()), such as
+    /// `client.with_context("tenant", 42).start(key, order)`. The workflow needs the key `context`.
+    ///
+    /// The names `traceparent` and `tracestate` take the headers of W3C Trace Context, and make a run a part of that trace.
+    #[must_use]
+    pub fn with_context(&self, name: &str, value: impl fmt::Display) -> Self {
+        let mut client = self.clone();
+        client.core.context.push((name.to_owned(), value.to_string()));
         client
     }
 

@@ -11,6 +11,8 @@ use crate::error::chain;
 pub enum Bulk {
     /// [`Client::cancel`].
     Cancel,
+    /// [`Client::cancel_without_cleanup`].
+    CancelWithoutCleanup,
     /// [`Client::redrive`].
     Redrive,
     /// [`Client::redrive_upgraded`].
@@ -28,7 +30,7 @@ impl Bulk {
     /// The verb, and its past participle.
     pub fn words(self) -> [&'static str; 2] {
         match self {
-            Bulk::Cancel => ["cancel", "cancelled"],
+            Bulk::Cancel | Bulk::CancelWithoutCleanup => ["cancel", "cancelled"],
             Bulk::Redrive | Bulk::RedriveUpgraded => ["redrive", "redriven"],
             Bulk::Upgrade => ["upgrade", "upgraded"],
         }
@@ -37,7 +39,7 @@ impl Bulk {
     /// Restricts a filter to the runs that this applies to. `None` if there can be none. Cancelled runs are redriven only
     /// if the filter asks for them.
     pub fn restrict(self, mut filter: Filter) -> Option<Filter> {
-        let needs_open = matches!(self, Bulk::Cancel | Bulk::Upgrade);
+        let needs_open = matches!(self, Bulk::Cancel | Bulk::CancelWithoutCleanup | Bulk::Upgrade);
         if filter.conditions.is_empty() {
             filter.conditions = vec![Condition::Running, Condition::Failed, Condition::Err];
         }
@@ -66,10 +68,17 @@ impl Bulk {
             return Err("it no longer matches the filter".to_owned());
         }
         match self {
-            Bulk::Cancel => match client.cancel(run).await.map_err(|error| chain(&error))? {
-                Status::Cancelled | Status::Cancelling => Ok(()),
-                ended => Err(format!("it {ended}")),
-            },
+            Bulk::Cancel | Bulk::CancelWithoutCleanup => {
+                let cancelled = if self == Bulk::Cancel {
+                    client.cancel(run).await
+                } else {
+                    client.cancel_without_cleanup(run).await
+                };
+                match cancelled.map_err(|error| chain(&error))? {
+                    Status::Cancelled | Status::Cancelling => Ok(()),
+                    ended => Err(format!("it {ended}")),
+                }
+            }
             Bulk::Redrive => client.redrive(run).await.map(drop).map_err(|error| chain(&error)),
             Bulk::RedriveUpgraded => {
                 client.redrive_upgraded(run).await.map(drop).map_err(|error| chain(&error))

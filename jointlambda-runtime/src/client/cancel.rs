@@ -10,7 +10,7 @@ use crate::{
     commit::finish::Cleaner,
     id::{DeploymentId, RunId},
     recovery::{repair::Repair, stranded::Stranded},
-    store::runs::{Cancel, Run},
+    store::runs::{Cancel, Run, Stage},
     upgrade::{Mover, earlier},
     waits::child::has_left_children,
 };
@@ -18,16 +18,38 @@ use crate::{
 /// How often a client checks whether another version has stopped a run.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
+/// What becomes of the cleanup of a run that is cancelled.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cleanup {
+    Follows,
+    Skipped,
+}
+
 impl Core {
-    pub(super) fn cancel<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Status, RunError>> {
+    pub(super) fn cancel<'a>(
+        &'a self,
+        run: &'a RunId,
+        cleanup: Cleanup,
+    ) -> BoxFuture<'a, Result<Status, RunError>> {
         Box::pin(async move {
             let (rows, runtime) = (self.rows(), &self.runtime);
-            let run = match self.find_run(run).await {
+            let mut run = match self.find_run(run).await {
                 Err(RunError::Fault(fault)) if fault.is_damage() => {
                     return Ok(self.cancel_damaged(self.damaged(run).await?.ok_or(fault)?).await?);
                 }
                 found => found?,
             };
+            if cleanup == Cleanup::Skipped && run.note.cleanup.is_some() {
+                // The cancellation comes first. Otherwise a crash here would leave an open run without its cleanup.
+                rows.check_by(&run, rows.soon()).await?;
+                if run.is_open() && !rows.begin_cancel(&run).await? {
+                    return self.cancel_successor(run, cleanup).await;
+                }
+                if rows.reach(&run, Stage::Skipped).await?.is_some_and(|stage| stage != Stage::Skipped) {
+                    return Err(RunError::CleanupHasStarted { key: run.cleanup_key() });
+                }
+                run.stage = Stage::Skipped;
+            }
             if run.state.end().is_some() {
                 match runtime.reader_of(&run) {
                     Some(reader) if has_left_children(&reader, &run) => {
@@ -55,7 +77,7 @@ impl Core {
                 Cancel::Marked if runtime.owns(&run) => _ = Repair::of(runtime).stop(&run, None).await?,
                 Cancel::Marked if earlier::stop(runtime, &run, None).await? => {}
                 Cancel::Marked => return self.cancel_other_version(&run).await,
-                Cancel::Moving => return self.cancel_successor(run).await,
+                Cancel::Moving => return self.cancel_successor(run, cleanup).await,
                 Cancel::Gone => return Err(RunError::NoSuchRun(run.actor.run)),
             }
             Ok(Status::of(&self.latest(&run.actor.run).await?))
@@ -63,7 +85,7 @@ impl Core {
     }
 
     /// Cancels the run that a move makes. The mover may have crashed, so this helps it, or waits for a sweep.
-    async fn cancel_successor(&self, old: Run) -> Result<Status, RunError> {
+    async fn cancel_successor(&self, old: Run, cleanup: Cleanup) -> Result<Status, RunError> {
         let (mut left, next) = (Duration::from_millis(2 * self.runtime.pause(0)), old.actor.of.redriven());
         if let Ok(mover) = Mover::of(&self.runtime, &old).await {
             _ = mover.finish().await;
@@ -72,7 +94,7 @@ impl Core {
             left = left.checked_sub(CHECK_EVERY).ok_or(RunError::Moving)?;
             backoff::pause(CHECK_EVERY).await;
         }
-        self.cancel(&next).await
+        self.cancel(&next, cleanup).await
     }
 
     /// Waits until the run's own version has stopped it, for the time of two sweeps. If nothing runs that version,

@@ -28,7 +28,7 @@ use crate::{
 /// How many descendants a report has at most.
 pub(super) const MOST_REPORTED: usize = 200;
 
-/// The run that waits for a child.
+/// The run that waits for a child, or that a cleanup run cleans up after.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ParentRun {
@@ -96,7 +96,7 @@ impl Core {
         &self,
         old: &Actor,
         left: &mut Continuation,
-        term: Term,
+        term: &Term,
         which: Needy,
     ) -> Result<usize, RedriveError> {
         let mut open = Vec::new();
@@ -122,7 +122,7 @@ impl Core {
         &self,
         old: &Actor,
         waiting: Waiting,
-        term: Term,
+        term: &Term,
         which: Needy,
     ) -> Result<Adopted, RedriveError> {
         let wait = Gate { runtime: &self.runtime, actor: old, waiting: &waiting };
@@ -155,7 +155,7 @@ impl Core {
         let next = child.actor.of.redriven();
         // An earlier attempt may have got this far.
         if rows.run(&next).await?.is_none() {
-            match guest.redrive_one(child, Some(term)).await {
+            match guest.redrive_one(child, Some(term.clone())).await {
                 Ok(_) => {}
                 Err(RedriveError::OwnErr) => return Ok(Adopted::AsItIs),
                 Err(fault @ RedriveError::Fault(_)) => return Err(fault),
@@ -234,7 +234,7 @@ impl Core {
         Some((guest, run))
     }
 
-    fn guest(&self, node: NodeIndex) -> Result<Core, Fault> {
+    pub(super) fn guest(&self, node: NodeIndex) -> Result<Core, Fault> {
         Ok(Core { runtime: self.runtime.guest(node)?, moved_from: Vec::new(), locator: None, ..self.clone() })
     }
 }

@@ -33,6 +33,12 @@ pub enum RunError {
     /// The run was not cancelled, because a move of it is unfinished.
     #[error("the run is moving to another definition: finish that with `upgrade`, and try again")]
     Moving,
+    /// It is too late to skip the run's cleanup.
+    #[error("the cleanup of the run has started, with the key `{key}`: to stop it, cancel that run")]
+    CleanupHasStarted {
+        /// The key of the cleanup run.
+        key: String,
+    },
     /// The start of [`Client::run`](super::Client::run) has failed.
     #[error(transparent)]
     NotStarted(#[from] StartError),
@@ -62,6 +68,16 @@ pub enum PurgeError {
         /// The child's workflow.
         workflow: &'static str,
         /// Its key.
+        key: String,
+    },
+    /// The run's cleanup has not started, or has not ended.
+    #[error(
+        "its cleanup, the run `{key}` of `{workflow}`, has not ended: wait for that, or skip or cancel it"
+    )]
+    CleanupIsOpen {
+        /// The workflow that cleans up.
+        workflow: String,
+        /// The key of the cleanup run.
         key: String,
     },
     /// An event of the run may still be delivered. After a purge its function would run again.
@@ -101,6 +117,11 @@ pub enum RedriveError {
         "the `Err` of the run came from the workflow's own code, and not from a function that could be called again: start another run with a new key"
     )]
     OwnErr,
+    /// The run's workflow adds compensations. It would continue as if nothing had been undone.
+    #[error(
+        "a run with compensations is not redriven, because its cleanup undoes what it would build on: start another run with a new key"
+    )]
+    HasCompensations,
     /// The run had values in object stores, and a release up to a99bd8b has deleted them when it cancelled the run.
     #[error("cannot redrive: cancelling deleted the run's data: start another run with a new key")]
     Gone,

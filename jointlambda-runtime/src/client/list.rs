@@ -9,7 +9,6 @@ use super::Core;
 use crate::{
     backend::{Band, Page},
     client::{Activity, RunError, Status},
-    codec::json::to_json,
     error::Fault,
     id::{DeploymentId, Incarnation, RowKey, RunId},
     recovery::report::WaitsFor,
@@ -18,7 +17,6 @@ use crate::{
         timers::Timers,
     },
     time::Timestamp,
-    wire::envelope::Ended,
 };
 
 /// The maximum number of runs in a list.
@@ -329,7 +327,7 @@ impl Core {
             waits_for: None,
             origin: Some(run.actor.origin()),
             run: self.run_id(&run.record.key),
-            error: run.state.ended().and_then(|ended| error_of(ended, self.runtime.code.error_text)),
+            error: run.state.ended().and_then(|ended| ended.error_text(self.runtime.code.error_text)),
             activity: None,
             tags: BTreeSet::new(),
             status: Status::of(&run),
@@ -341,29 +339,4 @@ impl Core {
             key: run.record.key,
         })
     }
-}
-
-/// The text of an error. One that the type of this version cannot read, or cannot print, is given as JSON.
-fn error_of(end: &Ended, typed: fn(&[u8]) -> Option<String>) -> Option<String> {
-    const MAX_BYTES: usize = 4096;
-    let encoded = match end {
-        Ended::Failed(failure) => return Some(failure.to_string()),
-        Ended::Err(value) => value.bytes(),
-        Ended::Returned(_) | Ended::Cancelled => return None,
-    };
-    let text = encoded
-        .map_or(Err("a large `Err`".to_owned()), |encoded| to_json(encoded, MAX_BYTES))
-        .unwrap_or_else(|start| start);
-    let Ok(json) = serde_json::from_str::<serde_json::Value>(&text) else { return Some(text) };
-    let error = &json["Err"];
-    // `Display` of our own errors leaves their causes out.
-    if !error["causes"].is_array()
-        && let Some(text) = encoded.and_then(|encoded| typed(encoded))
-    {
-        return Some(text);
-    }
-    let messages =
-        [error, &error["message"]].into_iter().chain(error["causes"].as_array().into_iter().flatten());
-    let messages: Vec<_> = messages.filter_map(serde_json::Value::as_str).collect();
-    Some(if messages.is_empty() { error.to_string() } else { messages.join(": ") })
 }

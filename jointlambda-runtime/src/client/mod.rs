@@ -5,6 +5,7 @@ pub(crate) mod ask;
 mod bulk;
 mod cancel;
 mod children;
+mod cleanup;
 mod damaged;
 mod errors;
 mod examine;
@@ -49,6 +50,7 @@ pub use self::{
     ask::Asking,
     bulk::Bulk,
     children::{ChildReport, ParentRun},
+    cleanup::{CleanupReport, CleanupState, CleanupTrouble},
     errors::{OtherDeployment, PurgeError, RedriveError, RunError, SignalError},
     examine::StoreProbe,
     filter::{Condition, Filter},
@@ -99,6 +101,8 @@ struct Core {
     upgrades: bool,
     /// The tags of the runs that it starts.
     tags: Vec<String>,
+    /// The names and values in their context.
+    context: Vec<(String, String)>,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<locate::Locator>>,
 }
@@ -195,14 +199,19 @@ impl Core {
             let (run, runtime) = (self.run_id(key), &self.runtime);
             crate::id::check_key(key)?;
             start::check_tags(&self.tags)?;
+            let context = start::context_of(runtime, &self.context)?;
             if let Some((_, OtherDeployment { theirs, ours })) = self.find_in_old_tables(&run).await? {
                 return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
             }
             let (request, input) = start::Request::of(input)?;
-            let extras = start::Extras { tags: &self.tags, transaction, message: None };
+            let extras =
+                start::Extras { context: context.clone(), tags: &self.tags, transaction, message: None };
             Ok(match start::start(runtime, key, input, &request, extras).await? {
                 None => (run, Started::Now),
-                Some(old) if !request.has_started(&old)? => {
+                Some(old)
+                    if !request.has_started(&old)?
+                        || old.record.term.context.values() != context.values() =>
+                {
                     return Err(StartError::OtherInput { key: key.to_owned() });
                 }
                 // Nobody else may see that run yet, so nothing is sent again.

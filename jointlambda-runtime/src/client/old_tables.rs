@@ -134,7 +134,8 @@ impl Core {
         Core { runtime, moved_from: Vec::new(), locator: None, notify: Notify::NextSweep, ..self.clone() }
     }
 
-    /// A run of a deployment that is open, or a child whose parent may not know of its end yet. `Err` is a damaged run.
+    /// A run of a deployment that is open or awaits its cleanup, or a child whose parent may not know of its end yet.
+    /// `Err` is a damaged run.
     async fn unfinished_run(&self, deployment: DeploymentId) -> Result<Option<Result<Run, RunId>>, Fault> {
         for most in SEARCHED {
             let keys = self.open(&[deployment], most).await?;
@@ -144,7 +145,10 @@ impl Core {
                 match row.and_then(|row| Run::of(id.clone(), &row)) {
                     // The key may have been used again.
                     Ok(run) if run.record.deployment != deployment => {}
-                    Ok(run) if run.state.end().is_some() && run.record.relations.parent.is_none() => {}
+                    Ok(run)
+                        if run.state.end().is_some()
+                            && run.record.relations.parent.is_none()
+                            && !run.awaits_cleanup() => {}
                     run => return Ok(Some(run.map_err(|_| id))),
                 }
             }

@@ -1,6 +1,8 @@
 //! Deletes what is stored for a run, before it expires.
 
-use super::{Core, MAX_REDRIVES, ParentRun, PurgeError, Status, damaged::Damaged};
+use super::{
+    CleanupReport, CleanupState, Core, MAX_REDRIVES, ParentRun, PurgeError, Status, damaged::Damaged,
+};
 use crate::{
     definition::CloudIndex,
     error::Fault,
@@ -77,6 +79,9 @@ impl Core {
                 }
                 self.check_late(ended_at).await?;
                 runs.push(run.actor.clone());
+                if let Some(cleanup) = self.cleanup_of(&run).await? {
+                    self.collect_cleanup(cleanup, runs).await?;
+                }
                 if let Some(reader) = reader.filter(|_| has_children) {
                     let traced = match traced::traced(&reader, &run, traced::MOST).await {
                         // The children behind a damaged row expire by themselves.
@@ -90,6 +95,18 @@ impl Core {
             }
             Ok(())
         })
+    }
+
+    /// The cleanup run has a copy of the run's compensations.
+    async fn collect_cleanup(&self, cleanup: CleanupReport, runs: &mut Vec<Actor>) -> Result<(), PurgeError> {
+        let CleanupReport { workflow, key, state, status, .. } = cleanup;
+        if state == CleanupState::Waiting || matches!(status, Some(Status::Running | Status::Cancelling)) {
+            return Err(PurgeError::CleanupIsOpen { workflow, key });
+        }
+        match self.cleanup_client()?.filter(|guest| guest.runtime.definition.name == workflow) {
+            Some(guest) => guest.collect(&guest.run_id(&key), runs).await,
+            None => Ok(()),
+        }
     }
 
     /// Returns an error if an event of a run that ended at this time may still be delivered.

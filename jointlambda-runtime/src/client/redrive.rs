@@ -58,6 +58,9 @@ impl Core {
                 }
                 status => return Err(RedriveError::NotFailed(status)),
             }
+            if old.has_compensations() {
+                return Err(RedriveError::HasCompensations);
+            }
             if *redrives >= MAX_REDRIVES {
                 return Err(RedriveError::TooOften);
             }
@@ -73,7 +76,8 @@ impl Core {
             let term = self.runtime.term_within(now, kept_until).ok_or(RedriveError::TooLate)?;
             let term = parent.map_or(term, |parent| self.runtime.term_of_child(now, &parent));
             // A wait of the first run may last until that run's deadline.
-            let term = Term { deadline: term.deadline.max(record.term.deadline), ..term };
+            let (deadline, context) = (term.deadline.max(record.term.deadline), record.term.context.clone());
+            let term = Term { deadline, context, ..term };
             let Remainder { mut left, inherited, .. } = match reader
                 .take_over(&old, status == Status::Err)
                 .await
@@ -97,18 +101,18 @@ impl Core {
                 }
                 Err(fault) => return Err(fault.into()),
             };
-            let reopened = self.reopen(&old, inherited, term).await?;
+            let reopened = self.reopen(&old, inherited, &term).await?;
             // After an upgrade, other code may do something else after a wait.
             let may_differ = self.upgrades && self.runtime.definition.lock.is_some() && left.waits();
             if status == Status::Err
                 && !left.calls_or_sends()
                 && reopened.is_empty()
                 && !may_differ
-                && reader.redrive_children(failed, &mut left.clone(), term, Needy::CausesOfErr).await? == 0
+                && reader.redrive_children(failed, &mut left.clone(), &term, Needy::CausesOfErr).await? == 0
             {
                 return Err(RedriveError::OwnErr);
             }
-            reader.redrive_children(failed, &mut left, term, Needy::All).await?;
+            reader.redrive_children(failed, &mut left, &term, Needy::All).await?;
             if let Some(earlier) = &earlier {
                 left = earlier.translate(&old, &left).await?;
             }

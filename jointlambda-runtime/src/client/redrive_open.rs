@@ -56,7 +56,7 @@ impl Core {
         let mover = Mover::of(&self.runtime, run).await?;
         // A run that cannot be translated is refused before its children are redriven.
         mover.translate().await?;
-        let mut reopened = self.reopen(run, failed, run.record.term).await?;
+        let mut reopened = self.reopen(run, failed, &run.record.term).await?;
         if reopened.is_empty() {
             return Ok(None);
         }

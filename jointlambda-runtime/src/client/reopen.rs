@@ -23,7 +23,7 @@ impl Core {
         &'a self,
         run: &'a Run,
         mut inherited: Branches,
-        term: Term,
+        term: &'a Term,
     ) -> BoxFuture<'a, Result<Reopened, RedriveError>> {
         Box::pin(async move {
             let mut reopened = Reopened::default();
@@ -55,7 +55,7 @@ impl Core {
         &self,
         old: &Run,
         wanted: &Branches,
-        term: Term,
+        term: &Term,
         reopened: &mut Reopened,
     ) -> Result<Branches, RedriveError> {
         let Ok(earlier) =

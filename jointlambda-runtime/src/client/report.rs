@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use super::{Activity, ChildReport, Core, ParentRun, RunError, Status, children::MOST_REPORTED};
+use super::{
+    Activity, ChildReport, CleanupReport, Core, ParentRun, RunError, Status, children::MOST_REPORTED,
+};
 use crate::{
     id::RunId,
     recovery::report::{
@@ -68,6 +70,15 @@ pub struct RunReport {
     /// The run that waits for this one, if it is a child.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<ParentRun>,
+    /// Its cleanup, if its workflow has one, and it has ended without a value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup: Option<CleanupReport>,
+    /// The run that it cleans up after, if it is a cleanup run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleans_up: Option<ParentRun>,
+    /// The values of its context.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub context: BTreeMap<String, String>,
     /// The runs that it has started: up to 200 in the whole tree, those that are open or have failed first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub children: Vec<ChildReport>,
@@ -173,6 +184,13 @@ impl Core {
             Ok(RunReport {
                 key: record.key.clone(),
                 parent: parent.map(ParentRun::of),
+                cleanup: self.cleanup_of(latest).await?,
+                cleans_up: latest
+                    .note
+                    .aborted
+                    .clone()
+                    .map(|run| ParentRun { workflow: run.workflow, key: run.key }),
+                context: record.term.context.values(),
                 children: Vec::new(),
                 other_children: Vec::new(),
                 activity: None,
@@ -191,7 +209,7 @@ impl Core {
                 ended_at: latest.ended_at(),
                 redrives,
                 moves: (chain.len() - 1).saturating_sub(redrives),
-                trace_id: TraceId::of(&parent.map_or(latest.actor.of, |parent| parent.root.0)),
+                trace_id: record.term.context.trace(&parent.map_or(latest.actor.of, |parent| parent.root.0)),
                 instances,
                 other_instances,
                 truncated,

@@ -223,9 +223,14 @@ impl Sender<'_> {
             return Err(SendError::OtherType);
         }
         start::check_tags(&self.core.tags).map_err(SendError::NotStarted)?;
+        let context = start::context_of(runtime, &self.core.context).map_err(SendError::NotStarted)?;
         let ((request, input), (entry, content)) = (start::Request::of(input()?)?, self.message.entry());
-        let extras =
-            Extras { tags: &self.core.tags, transaction: None, message: Some((topic.name, &entry, content)) };
+        let extras = Extras {
+            context,
+            tags: &self.core.tags,
+            transaction: None,
+            message: Some((topic.name, &entry, content)),
+        };
         match start::start(runtime, &key, input, &request, extras).await {
             Ok(_) => Ok(()),
             Err(StartError::Fault(fault)) => Err(fault.into()),

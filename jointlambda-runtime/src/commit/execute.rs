@@ -24,6 +24,7 @@ use crate::{
     id::Incarnation,
     lang::{
         abandonable::{self, Busy},
+        around::hooked,
         current::{About, CurrentCall},
         glue_context::GlueContext,
         in_place::Streak,
@@ -188,7 +189,11 @@ impl<'r> Executor<'r> {
                 let began = Instant::now();
                 let left = end.saturating_duration_since(began);
                 let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
-                (began, attempt(function, limit, (about, made), streak, || start(args)).await)
+                (
+                    began,
+                    attempt(function, limit, (about, made), streak, || start(args), |outcome| outcome.is_err)
+                        .await,
+                )
             };
             let (began, attempted) = match self.permit {
                 Some(permit) => Box::pin(permit.during(paced)).await?,
@@ -285,8 +290,9 @@ impl<'r> Executor<'r> {
             self.pace(def).await;
             let limit = Duration::from_millis(def.timeout_ms).min(remaining);
             let began = Instant::now();
-            let outcomes = attempt(def, limit, (about, 1), None, || start(args)).await;
-            self.record(def, began, outcomes.as_ref().map(|all| all.iter().any(|outcome| outcome.is_err)));
+            let has_err = |all: &Vec<Outcome>| all.iter().any(|outcome| outcome.is_err);
+            let outcomes = attempt(def, limit, (about, 1), None, || start(args), has_err).await;
+            self.record(def, began, outcomes.as_ref().map(has_err));
             let outcomes = outcomes?;
             if outcomes.len() != args.len() {
                 return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
@@ -340,7 +346,7 @@ pub(crate) fn glue(
         deployment: runtime.deployment,
         run: actor.run.clone(),
         tags: actor.tags.clone(),
-        term: actor.term,
+        term: actor.term.clone(),
         keys: runtime.options.keys.clone(),
         now,
         earliest: runtime.earliest().unwrap_or(now).max(actor.term.started_at).min(now),
@@ -359,9 +365,11 @@ async fn attempt<T: Send + 'static>(
     (about, count): (&About, u32),
     streak: Option<&Arc<Streak>>,
     start: impl FnOnce() -> Started<T>,
+    is_err: fn(&T) -> bool,
 ) -> Result<T, Fault> {
     let (busy, deadline) = (Arc::<Busy>::default(), Instant::now() + limit);
     let call = CurrentCall::new(about.clone(), count, deadline);
+    let call = if function.batch.is_some() { call.of_batch() } else { call };
     let run = async {
         #[cfg(feature = "testing")]
         crate::lang::hooks::begins().await;
@@ -369,6 +377,7 @@ async fn attempt<T: Send + 'static>(
         let started =
             catch_unwind(AssertUnwindSafe(start)).map_err(|panic| panicked(function.name, &*panic))?;
         let started = started.map_err(|fault| fault.of_call(function.name))?;
+        let started = hooked((function.name, &call), started, is_err);
         #[cfg(feature = "testing")]
         let started = crate::lang::rig::with_io(started);
         let user = Box::pin(call.clone().scope(AssertUnwindSafe(started).catch_unwind()));

@@ -13,10 +13,10 @@ use crate::{
     store::{
         payload::Values,
         rows::Rows,
-        runs::{OnEnd, Run, RunState},
+        runs::{OnEnd, Run, RunState, Stage},
     },
     timing,
-    wire::envelope::{CloudSet, Ended, Ending},
+    wire::envelope::{CloudSet, Ended, Ending, Failure, Task},
 };
 
 /// Ends runs, and deletes what was stored for them.
@@ -61,6 +61,17 @@ impl<'r> Cleaner<'r> {
         Ok(is_cancelled)
     }
 
+    /// Whether a call must not begin, because the cleanup of its run or of an ancestor may no longer wait for it.
+    pub(crate) async fn is_too_late_to_undo(self, actor: &Actor) -> Result<bool, Fault> {
+        let own = self.runtime.code.links.has_compensations().then_some(&actor.run);
+        for run in own.into_iter().chain(actor.term.context.undone_by()) {
+            if self.rows.latest(run).await?.is_none_or(|run| !run.is_open()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether the run has ended, or does not exist.
     pub(crate) async fn has_ended(self, actor: &Actor) -> Result<bool, Fault> {
         let state = self.rows.state_of(actor).await?;
@@ -88,18 +99,32 @@ impl<'r> Cleaner<'r> {
     pub(crate) fn end_as(self, actor: &'r Actor, arrived: Ending) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             timing::point!("committing", event = actor.event.0);
-            // A run keeps its timer until it is exported, and until its parent knows.
-            let (is_exported, is_child) =
-                (self.runtime.options.is_exported, self.runtime.code.links.is_child);
-            let then = if is_exported || is_child { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
+            // A run keeps its timer until it is exported, its parent knows, and its cleanup has started. A late copy with a value
+            // must not take the timer from a run that has ended otherwise.
+            let (is_exported, links) = (self.runtime.options.is_exported, &self.runtime.code.links);
+            let is_related = links.is_child || self.runtime.may_have_cleanup();
+            if links.cleanup.is_some()
+                && !matches!(arrived.ended, Ended::Returned(_))
+                && let Some(run) = self.readable(actor).await?
+            {
+                // The next check of a run that has waited may be a day away.
+                self.rows.check_by(&run, self.rows.soon()).await?;
+            }
+            let then = if is_exported || is_related { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
             let answer = self.rows.end_run(actor, &arrived, then).await;
             timing::point!("committed", event = actor.event.0);
             let answer = answer?;
-            if is_child && let Some(run) = self.readable(actor).await? {
+            if is_related && let Some(run) = self.readable(actor).await? {
                 self.notify_parent(&run).await?;
+                // The walk of a cleanup arrives here again.
+                if answer.fresh {
+                    self.ask_for_cleanup(&run).await?;
+                }
                 if !is_exported {
                     self.leave_index(&run).await?;
                 }
+            } else if is_related && !links.is_child && !is_exported {
+                self.rows.leave_index(actor, &arrived).await?;
             }
             if answer.gone || !answer.fresh {
                 // The run has ended before, perhaps differently. That end decides what is deleted.
@@ -118,15 +143,44 @@ impl<'r> Cleaner<'r> {
             let ending = Ending::of(Ended::Cancelled, record.objects, self.runtime.stamp(actor));
             if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
                 self.record(actor, &ending.ended);
-                if record.relations.parent.is_none() {
+                if record.relations.parent.is_none() && run.note.cleanup.is_none() {
                     return self.clear(actor, &ending).await;
                 }
             }
             match self.rows.run_of(actor).await? {
-                Some(ended) => self.clear_ended(&ended).await,
+                Some(ended) => self.ask_for_cleanup(&ended).await.and(self.clear_ended(&ended).await),
                 None => Ok(()),
             }
         })
+    }
+
+    /// Fails a run of any workflow that has no workers. It stays in the run index if it has a cleanup.
+    pub(crate) async fn end_stranded(self, run: &Run, failure: Failure) -> Result<(), Fault> {
+        let Run { actor, record, .. } = run;
+        let ending = Ending::of(Ended::Failed(failure), record.objects, self.runtime.stamp(actor));
+        if run.note.cleanup.is_none() {
+            return self.end_as(actor, ending).await;
+        }
+        if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
+            self.record(actor, &ending.ended);
+        }
+        Ok(())
+    }
+
+    /// Has a sweeper start the cleanup of a run, if that is due and nobody has begun.
+    async fn ask_for_cleanup(self, run: &Run) -> Result<(), Fault> {
+        if !run.awaits_cleanup() || run.stage != Stage::NotStopped {
+            return Ok(());
+        }
+        // Events of a run that is past its deadline are dropped.
+        let runtime = self.runtime;
+        if runtime.owns(run) && !runtime.is_passive && !runtime.is_past(&run.record.term).await {
+            self.rows.check_by(run, self.rows.soon()).await?;
+            if SweeperOf::own(runtime).send(&run.actor, Vec::new(), Task::Attend).await {
+                return Ok(());
+            }
+        }
+        self.rows.check_by(run, self.rows.now()).await
     }
 
     /// Ends a run that another one continues, unless it has ended otherwise. Its parent hears nothing. Returns whether
@@ -170,18 +224,21 @@ impl<'r> Cleaner<'r> {
         self.runtime.record(Measured::RunEnded { status });
     }
 
-    /// Finishes the cleanup of a run that has ended, because the process that ended it may have crashed.
+    /// Repeats what follows the end of a run, because the process that ended it may have crashed.
     pub(crate) fn clear_ended(self, run: &'r Run) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let Some(end) = run.state.end() else { return Ok(()) };
             self.notify_parent(run).await?;
+            if run.awaits_cleanup() {
+                return self.values.delete(&run.actor.of, ObjectsOf::Work, end.ending.objects_left()).await;
+            }
             self.clear(&run.actor, &end.ending).await
         })
     }
 
-    /// Removes an ended run from the run index.
+    /// Removes an ended run from the run index, unless its cleanup has yet to start.
     pub(crate) async fn leave_index(self, run: &Run) -> Result<(), Fault> {
-        let Some(end) = run.state.end() else { return Ok(()) };
+        let Some(end) = run.state.end().filter(|_| !run.awaits_cleanup()) else { return Ok(()) };
         self.rows.leave_index(&run.actor, &end.ending).await
     }
 
@@ -189,6 +246,7 @@ impl<'r> Cleaner<'r> {
     async fn readable(self, actor: &Actor) -> Result<Option<Run>, Fault> {
         match self.rows.run_of(actor).await {
             Err(fault) if fault.is_of_the_code() => Ok(None),
+            Ok(Some(run)) if run.note.cleanup.is_some() => self.rows.resolve(run).await.map(Some),
             run => run,
         }
     }

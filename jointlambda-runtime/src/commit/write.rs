@@ -4,7 +4,7 @@ use super::Decider;
 use crate::{
     codec,
     error::Fault,
-    store::{instance::Full, topics},
+    store::{compensations, instance::Full, topics},
     wire::{continuation::REQUEST, wait::WaitFor, write::Write},
 };
 
@@ -19,6 +19,7 @@ impl Decider<'_> {
                 let topic = topics::stored_name(runtime, actor, &topic).await?;
                 topics::replies(runtime, actor, &topic).put(position, value).await.map(drop)
             }
+            Write::Compensation { id, value } => compensations::add(runtime, actor, id, value).await,
         }
     }
 }

@@ -23,6 +23,7 @@ use crate::{
     id::{BadKey, DeploymentId, Digest, ObjectsOf, RunId},
     lang::untyped::AnyInput,
     lang::{
+        child::ChildSite,
         machine::{Input, Machine},
         tags::{MAX_TAG_BYTES, MAX_TAGS},
     },
@@ -40,7 +41,8 @@ use crate::{
     wire::excerpt,
     wire::note::Note,
     wire::{
-        envelope::{CloudSet, Continuation, Failure, Stamp, Value},
+        context::Context,
+        envelope::{CloudSet, Continuation, Failure, Stamp, Term, Value},
         record::{Parent, Relations, RunRecord, TopicRecord},
         summary::Summary,
     },
@@ -55,7 +57,7 @@ const MAX_CLOCK_OFF_MS: u64 = 5 * 60 * 1000;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The key names a run with another input.
+    /// The key names a run with another input, or with other values in its context.
     #[error(
         "the key `{key}` already names a run with another input: use the same input to resume it, or another key"
     )]
@@ -84,6 +86,12 @@ pub enum StartError {
     /// There are too many tags, or one is too long or has no name.
     #[error("a run has up to {MAX_TAGS} tags, each a `name=value` of up to {MAX_TAG_BYTES} bytes")]
     BadTags,
+    /// The context is too large or malformed, or the workflow does not take one.
+    #[error("the context is refused: {why}")]
+    BadContext {
+        /// The reason, and what to do.
+        why: String,
+    },
     /// The clock of this machine is wrong by more than 5 minutes. Sooner or later services refuse its
     /// signatures, and the times that it prints would mislead.
     #[error(
@@ -116,6 +124,15 @@ pub(crate) fn check_tags(tags: &[String]) -> Result<(), StartError> {
     if tags.len() <= MAX_TAGS && tags.iter().all(is_valid) { Ok(()) } else { Err(StartError::BadTags) }
 }
 
+/// The context that a client gives the runs of a workflow.
+pub(crate) fn context_of(runtime: &Runtime, entries: &[(String, String)]) -> Result<Context, StartError> {
+    if !entries.is_empty() && !runtime.code.links.has_context {
+        let why = format!("`{}` takes none: write `#[workflow(context)]`", runtime.definition.name);
+        return Err(StartError::BadContext { why });
+    }
+    Context::of(entries).map_err(|why| StartError::BadContext { why })
+}
+
 /// What tells whether two starts of a key are the same request.
 #[derive(Clone)]
 pub(crate) struct Request {
@@ -146,8 +163,9 @@ impl Request {
 }
 
 /// What a client adds to a start.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 pub(crate) struct Extras<'a> {
+    pub(crate) context: Context,
     pub(crate) tags: &'a [String],
     pub(crate) transaction: Option<&'a dyn Sql>,
     /// A message that is there before the run's first step, with its topic.
@@ -160,7 +178,7 @@ pub(crate) fn start<'a>(
     key: &'a str,
     input: Box<dyn Any + Send>,
     request: &'a Request,
-    Extras { tags, transaction, message }: Extras<'a>,
+    Extras { context, tags, transaction, message }: Extras<'a>,
 ) -> BoxFuture<'a, Result<Option<Run>, StartError>> {
     Box::pin(async move {
         let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
@@ -169,7 +187,7 @@ pub(crate) fn start<'a>(
             rows.learn_time().await?;
             runtime.ask_all_times().await;
         }
-        let term = runtime.term_from(rows.start_time(&run));
+        let term = Term { context, ..runtime.term_from(rows.start_time(&run)) };
         let actor = Actor::client_or_sweep(run, term);
         actor.tags.add(tags.iter().cloned());
         let first = first_continuation(runtime, &actor, input)?;
@@ -185,7 +203,7 @@ pub(crate) fn start<'a>(
             let log = topics::messages(runtime, &actor, topic);
             Box::pin(log.append(entry, content, runtime.definition.max_turns)).await?;
         }
-        let kept_until = runtime.earliest_expiry(&term, term.started_at);
+        let kept_until = runtime.earliest_expiry(&actor.term, actor.term.started_at);
         Ok(create_or_fail(
             runtime,
             &actor,
@@ -236,7 +254,12 @@ impl<'a> RunSpec<'a> {
             key: &old.key,
             input: old.input,
             encoded: None,
-            note: Note { first_started_at, ..Note::default() },
+            note: Note {
+                first_started_at,
+                cleanup: run.note.cleanup.clone(),
+                aborted: run.note.aborted.clone(),
+                ..Note::default()
+            },
             transaction: None,
             kept_until: old.kept_until,
             parent: old.relations.parent.as_deref(),
@@ -244,6 +267,38 @@ impl<'a> RunSpec<'a> {
             topics_before: &old.relations.topics,
         })
     }
+}
+
+/// Creates the row of a run that another one starts, and sends nothing. Returns the run if it existed.
+pub(crate) async fn create_as_guest(
+    (guest, site): (&Runtime, &ChildSite),
+    actor: &Actor,
+    (key, input): (&str, &Bytes),
+    parent: Option<&Parent>,
+    note: Note,
+) -> Result<Option<Run>, Fault> {
+    let first = match (site.decode)(input) {
+        #[cfg(feature = "testing")]
+        Ok(input) => match crate::lang::rig::mocked_child(site.name, input) {
+            std::ops::ControlFlow::Break(end) => end,
+            std::ops::ControlFlow::Continue(input) => first_continuation(guest, actor, input)?,
+        },
+        #[cfg(not(feature = "testing"))]
+        Ok(input) => first_continuation(guest, actor, input)?,
+        Err(fault) => Continuation::Failed(Failure::at_the_start(&fault)),
+    };
+    let new = RunSpec {
+        key,
+        input: Digest::of(&codec::canonical(input)),
+        encoded: Some(input),
+        note,
+        kept_until: guest.earliest_expiry(&actor.term, actor.term.started_at),
+        parent,
+        links: 0,
+        topics_before: &[],
+        transaction: None,
+    };
+    create_or_fail(guest, actor, new, first).await
 }
 
 /// Runs the first glue. If that is broken, the run is still created, and fails.
@@ -311,7 +366,7 @@ pub(crate) fn create<'a>(
             deployment: runtime.deployment,
             key: key.to_owned(),
             input,
-            term: actor.term,
+            term: actor.term.clone(),
             kept_until,
             objects,
             summary: stored.is_some().then(|| Summary::of(&first)),
@@ -326,6 +381,7 @@ pub(crate) fn create<'a>(
         if events.is_empty() && transaction.is_some() {
             events.push(outbox::beginning(runtime, actor));
         }
+        let note = Note { cleanup: runtime.cleanup_of_new_run(note.cleanup.as_deref()), ..note };
         let rows = runtime.home_rows();
         rows.index_successor(actor, note.first_started_at).await?;
         rows.store_tags(actor).await?;

@@ -235,6 +235,7 @@ impl<'r> Batches<'r> {
     async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
         let instance = &member.instance;
         match self.decider.settled_or_lost(instance).await? {
+            None if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? => Ok(None),
             None => {
                 let args = self.decider.values.fetch(&instance.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))

@@ -43,7 +43,7 @@ pub(super) enum Found {
     Fresh(Outcome, Loaded),
     /// What follows a line of calls.
     CompletedLine(CompletedLine),
-    /// The run is past its deadline, or the call past its time limit. Only an earlier outcome counts.
+    /// The run is past its deadline or is being undone, or the call is past its time limit. Only an earlier outcome counts.
     Past,
     /// The function is retried later, or waits for its limit.
     Later,
@@ -232,7 +232,10 @@ impl<'r> Receiver<'r> {
                 timing::point!("read", event = instance.actor.event.0);
                 settled
             };
-            let run = self.run_line(instance, call, order, delivery);
+            if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? {
+                return Ok(Found::Past);
+            }
+            let run = self.unless_interrupted(instance, self.run_line(instance, call, order, delivery));
             let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
             let is_past = async || runtime.is_past(&instance.actor.term).await;
             let guard = if order == Order::ReadFirst || delivery.attempt > 1 {

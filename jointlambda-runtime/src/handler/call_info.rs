@@ -20,8 +20,9 @@ use crate::{
         streams::StreamWriter,
     },
     wire::{
+        context::Context,
         envelope::{CloudSet, path},
-        trace_id::{Part, SpanId, TraceId},
+        trace_id::{Part, SpanId, TraceParent},
     },
 };
 
@@ -79,10 +80,23 @@ impl Home for Rows {
             node: node.map_or("", |node| node.name),
             attempt: 1,
             cloud: here.map_or("", |cloud| cloud.name),
-            trace: TraceId::of(of),
+            trace: call.actor.term.context.trace(of),
             span: SpanId::of(of, Part::Call, call.node, &path),
             path,
         }
+    }
+
+    fn context(&self) -> Context {
+        self.instance.actor.term.context.clone()
+    }
+
+    fn parent_span(&self) -> TraceParent {
+        let (actor, is_exported) = (&self.instance.actor, self.runtime.options.is_exported);
+        let context = &actor.term.context;
+        context
+            .caller()
+            .filter(|_| !is_exported)
+            .unwrap_or_else(|| context.below(&actor.of, self.place().span))
     }
 
     fn tags(&self) -> NewTags {

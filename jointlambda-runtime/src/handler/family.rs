@@ -1,4 +1,4 @@
-//! Events of child runs.
+//! Events of child runs and of cleanups.
 
 use std::sync::Arc;
 
@@ -10,17 +10,20 @@ use crate::{
     backend::{Delivery, Handler},
     dispatch::start::dispatch_first,
     error::{Fault, GivenUp},
-    recovery::repair::Repair,
+    recovery::{cleanup::CleanupStarter, repair::Repair},
     runtime::{Runtime, actor::Actor},
     store::payload::Values,
     waits::child::has_left_children,
     wire::envelope::Envelope,
 };
 
-/// Begins a run that a parent or a transaction has created, or stops it if it is cancelled.
+/// Begins a run that a parent or a transaction has created, stops it if it is cancelled, or starts its cleanup.
 pub(super) fn attend<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a, Result<(), Fault>> {
     Box::pin(async move {
         let Some(run) = runtime.home_rows().run_of(actor).await? else { return Ok(()) };
+        if let Some(starter) = CleanupStarter::of(runtime, &run) {
+            starter.advance(actor.ends).await?;
+        }
         if !run.is_open() {
             if run.state.is_cancelled() && (run.state.end().is_none() || has_left_children(runtime, &run)) {
                 Repair::of(runtime).stop(&run, actor.ends).await?;
@@ -36,7 +39,11 @@ impl Runtime {
     /// A handler for the events of this workflow and of its descendants, for embedded clouds.
     #[doc(hidden)]
     pub fn with_children(self) -> Arc<dyn Handler> {
-        if self.code.links.children.is_empty() { Arc::new(self) } else { Arc::new(Family(self.family())) }
+        if self.code.links.started().next().is_none() {
+            Arc::new(self)
+        } else {
+            Arc::new(Family(self.family()))
+        }
     }
 }
 

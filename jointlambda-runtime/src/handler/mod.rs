@@ -6,6 +6,7 @@ mod call_info;
 mod chunks;
 mod dead_letter;
 mod family;
+mod interrupt;
 mod once;
 mod pure;
 mod within;

@@ -43,6 +43,12 @@ pub trait Child: Workflow {
     /// The name of the workflow. Its definition cannot give that in a recursion, while its hash is being computed.
     #[doc(hidden)]
     const NAME: &'static str;
+    /// Whether it has the key `context`.
+    #[doc(hidden)]
+    const HAS_CONTEXT: bool = false;
+    /// Whether it has the key `cleanup`.
+    #[doc(hidden)]
+    const HAS_CLEANUP: bool = false;
 }
 
 /// Runs another workflow, or this one, as a run of its own, and returns its result.
@@ -180,8 +186,10 @@ fn claim(_: &'static str, _: Option<String>) -> Result<Option<Address>, String> 
 
 /// The direct call of a child, or of its mock.
 #[cfg(feature = "testing")]
-fn called<W: Workflow>(name: &str, input: W::Input) -> LocalBoxFuture<'static, W::Output> {
-    let Some(mock) = super::rig::rig().and_then(|rig| rig.child(name)) else { return W::plain(input) };
+pub(super) fn called<W: Workflow>(name: &str, input: W::Input) -> LocalBoxFuture<'static, W::Output> {
+    let Some(mock) = super::rig::rig().and_then(|rig| rig.child(name)) else {
+        return super::cleanup::direct::with_cleanup::<W>(input);
+    };
     Box::pin(async move {
         let output = mock(Box::new(input)).and_then(|output| codec::decode(&output, "the result of a mock"));
         output.unwrap_or_else(|fault| panic!("{fault}"))
@@ -332,6 +340,10 @@ pub struct ChildSite {
     pub(crate) workflow: fn() -> AnyWorkflow,
     pub(crate) shapes: [fn(&mut Shapes); 2],
     pub(crate) decode: crate::lang::function::Decode,
+    /// Whether the child has the key `context`.
+    pub has_context: bool,
+    /// Whether it has the key `cleanup`.
+    pub has_cleanup: bool,
 }
 
 /// The site at `node`.
@@ -341,6 +353,8 @@ pub const fn child_site<W: Child>(node: u16) -> ChildSite {
         node: NodeIndex(node),
         name: W::NAME,
         workflow: AnyWorkflow::of::<W>,
+        has_context: W::HAS_CONTEXT,
+        has_cleanup: W::HAS_CLEANUP,
         shapes: [Shapes::of::<W::Input>, Shapes::of::<W::Output>],
         decode: |bytes| {
             Ok(Box::new(codec::decode::<W::Input>(bytes, "the input of a child run")?) as Box<dyn Any + Send>)

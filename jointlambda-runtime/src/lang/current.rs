@@ -22,7 +22,10 @@ use crate::{
         tags::NewTags,
     },
     random,
-    wire::trace_id::{SpanId, TraceId},
+    wire::{
+        context::Context,
+        trace_id::{SpanId, TraceId, TraceParent},
+    },
 };
 
 tokio::task_local! {
@@ -52,6 +55,7 @@ pub fn call() -> CurrentCall {
         CurrentCall {
             about: About::of_none(id),
             attempt: 1,
+            is_batch: false,
             end: None,
             startup: Arc::default(),
             level: Arc::default(),
@@ -100,6 +104,7 @@ pub struct CallPlace {
 pub struct CurrentCall {
     about: About,
     attempt: u32,
+    is_batch: bool,
     end: Option<Instant>,
     startup: Arc<Startup>,
     level: Arc<Level>,
@@ -136,6 +141,12 @@ pub(crate) trait Home: Send + Sync {
     fn id(&self) -> String;
     /// The place of the call in its run, for the first attempt.
     fn place(&self) -> CallPlace;
+    /// The context of its run.
+    fn context(&self) -> Context;
+
+    /// The span below which those of its function belong.
+    fn parent_span(&self) -> TraceParent;
+
     /// Where its function puts tags.
     fn tags(&self) -> NewTags;
     /// The key that the run was started with.
@@ -173,7 +184,23 @@ impl Drop for Making<'_> {
 impl CurrentCall {
     /// An attempt that ends by `end`.
     pub(crate) fn new(about: About, attempt: u32, end: Instant) -> Self {
-        CurrentCall { about, attempt, end: Some(end), startup: Arc::default(), level: Level::of_attempt() }
+        CurrentCall {
+            about,
+            attempt,
+            is_batch: false,
+            end: Some(end),
+            startup: Arc::default(),
+            level: Level::of_attempt(),
+        }
+    }
+
+    /// The same for a function with `batch`. It learns nothing of a member's run, even if that is its only member.
+    pub(crate) fn of_batch(self) -> Self {
+        CurrentCall { is_batch: true, ..self }
+    }
+
+    pub(crate) fn is_batch(&self) -> bool {
+        self.is_batch
     }
 
     /// Which function of the attempt this was given to.
@@ -246,6 +273,40 @@ impl CurrentCall {
     /// How much time this attempt has left.
     pub fn remaining(&self) -> Duration {
         self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()))
+    }
+
+    /// A value of the run's [context](crate::context()). A batch has none.
+    pub fn context(&self, name: &str) -> Option<String> {
+        self.run_context().get(name)
+    }
+
+    /// The header `traceparent` of W3C Trace Context, for the requests that the function makes.
+    ///
+    /// It names the span of this call. If the run has a caller's `traceparent`, and no sweeper exports its spans, it names
+    /// the caller's span, so that no parent is missing. In a batch it names a trace that is not sampled.
+    pub fn traceparent(&self) -> String {
+        let id = &self.recorded_ids()[0];
+        self.parent_span().map_or_else(|| format!("00-{id}-{}-00", &id[..16]), |parent| parent.to_string())
+    }
+
+    /// The header `tracestate` that the run was started with.
+    pub fn tracestate(&self) -> Option<String> {
+        self.run_context().trace_state()
+    }
+
+    /// What [`traceparent`](Self::traceparent) names, if the call is in a trace.
+    #[doc(hidden)]
+    pub fn parent_span(&self) -> Option<TraceParent> {
+        let home = self.about.home.as_ref().filter(|_| !self.is_batch);
+        home.map(|home| home.parent_span()).or_else(|| self.run_context().caller())
+    }
+
+    fn run_context(&self) -> Context {
+        match &self.about.home {
+            _ if self.is_batch => Context::default(),
+            Some(home) => home.context(),
+            None => super::context::of_direct_call(),
+        }
     }
 
     /// The idempotency key that the run was started with. This reads the row of the run.

@@ -44,12 +44,8 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     digest.update(tables.hash.to_be_bytes());
     let shapes = shapes(tables, code, signatures);
     digest.update(shapes);
-    for name in code
-        .links
-        .children
-        .iter()
-        .map(|site| site.name)
-        .chain(code.links.topics.iter().map(|topic| topic.name))
+    for name in
+        code.links.started().map(|site| site.name).chain(code.links.topics.iter().map(|topic| topic.name))
     {
         digest.update(format!("{name:?}"));
     }
@@ -68,7 +64,7 @@ fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     let mut shapes = Shapes::new();
     signatures.iter().for_each(|add| add(&mut shapes));
     // A child's own hash is left out, so that it can change under its parents.
-    code.links.children.iter().flat_map(|site| site.shapes).for_each(|add| add(&mut shapes));
+    code.links.started().flat_map(|site| site.shapes).for_each(|add| add(&mut shapes));
     code.links.topics.iter().for_each(|topic| (topic.message)().add_shape(&mut shapes));
     let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
     if let Ok(Step::Types(Types { shapes: all, answers, advanced, .. })) = (code.glue)(&mut machine) {

@@ -18,6 +18,8 @@ use std::any::Any;
 use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 
+use super::cleanup::CleanupSite;
+use crate::definition::FunctionIndex;
 pub use crate::{
     codec::travel::Travel,
     lang::function::{Codec, Decode, Encode, Outcome, Start, Started},
@@ -103,6 +105,12 @@ pub struct Links {
     pub http: Option<super::http::Http>,
     /// Its functions that share a limit with other runs.
     pub limited: &'static [super::limited::Limited],
+    /// Whether its runs have a context.
+    pub has_context: bool,
+    /// The workflow that cleans up after its runs.
+    pub cleanup: Option<CleanupSite>,
+    /// Its functions with `interrupt`, each with that time in milliseconds.
+    pub interrupted: &'static [(FunctionIndex, u64)],
 }
 
 impl Links {
@@ -115,6 +123,9 @@ impl Links {
         schedule: None,
         http: None,
         limited: &[],
+        has_context: false,
+        cleanup: None,
+        interrupted: &[],
     };
 
     /// The limits of the functions, each once, by name.
@@ -125,9 +136,19 @@ impl Links {
         all
     }
 
+    /// All workflows that it starts: its children, and then its cleanup.
+    pub(crate) fn started(&self) -> impl Iterator<Item = &ChildSite> {
+        self.children.iter().chain(self.cleanup.as_ref().map(|cleanup| &cleanup.run))
+    }
+
+    /// Whether its workflow function adds compensations.
+    pub(crate) fn has_compensations(&self) -> bool {
+        self.cleanup.as_ref().is_some_and(|cleanup| cleanup.has_compensations)
+    }
+
     /// The child that is started at a node.
-    pub(crate) fn child_at(&self, node: NodeIndex) -> Result<&'static ChildSite, Fault> {
-        let found = self.children.iter().find(|site| site.node == node);
+    pub(crate) fn child_at(&self, node: NodeIndex) -> Result<&ChildSite, Fault> {
+        let found = self.started().find(|site| site.node == node);
         found.ok_or_else(|| Fault::Poison(format!("node {node} starts no child run")))
     }
 }

@@ -3,7 +3,10 @@
 pub(crate) mod abandonable;
 pub(crate) mod answers;
 pub mod app;
+pub mod around;
 pub mod child;
+pub mod cleanup;
+pub(crate) mod context;
 pub mod current;
 #[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "`testing` exports them"))]
 pub(crate) mod direct;

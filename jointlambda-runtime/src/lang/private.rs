@@ -39,7 +39,9 @@ pub use crate::{
     error::{Failed, Fault},
     lang::{
         answers::AnswerType,
+        around::Hook,
         child::{Child, caught, child_site},
+        cleanup::cleanup_site,
         hash::Hashed,
         http::{Http, IsResult, Json, Schema, Schemas},
         limited::{Amount, Claim, Limited, limits_agree},

@@ -74,8 +74,9 @@ impl Write {
     /// Shows a test what the direct call would have written.
     fn record_for_test(self) {
         #[cfg(feature = "testing")]
-        if let Some((rig, run)) = super::rig::rig().zip(super::direct::address()) {
-            let Write::Reply { topic, position, value } = self;
+        if let (Some(rig), Some(run), Write::Reply { topic, position, value }) =
+            (super::rig::rig(), super::direct::address(), self)
+        {
             rig.replied(&run, &topic, position, value);
         }
     }

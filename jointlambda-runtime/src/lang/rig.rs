@@ -22,6 +22,7 @@ use crate::{
     error::Fault,
     error::message_of,
     lang::{direct::Address, hooks::Subscription, send::NotSent},
+    wire::context::Context,
     wire::envelope::{Continuation, Failure, Value},
     wire::ticket::Ticket,
 };
@@ -49,11 +50,17 @@ pub trait Rig {
     /// The runtime with real I/O and the one with virtual time, if functions use the first.
     fn runtimes(&self) -> Option<(Handle, Handle)>;
 
+    /// The context that the test gives its run.
+    fn context(&self) -> Context;
+
     /// The time of the direct call, if the test sets it.
     fn now(&self) -> Option<SystemTime>;
 
     /// Runs the direct call of a detached run.
     fn detach(&self, run: LocalBoxFuture<'static, ()>);
+
+    /// Keeps the direct call of a cleanup run, until the run of the test has ended.
+    fn clean_up(&self, run: LocalBoxFuture<'static, ()>);
 
     /// The mock of the children of this workflow, if they have one.
     fn child(&self, workflow: &str) -> Option<ChildMock>;

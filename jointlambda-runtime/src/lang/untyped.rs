@@ -56,12 +56,22 @@ impl AnyWorkflow {
         }
     }
 
-    /// The workflows that it starts as children, once for each place.
+    /// The workflows that it starts: its children, once for each place, and then its cleanup.
     pub fn children(&self) -> impl Iterator<Item = AnyWorkflow> + use<> {
-        self.code.links.children.iter().map(|site| (site.workflow)())
+        self.code.links.started().map(|site| (site.workflow)())
     }
 
-    /// The nodes of those places.
+    /// The name of the workflow that cleans up after its runs.
+    pub fn cleanup(&self) -> Option<&'static str> {
+        self.code.links.cleanup.as_ref().map(|cleanup| cleanup.run.name)
+    }
+
+    /// Whether it has `context`.
+    pub fn has_context(&self) -> bool {
+        self.code.links.has_context
+    }
+
+    /// The nodes of the places of its children.
     pub fn child_nodes(&self) -> impl Iterator<Item = NodeIndex> + use<> {
         self.code.links.children.iter().map(|site| site.node)
     }

@@ -61,7 +61,7 @@ pub(super) struct Pages<'r> {
 
 impl Waiter {
     pub(super) fn actor(&self) -> Actor {
-        Actor::client_or_sweep(self.run.clone(), self.term)
+        Actor::client_or_sweep(self.run.clone(), self.term.clone())
     }
 }
 
@@ -97,7 +97,7 @@ impl<'r> Pages<'r> {
             workflow: runtime.definition.name.to_owned(),
             deployment: runtime.deployment,
             run: actor.run.clone(),
-            term: actor.term,
+            term: actor.term.clone(),
             call: holder.call.clone(),
             cost: entry.cost,
             since,

@@ -1,6 +1,7 @@
 //! Reads a run back from its rows: to repair it, stop it, redrive it, or report on it.
 
 pub(crate) mod branches;
+pub(crate) mod cleanup;
 pub(crate) mod expiry;
 pub(crate) mod redrive;
 pub(crate) mod repair;

@@ -10,7 +10,7 @@ use crate::{
     runtime::Runtime,
     send::sender::Sender,
     store::runs::{Owner, Run, RunState},
-    wire::envelope::{Ended, Failure},
+    wire::envelope::Failure,
 };
 
 /// Ends runs of other deployments.
@@ -43,6 +43,6 @@ impl Stranded {
         }
         let cause = format!("{}, and no worker ran its version", super::repair::not_ended(&run.record.term));
         let failure = Failure::new("the run", Vec::new(), cause, 1);
-        Cleaner::of(&self.0).end(&run.actor, Ended::Failed(failure), run.record.objects).await
+        Cleaner::of(&self.0).end_stranded(run, failure).await
     }
 }

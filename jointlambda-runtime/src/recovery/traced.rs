@@ -13,7 +13,7 @@ use crate::{
     time::Timestamp,
     wire::{
         envelope::{Ended, Failure},
-        trace_id::{Part, SpanId},
+        trace_id::{Part, SpanId, TraceParent},
     },
 };
 
@@ -47,6 +47,10 @@ pub struct Traced {
     pub is_seen: bool,
     /// Set for a child run, whose spans belong to the trace of its first ancestor.
     pub parent: Option<TracedParent>,
+    /// The span that has started the run or its first ancestor, from outside. Its spans then belong to that trace.
+    pub caller: Option<TraceParent>,
+    /// Set for a run with a context that has its own trace, although another run has started it: the start of that one.
+    pub starter: Option<TraceParent>,
 }
 
 /// The place of a child run in a trace.
@@ -143,6 +147,8 @@ pub(crate) fn traced<'a>(
             instances,
             is_whole: !is_cut && unseen.is_empty(),
             is_seen: unseen.is_empty(),
+            caller: record.term.context.caller(),
+            starter: record.term.context.link().filter(|_| record.relations.parent.is_none()),
             parent: record.relations.parent.as_ref().map(|parent| TracedParent {
                 root: parent.root,
                 span: SpanId::of(

@@ -54,7 +54,7 @@ impl Actor {
             event: envelope.event,
             attempt,
             may_be_late: envelope.may_be_late(),
-            ..Actor::from_wait(envelope.run.clone(), envelope.term)
+            ..Actor::from_wait(envelope.run.clone(), envelope.term.clone())
         }
     }
 

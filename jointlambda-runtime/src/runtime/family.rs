@@ -33,7 +33,7 @@ impl Runtime {
     /// This runtime, and then those of its descendants. Only on embedded clouds can these invoke their functions.
     #[doc(hidden)]
     pub fn family(&self) -> Vec<Runtime> {
-        let children = self.code.links.children.iter().map(|site| (site.workflow)()).collect();
+        let children = self.code.links.started().map(|site| (site.workflow)()).collect();
         let mut all = vec![self.clone()];
         // A child that does not fit fails the run that starts it.
         for relative in with_descendants(children).into_iter().filter_map(|child| self.relative(child).ok()) {

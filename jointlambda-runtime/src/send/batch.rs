@@ -191,7 +191,7 @@ impl<'r> Sender<'r> {
         let Task::Call(call) = &envelope.task else {
             return Err(Fault::Poison("only calls gather in batches".to_owned()));
         };
-        let actor = Actor::client_or_sweep(envelope.run.clone(), envelope.term);
+        let actor = Actor::client_or_sweep(envelope.run.clone(), envelope.term.clone());
         let name = Instance::of_call(&actor, &envelope, call).row();
         let wire = envelope.encode();
         let proof = self.runtime.options.keys.proof(&as_member(def.name), &wire);

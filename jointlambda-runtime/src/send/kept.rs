@@ -42,7 +42,7 @@ impl KeptCall {
         } else {
             Value::Inline(wire)
         };
-        Ok(codec::pack_row(&KeptCall { run: actor.run.clone(), term: actor.term, envelope, proof }))
+        Ok(codec::pack_row(&KeptCall { run: actor.run.clone(), term: actor.term.clone(), envelope, proof }))
     }
 
     pub(crate) fn of(body: &[u8]) -> Result<Self, Fault> {
@@ -50,7 +50,7 @@ impl KeptCall {
     }
 
     pub(crate) fn actor(&self) -> Actor {
-        Actor::client_or_sweep(self.run.clone(), self.term)
+        Actor::client_or_sweep(self.run.clone(), self.term.clone())
     }
 
     /// The cloud that holds its envelope, if that is not in the row.

@@ -165,7 +165,7 @@ impl<'r> Sender<'r> {
             deployment: self.runtime.deployment,
             again: false,
             run: actor.run.clone(),
-            term: actor.term,
+            term: actor.term.clone(),
             objects,
             frames,
             task,

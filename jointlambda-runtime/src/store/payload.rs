@@ -241,8 +241,9 @@ impl<'r> Values<'r> {
             if self.runtime.options.stores_deltas {
                 Box::pin(self.store_deltas(actor, bases, continuation, objects)).await?;
             }
-            let around = frames.iter().map(|frame| shared_len(frame) + FRAME_OVERHEAD).sum();
-            let large = self.find_large(frames.is_empty(), around, continuation);
+            let around: usize = frames.iter().map(|frame| shared_len(frame) + FRAME_OVERHEAD).sum();
+            let large =
+                self.find_large(frames.is_empty(), around + actor.term.context.wire_len(), continuation);
             self.store_large(actor, large, objects).await?;
             self.store_successors(actor, continuation, objects).await
         })

@@ -76,7 +76,7 @@ impl<'r> Sweeper<'r> {
         let Some(run) = self.take_turn(key, turn).await.map_err(told)? else { return Ok(false) };
         let given_up_at = run.ended_at().unwrap_or(run.record.term.started_at).saturating_add(DAY_MS);
         let is_late = self.rows.now() >= given_up_at;
-        let exporter = self.exporter.filter(|_| !is_late);
+        let exporter = self.exporter.filter(|_| !is_late && run.record.term.context.is_sampled());
         if let Some(exporter) = exporter {
             self.export_to(exporter, &run, until).await?;
         }

@@ -23,6 +23,7 @@ use crate::{
     id::RowKey,
     limits::renew_rules,
     recovery::{
+        cleanup::CleanupStarter,
         repair::{Repair, Resumed},
         traced::Exporter,
         walk::{LookTimes, Waits},
@@ -259,7 +260,7 @@ impl<'r> Sweeper<'r> {
         };
         let Run { actor, record, .. } = &run;
         if run.state.end().is_some() {
-            checked.ended.extend(self.check_ended(&run, key, now).await?);
+            checked.ended.extend(self.check_ended(&run, key, now, until).await?);
             return Ok(());
         }
         let is_unmarked = matches!(run.state, RunState::Cancelling { is_marked: false });
@@ -322,12 +323,24 @@ impl<'r> Sweeper<'r> {
     }
 
     /// Checks a run that has ended. It is in the run index because the process that cancelled it died, because the
-    /// index is behind, or to be exported: then this sweep has the turn to do so.
-    async fn check_ended(self, run: &Run, key: &RowKey, now: Timestamp) -> Result<Option<Turn>, Fault> {
+    /// index is behind, for its cleanup, or to be exported: then this sweep has the turn to do so.
+    async fn check_ended(
+        self,
+        run: &Run,
+        key: &RowKey,
+        now: Timestamp,
+        until: Option<Instant>,
+    ) -> Result<Option<Turn>, Fault> {
         let (runtime, term) = (self.runtime, &run.record.term);
         // Another sweep may just have checked it.
         if run.check_at.is_none_or(|at| at > now) {
             return Ok(None);
+        }
+        if let Some(starter) = CleanupStarter::of(runtime, run) {
+            let pause = runtime.pause(now.saturating_sub(run.ended_at().unwrap_or(now)));
+            self.rows.record_check(run, now, now.saturating_add(pause)).await?;
+            self.cleaner.clear_ended(run).await?;
+            return starter.advance(until).await.map(|()| None);
         }
         let (is_exported, started_at) =
             (runtime.options.is_exported && self.exporter.is_some(), term.started_at);

@@ -122,7 +122,11 @@ impl<'r> Takeover<'r> {
             None if key.is_later() => retry::run_of(body).map(|(actor, slot)| (actor, slot, None))?,
             None => {
                 let waiting = Waiting::decode(body)?;
-                (Actor::client_or_sweep(waiting.run.clone(), waiting.term), waiting.frame.of, Some(waiting))
+                (
+                    Actor::client_or_sweep(waiting.run.clone(), waiting.term.clone()),
+                    waiting.frame.of,
+                    Some(waiting),
+                )
             }
         };
         let (run, now) = (rows.run_of(&actor).await?, rows.now());

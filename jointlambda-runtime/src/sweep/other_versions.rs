@@ -1,5 +1,5 @@
-//! Checks the runs of deployments without workers: moves them if it can, enforces their deadlines, and finishes their
-//! cancellations.
+//! Checks the runs of deployments without workers: moves them if it can, enforces their deadlines, finishes their
+//! cancellations, and starts their cleanups.
 
 use std::{slice, time::Duration};
 
@@ -12,7 +12,7 @@ use crate::{
     commit::finish::Cleaner,
     error::{Fault, chain},
     id::{DeploymentId, RowKey},
-    recovery::stranded::Stranded,
+    recovery::{cleanup::CleanupStarter, stranded::Stranded},
     runtime::Runtime,
     store::{
         runs::{Owner, Run, RunState},
@@ -37,9 +37,10 @@ pub(super) fn sweep(served: &[Runtime], until: Instant) -> BoxFuture<'_, Result<
         if first.owner_of(DeploymentId::UNNUMBERED).await? == Owner::Unknown {
             return Ok(());
         }
-        let own: Vec<_> = served.iter().flat_map(Runtime::family).map(|own| own.deployment).collect();
+        let all: Vec<_> = served.iter().flat_map(Runtime::family).collect();
         for deployment in first.home_rows().deployments().await? {
-            let is_other = !own.contains(&deployment) && deployment != DeploymentId::UNNUMBERED;
+            let is_other =
+                all.iter().all(|own| own.deployment != deployment) && deployment != DeploymentId::UNNUMBERED;
             if !is_other || first.owner_of(deployment).await? != Owner::Nobody {
                 served.iter().for_each(|runtime| _ = runtime.unvisited().remove(&deployment));
                 continue;
@@ -48,7 +49,7 @@ pub(super) fn sweep(served: &[Runtime], until: Instant) -> BoxFuture<'_, Result<
                 Box::pin(Takeover { runtime, deployment, until: Some(until) }.sweep()).await?;
             }
             for band in [Band::Young, Band::Old] {
-                sweep_band(first, deployment, band, until).await?;
+                sweep_band(&all, deployment, band, until).await?;
             }
         }
         Ok(())
@@ -56,16 +57,16 @@ pub(super) fn sweep(served: &[Runtime], until: Instant) -> BoxFuture<'_, Result<
 }
 
 async fn sweep_band(
-    runtime: &Runtime,
+    served: &[Runtime],
     deployment: DeploymentId,
     band: Band,
     until: Instant,
 ) -> Result<(), Fault> {
-    let rows = runtime.home_rows();
+    let rows = served[0].home_rows();
     let mut scan = Timers::of_deployment(rows, deployment).scan(band, usize::MAX, Some(until));
     while let Some(keys) = scan.next_page().await? {
         for (key, row) in keys.iter().zip(rows.get_each(&keys).await?) {
-            if let Err(fault) = async { check(runtime, key, &row?.unwrap_or_default()).await }.await {
+            if let Err(fault) = async { check(served, key, &row?.unwrap_or_default(), until).await }.await {
                 tracing::warn!(%key, fault = chain(&fault), "failed to check a run of another version");
             }
         }
@@ -73,12 +74,18 @@ async fn sweep_band(
     Ok(())
 }
 
-async fn check(runtime: &Runtime, key: &RowKey, row: &Row) -> Result<(), Fault> {
+async fn check(served: &[Runtime], key: &RowKey, row: &Row, until: Instant) -> Result<(), Fault> {
     let (Some(id), Some(_), Some(due_at)) = (key.as_run(), &row.body, row.check_at) else { return Ok(()) };
-    let rows = runtime.home_rows();
+    let (runtime, rows) = (&served[0], served[0].home_rows());
     let (run, now) = (rows.resolve(Run::of(id, row)?).await?, rows.now());
     if run.state.end().is_none() && runtime.is_past(&run.record.term).await {
         return Stranded::of(runtime).expire(&run).await;
+    }
+    let starters = served.iter().filter_map(|runtime| CleanupStarter::of(runtime, &run));
+    if let Some(starter) = starters.max_by_key(|starter| starter.is_of_its_workflow()) {
+        rows.check_at(&run, rows.soon()).await?;
+        Cleaner::of(runtime).clear_ended(&run).await?;
+        return starter.advance(Some(until)).await;
     }
     // Workers of the release 54cf1f5 do not report. If there are any, they take their turn before this one.
     if now.saturating_sub(due_at) < 2 * runtime.pause(0) {
@@ -87,6 +94,11 @@ async fn check(runtime: &Runtime, key: &RowKey, row: &Row) -> Result<(), Fault> 
     rows.check_at(&run, runtime.next_check(&run.record.term, now)).await?;
     match run.state {
         RunState::Cancelling { .. } => Stranded::of(runtime).cancel(&run).await,
-        _ => Cleaner::of(runtime).clear_ended(&run).await,
+        _ => {
+            Cleaner::of(runtime).clear_ended(&run).await?;
+            // Only its cleanup has kept it in the run index.
+            let is_done = run.note.cleanup.is_some() && !runtime.options.is_exported;
+            if is_done { Cleaner::of(runtime).leave_index(&run).await } else { Ok(()) }
+        }
     }
 }

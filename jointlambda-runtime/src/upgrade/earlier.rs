@@ -10,6 +10,7 @@ use crate::{
     lang::{
         answers::AnswerType,
         child::ChildSite,
+        cleanup::{AbortReason, Aborted},
         lock::{Described, translate::Translator},
         machine::{Code, Links},
         topic::AnyTopic,
@@ -18,6 +19,7 @@ use crate::{
     runtime::Runtime,
     send::{sender::Sender, sweepers},
     store::{
+        compensations,
         runs::Run,
         topics::{self, Entry},
     },
@@ -83,6 +85,7 @@ impl<'r> Earlier<'r> {
 
     /// Translates what is left of a run, and checks that its unread messages can be read.
     pub(crate) async fn translate(&self, run: &Run, left: &Continuation) -> Result<Continuation, Obstacle> {
+        self.check_lifecycle(run).await?;
         let (left, opened) = {
             let mut translator = Translator::new(self.described, self.route);
             (translator.continuation(left, &[])?, translator.opened)
@@ -126,6 +129,34 @@ impl<'r> Earlier<'r> {
         }
         Ok(left)
     }
+
+    /// Refuses a run that would lose its context, its cleanup or a compensation.
+    async fn check_lifecycle(&self, run: &Run) -> Result<(), Obstacle> {
+        let refuse = |why, keep| {
+            Err(Refusal { why, help: format!("keep {keep}, or let the run end on its own binary") }.into())
+        };
+        let links = &self.current.code.links;
+        if !links.has_context && !run.record.term.context.values().is_empty() {
+            return refuse(
+                "the run has a context, and the workflow no longer takes one".to_owned(),
+                "`context`",
+            );
+        }
+        match (&run.note.cleanup, &links.cleanup) {
+            (Some(_), None) => {
+                refuse("the run has a cleanup, and the workflow no longer has one".to_owned(), "`cleanup`")
+            }
+            (_, Some(site)) if run.has_compensations() => {
+                let compensations = compensations::all(self.current, &run.actor).await?;
+                let (workflow, key, reason) = (String::new(), String::new(), AbortReason::Cancelled);
+                match (site.input)(Aborted { workflow, key, reason, compensations }) {
+                    Ok(_) => Ok(()),
+                    Err(why) => refuse(format!("a compensation of the run {why}"), "its fields and variants"),
+                }
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 fn definition(current: &Definition, version: &Version, locked: &Locked) -> Definition {
@@ -144,7 +175,7 @@ fn definition(current: &Definition, version: &Version, locked: &Locked) -> Defin
             Kind::Message => join(None, Some(WaitKind::Message)),
             Kind::Child | Kind::Detach => join(None, Some(WaitKind::Child)),
             Kind::Send => join(None, Some(WaitKind::Send)),
-            Kind::Reply => join(None, Some(WaitKind::Write)),
+            Kind::Reply | Kind::Compensation => join(None, Some(WaitKind::Write)),
             Kind::Within => join(None, Some(WaitKind::Call)),
             Kind::Map | Kind::Join => join(None, None),
             Kind::First | Kind::TryJoin | Kind::Race | Kind::Select => join(Some(""), None),

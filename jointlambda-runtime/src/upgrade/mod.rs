@@ -230,8 +230,14 @@ impl<'r> Mover<'r> {
                     return Err(Obstacle::Busy);
                 }
             }
-            let term = Term { started_at: link.started_at, origin: Some(actor.origin()), ..record.term };
-            let has_failed_branch = left.has_failed_branch();
+            let term =
+                Term { started_at: link.started_at, origin: Some(actor.origin()), ..record.term.clone() };
+            // Without compensations of its own, the new definition would not know that its calls may be undone.
+            let is_last_to_add = self.run.has_compensations()
+                && !self.runtime.code.links.has_compensations()
+                && !term.context.undone_by().contains(&rows.first_id(self.run));
+            let context = term.context.and_undone_by(is_last_to_add.then_some(&rows.first_id(self.run)));
+            let (term, has_failed_branch) = (Term { context, ..term }, left.has_failed_branch());
             let mut new = RunSpec::after(self.runtime, self.run).await?;
             new.note.is_redrive = is_redrive;
             let there = start::create(self.runtime, &Actor::from_wait(link.run, term), new, left).await?;

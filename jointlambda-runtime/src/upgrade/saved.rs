@@ -91,8 +91,11 @@ mod restore {
                 .continuation(&self.left, &[])
                 .map_err(|refusal| refusal.to_string())?;
             let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
-            let term = Term::new(rows.start_time(&run), self.deadline);
-            let actor = Actor::client_or_sweep(run.clone(), term);
+            let term = Term {
+                context: crate::lang::context::of_direct_call(),
+                ..Term::new(rows.start_time(&run), self.deadline)
+            };
+            let actor = Actor::client_or_sweep(run.clone(), term.clone());
             for (name, entries) in self.topics {
                 let name = route.new_topic(&name).map_or(&name, |(at, _)| &route.target().topics[at].0);
                 let topic = topics::messages(runtime, &actor, name);

@@ -11,7 +11,7 @@ use super::{Gate, Poller};
 use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
-    dispatch::start::{self, RunSpec, StartError},
+    dispatch::start::{self, StartError},
     error::{Failed, Fault},
     flow::bounds::repetitions,
     id::{Digest, RunId, check_key},
@@ -25,7 +25,7 @@ use crate::{
     },
     wire::note::Note,
     wire::{
-        envelope::{Continuation, Ended, Ending, Failure, Stored, Value},
+        envelope::{Ended, Ending, Stored, Term, Value},
         record::Parent,
         wait::Waiting,
     },
@@ -252,7 +252,9 @@ impl<'r> Gate<'r> {
                 )));
             }
             (_, Some(old)) => {
-                if old.record.input != Digest::of(&codec::canonical(&input)) {
+                if old.record.input != Digest::of(&codec::canonical(&input))
+                    || old.record.term.context.values() != self.actor.term.context.values()
+                {
                     return Err(refused(StartError::OtherInput { key: key.to_owned() }));
                 }
                 // An earlier delivery may have crashed after creating it. Otherwise this would repeat its first calls.
@@ -273,33 +275,22 @@ impl<'r> Gate<'r> {
     ) -> Result<(Actor, Option<Run>), Fault> {
         let (guest, site) = (self.guest()?, self.runtime.code.links.child_at(self.waiting.frame.join)?);
         let (run, rows) = (RunId::derive(site.name, key), guest.home_rows());
-        let term = match (parent, rows.start_time(&run)) {
-            (Some(_), now) => guest.term_of_child(now, &self.actor.term),
-            (None, now) => guest.term_from(now),
+        let (own, now) = (&self.actor.term, rows.start_time(&run));
+        let links = &self.runtime.code.links;
+        let term = match parent {
+            Some(Parent { root, .. }) => {
+                let context = own.context.and_undone_by(links.has_compensations().then_some(&self.actor.run));
+                let context = if links.has_context { context.of_child(&root.0) } else { context };
+                Term { context, ..guest.term_of_child(now, own) }
+            }
+            None if links.has_context => {
+                Term { context: own.context.of_detached(&self.actor.of), ..guest.term_from(now) }
+            }
+            None => guest.term_from(now),
         };
         let actor = Actor::client_or_sweep(run, term);
-        let first = match (site.decode)(input) {
-            #[cfg(feature = "testing")]
-            Ok(input) => match crate::lang::rig::mocked_child(site.name, input) {
-                std::ops::ControlFlow::Break(end) => end,
-                std::ops::ControlFlow::Continue(input) => start::first_continuation(&guest, &actor, input)?,
-            },
-            #[cfg(not(feature = "testing"))]
-            Ok(input) => start::first_continuation(&guest, &actor, input)?,
-            Err(fault) => Continuation::Failed(Failure::at_the_start(&fault)),
-        };
-        let new = RunSpec {
-            key,
-            input: Digest::of(&codec::canonical(input)),
-            encoded: Some(input),
-            note: Note::default(),
-            kept_until: guest.earliest_expiry(&term, term.started_at),
-            parent,
-            links: 0,
-            topics_before: &[],
-            transaction: None,
-        };
-        let existing = start::create_or_fail(&guest, &actor, new, first).await?;
+        let existing =
+            start::create_as_guest((&guest, site), &actor, (key, input), parent, Note::default()).await?;
         Ok((existing.as_ref().map_or(actor, |run| run.actor.clone()), existing))
     }
 

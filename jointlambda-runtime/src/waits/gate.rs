@@ -22,7 +22,7 @@ impl Waiting {
     /// The wait with this frame. `around` is the position of its fan-out.
     pub(crate) fn of(runtime: &Runtime, actor: &Actor, around: &At, frame: &Frame) -> Self {
         let At { frames, objects, since, arms } = around.clone();
-        let (deployment, run, term) = (runtime.deployment, actor.run.clone(), actor.term);
+        let (deployment, run, term) = (runtime.deployment, actor.run.clone(), actor.term.clone());
         let is_arm = |wait: &&Frame| runtime.races.is_whole_branch(wait.join);
         let mut arms: Vec<_> = arms.as_deref().unwrap_or_default().iter().filter(is_arm).cloned().collect();
         if arms.len() < 2 || !is_arm(&frame) {

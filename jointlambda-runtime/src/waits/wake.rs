@@ -114,7 +114,7 @@ impl<'r> Waker<'r> {
                 return Ok(false);
             }
             waiting.check(self.runtime.definition)?;
-            let actor = Actor::from_wait(waiting.run.clone(), waiting.term);
+            let actor = Actor::from_wait(waiting.run.clone(), waiting.term.clone());
             let gate = Gate { runtime: self.runtime, actor: &actor, waiting: &waiting };
             let state = self.rows.state_of(&actor).await?;
             if !state.is_open() || gate.has_lost().await? {

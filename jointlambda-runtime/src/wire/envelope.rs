@@ -105,7 +105,7 @@ pub enum Task {
     /// Run the first calls of several branches of a fan-out.
     #[serde(rename = "k")]
     Chunk(Chunk),
-    /// Dispatch the first continuation of a child run, or stop the run if its parent has cancelled it.
+    /// Dispatch the first continuation of a child run, stop the run if its parent has cancelled it, or start its cleanup.
     #[serde(rename = "a")]
     Attend,
     /// Dispatch what is committed for a fan-in, with these loop counters.

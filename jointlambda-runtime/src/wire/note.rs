@@ -11,7 +11,11 @@ use crate::{
     error::Fault,
     id::Digest,
     time::Timestamp,
-    wire::envelope::{Frame, Term},
+    wire::{
+        context::Context,
+        envelope::{Frame, Term},
+        record::{AbortedRun, Cleanup},
+    },
 };
 
 /// The fields of all notes. They are stored with their names, and only if they are set.
@@ -21,6 +25,15 @@ pub(crate) struct Note {
     /// Beside a term: its [`parent_deadline`](Term::parent_deadline).
     #[serde(rename = "p", skip_serializing_if = "Option::is_none")]
     pub(crate) parent_deadline: Option<Timestamp>,
+    /// Beside a term: its [`context`](Term::context).
+    #[serde(rename = "c", skip_serializing_if = "Context::is_empty")]
+    pub(crate) context: Context,
+    /// For a run of a workflow with `cleanup`.
+    #[serde(rename = "x", skip_serializing_if = "Option::is_none")]
+    pub(crate) cleanup: Option<Box<Cleanup>>,
+    /// For a cleanup run: the run that it cleans up after.
+    #[serde(rename = "b", skip_serializing_if = "Option::is_none")]
+    pub(crate) aborted: Option<Box<AbortedRun>>,
     /// For a run, a message or a signal that came as JSON: the [digest](codec::request::digest) of that.
     #[serde(rename = "q", skip_serializing_if = "Option::is_none")]
     pub(crate) request: Option<Digest>,
@@ -44,12 +57,12 @@ pub(crate) struct Note {
 impl Note {
     /// The note for content with this term.
     pub(crate) fn of(term: &Term) -> Self {
-        Note { parent_deadline: term.parent_deadline, ..Note::default() }
+        Note { parent_deadline: term.parent_deadline, context: term.context.clone(), ..Note::default() }
     }
 
     /// Completes the term of the content.
     pub(crate) fn complete(&self, term: Term) -> Term {
-        Term { parent_deadline: self.parent_deadline, ..term }
+        Term { parent_deadline: self.parent_deadline, context: self.context.clone(), ..term }
     }
 
     /// Whether the content came with the same JSON as a request.

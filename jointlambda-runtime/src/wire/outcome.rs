@@ -30,6 +30,33 @@ pub enum Ended {
 }
 
 impl Ended {
+    /// The text of an error. One that the type of this version cannot read, or cannot print, is given as JSON.
+    pub(crate) fn error_text(&self, typed: fn(&[u8]) -> Option<String>) -> Option<String> {
+        const MAX_BYTES: usize = 4096;
+        let encoded = match self {
+            Ended::Failed(failure) => return Some(failure.to_string()),
+            Ended::Err(value) => value.bytes(),
+            Ended::Returned(_) | Ended::Cancelled => return None,
+        };
+        let text = encoded
+            .map_or(Err("a large `Err`".to_owned()), |encoded| {
+                crate::codec::json::to_json(encoded, MAX_BYTES)
+            })
+            .unwrap_or_else(|start| start);
+        let Ok(json) = serde_json::from_str::<serde_json::Value>(&text) else { return Some(text) };
+        let error = &json["Err"];
+        // `Display` of our own errors leaves their causes out.
+        if !error["causes"].is_array()
+            && let Some(text) = encoded.and_then(|encoded| typed(encoded))
+        {
+            return Some(text);
+        }
+        let messages =
+            [error, &error["message"]].into_iter().chain(error["causes"].as_array().into_iter().flatten());
+        let messages: Vec<_> = messages.filter_map(serde_json::Value::as_str).collect();
+        Some(if messages.is_empty() { error.to_string() } else { messages.join(": ") })
+    }
+
     /// Its value, unless it has no outcome.
     pub(crate) fn value(&self) -> Option<&Value> {
         if let Ended::Returned(value) | Ended::Err(value) = self { Some(value) } else { None }

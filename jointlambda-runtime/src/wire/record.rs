@@ -73,6 +73,29 @@ pub(crate) struct Parent {
     pub(crate) root: (Incarnation, Timestamp),
 }
 
+/// What a process of any version needs to start the cleanup of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Cleanup {
+    /// The name of the run's own workflow.
+    #[serde(rename = "o")]
+    pub(crate) of: String,
+    /// That of the workflow that cleans up.
+    #[serde(rename = "w")]
+    pub(crate) workflow: String,
+    /// Set if the run may have compensations: for how long a function may still run after its end, in milliseconds.
+    #[serde(rename = "q")]
+    pub(crate) busy_ms: Option<u64>,
+}
+
+/// The run that a cleanup run cleans up after.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct AbortedRun {
+    #[serde(rename = "w")]
+    pub(crate) workflow: String,
+    #[serde(rename = "k")]
+    pub(crate) key: String,
+}
+
 /// A topic that a run reads. A client of any version can check its message against this.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct TopicRecord {

@@ -9,6 +9,7 @@ use crate::{
     id::Incarnation,
     random,
     time::Timestamp,
+    wire::context::Context,
 };
 
 /// How many bits of an event id are random, and how many times the others tell apart.
@@ -54,8 +55,8 @@ fn tick(now: Timestamp) -> u32 {
     (now / 2_000 % u64::from(TICKS)) as u32
 }
 
-/// The start and the deadline of a run, by the clock of its home table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What all parts of a run carry: its start and its deadline, by the clock of its home table, and its context.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Term {
     /// When the client created the run row.
     pub started_at: Timestamp,
@@ -67,12 +68,15 @@ pub struct Term {
     /// It is stored in a note.
     #[serde(skip)]
     pub parent_deadline: Option<Timestamp>,
+    /// It is stored in a note, too.
+    #[serde(skip)]
+    pub context: Context,
 }
 
 impl Term {
     /// The term of a first run that has no parent.
     pub fn new(started_at: Timestamp, deadline: Timestamp) -> Self {
-        Term { started_at, deadline, origin: None, parent_deadline: None }
+        Term { started_at, deadline, origin: None, parent_deadline: None, context: Context::default() }
     }
 
     /// The deadline from which the expiry of the run's rows counts.

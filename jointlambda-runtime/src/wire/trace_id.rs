@@ -14,6 +14,12 @@ use crate::{definition::NodeIndex, id::Incarnation, time::Timestamp};
 pub struct TraceId([u8; 16]);
 
 impl TraceId {
+    /// Its bytes.
+    #[doc(hidden)]
+    pub fn bytes(self) -> [u8; 16] {
+        self.0
+    }
+
     /// The trace of an incarnation. It has the same digits.
     #[doc(hidden)]
     pub fn of(of: &Incarnation) -> Self {
@@ -58,6 +64,11 @@ pub enum Part {
 }
 
 impl SpanId {
+    /// Its bytes.
+    pub fn bytes(self) -> [u8; 8] {
+        self.0
+    }
+
     /// The span of a part of a run. `path` has every branch index and loop counter around the node, outermost
     /// first.
     pub fn of(of: &Incarnation, part: Part, node: NodeIndex, path: &[u32]) -> Self {
@@ -75,6 +86,64 @@ impl SpanId {
     /// The span of the start of a run.
     pub fn of_start(of: &Incarnation) -> Self {
         SpanId::of(of, Part::Start, NodeIndex(0), &[])
+    }
+}
+
+/// A span as the parent of others: the header `traceparent` of W3C Trace Context.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct TraceParent {
+    /// Its trace.
+    pub trace: TraceId,
+    /// The span.
+    pub span: SpanId,
+    /// The flags that W3C defines: 1 if it is sampled, and 2 if the id of the trace is random.
+    pub flags: u8,
+}
+
+impl TraceParent {
+    /// Reads a header. A later version may have more fields.
+    pub fn parse(header: &str) -> Option<Self> {
+        let mut fields = header.trim_matches([' ', '\t']).split('-');
+        let mut number = |digits| {
+            let is_hex = |field: &&str| field.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+            u128::from_str_radix(fields.next().filter(is_hex).filter(|field| field.len() == digits)?, 16).ok()
+        };
+        let (version, trace, span, flags) = (number(2)?, number(32)?, number(16)? as u64, number(2)? as u8);
+        let is_valid = version < 0xff && trace > 0 && span > 0 && (version > 0 || fields.next().is_none());
+        let (trace, span) = (TraceId(trace.to_be_bytes()), SpanId(span.to_be_bytes()));
+        is_valid.then_some(TraceParent { trace, span, flags: flags & 0b11 })
+    }
+
+    /// Whether its caller records the trace.
+    pub fn is_sampled(self) -> bool {
+        self.flags & 1 == 1
+    }
+}
+
+impl TryFrom<String> for TraceParent {
+    type Error = &'static str;
+
+    fn try_from(header: String) -> Result<Self, Self::Error> {
+        TraceParent::parse(&header).ok_or("it is no `traceparent`")
+    }
+}
+
+impl fmt::Display for TraceParent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "00-{}-{}-{:02x}", self.trace, self.span, self.flags)
+    }
+}
+
+impl fmt::Debug for TraceParent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl Serialize for TraceParent {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
     }
 }
 

@@ -6,10 +6,14 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::id::Digest;
+
 /// A write that a run has committed to.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Write {
     /// The reply to the message at a position of a topic.
     #[serde(rename = "r")]
     Reply { topic: String, position: u32, value: Bytes },
+    #[serde(rename = "c")]
+    Compensation { id: Digest, value: Bytes },
 }

@@ -10,6 +10,7 @@ pub mod office;
 pub mod orders;
 pub mod readme;
 pub mod tally;
+pub mod trip;
 pub mod word_count;
 pub mod word_count_2;
 
@@ -29,6 +30,7 @@ fn main() -> ExitCode {
         "office" => office::MAIN,
         "orders" => orders::MAIN,
         "tally" => tally::MAIN,
+        "trip" => trip::MAIN,
         "word_count" => word_count::MAIN,
         "word_count_2" => word_count_2::MAIN,
         "asking_earlier" => asking_earlier::main,

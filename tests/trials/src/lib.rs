@@ -6,6 +6,7 @@ pub mod agree;
 mod deliveries;
 pub mod deployments;
 pub mod faulty;
+pub mod lifecycle;
 pub mod limits;
 pub mod live;
 pub mod on_table;

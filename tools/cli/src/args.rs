@@ -66,6 +66,9 @@ pub(super) struct RunArgs {
     /// A tag by which `list` finds the run; may be repeated
     #[arg(long = "tag", id = "run-tag", value_name = "NAME=VALUE", value_parser = filter::tag)]
     pub(super) tags: Vec<String>,
+    /// A value in the context of the run, which its functions can read; may be repeated
+    #[arg(long = "context", id = "run-context", value_name = "NAME=VALUE", value_parser = filter::tag)]
+    pub(super) context: Vec<String>,
     /// Run the workflow function as ordinary Rust, without clouds, and print its result
     #[arg(long, hide = true, conflicts_with_all = ["id", "store", "latency", "skip_time", "json", "html", "deadline", "retention"])]
     pub(super) plain: bool,
@@ -355,6 +358,12 @@ pub(super) fn command(
         .after_help(format!("Example:\n  {name} signal TICKET --value true --store runs"));
     let cancel = StoredRun::augment_args(Command::new("cancel"))
         .about("Cancel a run: nothing more of it is started")
+        .arg(
+            Arg::new("skip-cleanup")
+                .long("skip-cleanup")
+                .action(clap::ArgAction::SetTrue)
+                .help("Start no cleanup run, so that nothing is undone"),
+        )
         .arg(Arg::new("json").long("json").action(clap::ArgAction::SetTrue).help("Print one JSON object"))
         .after_help(format!(
             "Examples:\n  {name} cancel monday --store runs\n  {name} cancel --tag customer=42 --store runs"
@@ -442,7 +451,7 @@ fn is_taken(augment: Option<fn(Command) -> Command>, flag: &str) -> bool {
 
 /// A flag with an id like `run-NAME` is younger than some programs. If one has its own `--NAME`, ours is `--run-NAME`.
 fn yielding(run: Command, augment: Option<fn(Command) -> Command>) -> Command {
-    let taken = ["run-show-values", "run-detach", "run-tag"]
+    let taken = ["run-show-values", "run-detach", "run-tag", "run-context"]
         .into_iter()
         .filter(|id| is_taken(augment, &id["run-".len()..]));
     taken.fold(run, |run, id| run.mut_arg(id, |flag| flag.long(id)))

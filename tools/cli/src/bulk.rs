@@ -76,6 +76,7 @@ pub(super) fn augment(command: Command, one: &[&'static str]) -> Command {
 /// The action of a command line that has a filter.
 pub(super) fn action(verb: &str, matches: &ArgMatches) -> Option<Bulk> {
     let action = match verb {
+        "cancel" if matches.get_flag("skip-cleanup") => Bulk::CancelWithoutCleanup,
         "cancel" => Bulk::Cancel,
         "redrive" if matches.get_flag("upgrade") => Bulk::RedriveUpgraded,
         "redrive" => Bulk::Redrive,
@@ -122,7 +123,10 @@ pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<Exit
             figures::runs(outcome.changed),
             if found.truncated { "; repeat this for more" } else { "" }
         ));
-        if at.store.is_some() && outcome.changed > 0 && action != Bulk::Cancel {
+        if at.store.is_some()
+            && outcome.changed > 0
+            && !matches!(action, Bulk::Cancel | Bulk::CancelWithoutCleanup)
+        {
             say("note: if no process has the store open, `resume KEY` continues a run");
         }
     }

@@ -1,6 +1,11 @@
 //! The commands of children that the program does not name. Their runs need a release as much as their parents' do.
 
-use jointlambda_runtime::untyped::{AnyOutput, AnyWorkflow};
+use clap::ArgMatches;
+use jointlambda_runtime::{
+    CLEANUP_PREFIX,
+    id::RunId,
+    untyped::{AnyOutput, AnyWorkflow},
+};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -23,6 +28,22 @@ pub(crate) fn with_descendants(mut all: Vec<Cli>) -> Vec<Cli> {
         all[0].ancestors.clear();
     }
     all
+}
+
+/// The commands for one command line of a program with one workflow. The key of a cleanup run names that run, and the page has both
+/// workflows.
+pub(crate) fn with_cleanup(cli: Cli, verb: &str, matches: &ArgMatches) -> Vec<Cli> {
+    let family = cli.workflow.family();
+    let Some(cleanup) = family.iter().find_map(AnyWorkflow::cleanup) else { return vec![cli] };
+    let key = ["key", "id"].into_iter().find_map(|id| matches.try_get_one::<String>(id).ok()?);
+    let is_its_key = key.and_then(|key| RunId::parse(key.strip_prefix(CLEANUP_PREFIX)?)).is_some();
+    let own = cli.definition().name;
+    let wanted = match verb {
+        "ui" => &[own, cleanup][..],
+        _ if is_its_key && verb != "run" => &[cleanup],
+        _ => &[own],
+    };
+    with_descendants(vec![cli]).into_iter().filter(|cli| wanted.contains(&cli.definition().name)).collect()
 }
 
 pub(crate) fn descends_from(cli: &Cli, ancestor: AnyWorkflow) -> bool {

@@ -18,7 +18,10 @@ use super::{
 use jointlambda_providers::span;
 use jointlambda_runtime::{
     ClocksApart,
-    client::{Client, MAX_LISTED, RunError, RunList, RunReport, RunSummary, Status, StoreProbe, Which},
+    client::{
+        CleanupTrouble, Client, MAX_LISTED, RunError, RunList, RunReport, RunSummary, Status, StoreProbe,
+        Which,
+    },
     definition::Definition,
     error::{StoreError, chain},
 };
@@ -126,6 +129,7 @@ struct Seen {
     stranded: Vec<String>,
     /// The keys of damaged runs, or their ids if the keys cannot be read.
     damaged: BTreeSet<String>,
+    cleanups: CleanupTrouble,
 }
 
 impl Seen {
@@ -142,6 +146,7 @@ impl Seen {
             old_table: None,
             stranded: Vec::new(),
             damaged: BTreeSet::new(),
+            cleanups: CleanupTrouble::default(),
             answers,
         };
         if seen.answers.get(home).is_some_and(|home| home.table.is_err()) {
@@ -150,6 +155,7 @@ impl Seen {
         }
         seen.shares_secret = client.shares_secret().await?;
         seen.unswept_for = client.unswept_for().await?;
+        seen.cleanups = client.cleanup_trouble().await?;
         let RunList { runs: open, damaged, .. } = client.scan(Which::Open, MAX_LISTED, |_| true).await?;
         seen.damaged.extend(damaged);
         let unserved = open.iter().filter(|run| run.has_no_worker);
@@ -247,7 +253,8 @@ fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
 
 /// A note for each child that names a longer deadline than this one.
 fn children_past_deadline(cli: &Cli, deadline: Duration) -> impl Iterator<Item = Finding> {
-    let children = cli.workflow.children().map(|child| child.definition);
+    // A cleanup run has a deadline of its own.
+    let children = cli.workflow.child_nodes().zip(cli.workflow.children()).map(|(_, child)| child.definition);
     let is_longer = |child: &&Definition| child.deadline_ms.map(Duration::from_millis) > Some(deadline);
     let longer: BTreeSet<_> = children.filter(is_longer).map(|child| child.name).collect();
     longer.into_iter().map(|name| {
@@ -307,6 +314,7 @@ fn findings(
         all.push(Finding::problem(About::Runs, text, crate::operate::REMOVE_DAMAGED));
     }
     all.extend(stranded(&seen.stranded));
+    all.extend(cleanups(&seen.cleanups));
     all.extend(match &seen.old_table {
         Some(why) => Some(Finding::problem(
             About::Versions,
@@ -317,6 +325,20 @@ fn findings(
     });
     all.extend(failover(definition));
     all
+}
+
+fn cleanups(CleanupTrouble { failed, stuck }: &CleanupTrouble) -> impl Iterator<Item = Finding> {
+    let each = [
+        (failed, "these cleanup runs have failed", "`status` says why; mend that, and `redrive` them"),
+        (
+            stuck,
+            "the cleanups of these runs have not started",
+            "start a worker of their version, or `resume` them in a store; `cancel --skip-cleanup` gives one up",
+        ),
+    ];
+    each.into_iter().filter(|(keys, ..)| !keys.is_empty()).map(|(keys, what, todo)| {
+        Finding::problem(About::Runs, format!("{what}: {}", named(keys.iter().map(String::as_str))), todo)
+    })
 }
 
 fn rights(answers: &[StoreProbe]) -> Vec<Finding> {
@@ -518,6 +540,7 @@ mod tests {
         Seen {
             shares_secret: Some(true),
             damaged: BTreeSet::new(),
+            cleanups: CleanupTrouble::default(),
             answers: Vec::new(),
             secrets: 1,
             clocks_apart: None,

@@ -121,6 +121,12 @@ pub(super) struct Instances<'r> {
     is_of_another_version: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     parent: Option<&'r ParentRun>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cleanup: Option<Cleanup<'r>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cleans_up: Option<&'r ParentRun>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    context: &'r BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     children: Vec<Document<'r, Instances<'r>>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -133,6 +139,18 @@ pub(super) struct Instances<'r> {
     has_no_worker: bool,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     values: BTreeMap<&'static str, &'r Kept>,
+}
+
+/// The cleanup of a run.
+#[derive(Serialize)]
+struct Cleanup<'r> {
+    workflow: &'r str,
+    key: &'r str,
+    state: jointlambda_runtime::CleanupState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    starts_at: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<&'static str>,
 }
 
 impl<'r> Instances<'r> {
@@ -169,6 +187,15 @@ impl<'r> Instances<'r> {
             unseen: &report.unseen,
             is_of_another_version: report.is_of_another_version,
             parent: report.parent.as_ref(),
+            cleanup: report.cleanup.as_ref().map(|cleanup| Cleanup {
+                workflow: &cleanup.workflow,
+                key: &cleanup.key,
+                state: cleanup.state,
+                starts_at: cleanup.starts_at,
+                status: cleanup.status.as_ref().map(Status::name),
+            }),
+            cleans_up: report.cleans_up.as_ref(),
+            context: &report.context,
             children: report.children.iter().map(child).collect::<Result<_, _>>()?,
             other_children: report.other_children.iter().map(child).collect::<Result<_, _>>()?,
             shown: &report.shown,

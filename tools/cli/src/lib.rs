@@ -141,7 +141,10 @@ impl Cli {
         let command = args::command(self.definition(), self.flags.as_ref().map(|flags| flags.augment))?;
         with_arguments(command, self.version, self.definition(), |verb, matches| {
             let covers_children = matches!(verb, "lock" | "doctor" | "upgrade" | "limit");
-            let all = if covers_children { children::with_descendants(vec![self]) } else { vec![self] };
+            let all = match covers_children {
+                true => children::with_descendants(vec![self]),
+                false => children::with_cleanup(self, verb, matches),
+            };
             execute(all, verb, matches)
         })
     }
@@ -167,7 +170,7 @@ impl Cli {
             "signal" => signal::signal(&args::parse::<SignalArgs>(matches)?, &self),
             "send" => send::send(&args::parse(matches)?, &self),
             "follow" => follow::follow(&args::parse(matches)?, &self),
-            "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, matches.get_flag("json"), &self),
+            "cancel" => operate::cancel(&args::parse::<StoredRun>(matches)?, matches, &self),
             "resume" => {
                 let args = args::parse::<ResumeArgs>(matches)?.into();
                 run::again(args, run::Begin::Resume, &self)

@@ -20,6 +20,8 @@ use super::{
     summary::aligned,
     tree,
 };
+use clap::ArgMatches;
+use jointlambda_runtime::CleanupState;
 use jointlambda_runtime::{
     InstanceReport, InstanceState, ValuesOf, WaitsFor,
     backend::Timestamp,
@@ -109,8 +111,9 @@ pub(super) fn result(args: &ResultArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
 }
 
 /// Cancels a run, and prints how it ended.
-pub(super) fn cancel(run: &StoredRun, is_json: bool, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let (status, open_children) = of_run(run, cli, Use::Change, async |client, run| {
+pub(super) fn cancel(run: &StoredRun, matches: &ArgMatches, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let [is_json, skips_cleanup] = ["json", "skip-cleanup"].map(|flag| matches.get_flag(flag));
+    let (status, open_children, cleanup) = of_run(run, cli, Use::Change, async |client, run| {
         // The children of a run that has failed keep running.
         let open_children = async {
             Ok(match client.status(run).await? {
@@ -121,7 +124,15 @@ pub(super) fn cancel(run: &StoredRun, is_json: bool, cli: &Cli) -> Result<ExitCo
             })
         };
         let open_children = unless_damaged(open_children.await)?.unwrap_or(0);
-        Ok((client.cancel(run).await?, open_children))
+        let status =
+            if skips_cleanup { client.cancel_without_cleanup(run).await } else { client.cancel(run).await }?;
+        let cleanup = match cli.workflow.cleanup() {
+            Some(_) => {
+                unless_damaged(client.inspect(run, ValuesOf::Nothing).await)?.and_then(|run| run.cleanup)
+            }
+            None => None,
+        };
+        Ok((status, open_children, cleanup))
     })?;
     if is_json {
         let read = async |client: &Client, id: &RunId| {
@@ -139,11 +150,20 @@ pub(super) fn cancel(run: &StoredRun, is_json: bool, cli: &Cli) -> Result<ExitCo
     match status {
         Status::Cancelled => {
             say(format!("run {key} was cancelled"));
+            cleanup.iter().map(tree::cleanup_line).for_each(say);
+            if run.at.store.is_some() && cleanup.is_some_and(|cleanup| cleanup.state == CleanupState::Waiting)
+            {
+                say("note: unless a process has the store open, `resume` runs the cleanup");
+            }
             Ok(ExitCode::SUCCESS)
         }
         Status::Cancelling => {
             Err(Trouble::new(format!("run {key} is being cancelled, and has not stopped yet"))
                 .hint("a sweep of the run's own version stops it; its deadline does at the latest"))
+        }
+        ended if skips_cleanup && cleanup.is_some() => {
+            say(format!("run {key} {ended}; its cleanup was skipped"));
+            Ok(ExitCode::SUCCESS)
         }
         ended if open_children > 0 => {
             say(format!("run {key} {ended}; cancelled its open children: {}", figures::runs(open_children)));
@@ -285,6 +305,14 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
         text.push_str(&format!("{}\n", one_line(error)));
     }
     text.extend(report.tags.iter().map(|tag| format!("tag {}\n", typable(tag))));
+    text.extend(
+        report
+            .context
+            .iter()
+            .map(|(name, value)| format!("context {}\n", typable(&format!("{name}={value}")))),
+    );
+    text.extend(report.cleanup.as_ref().map(|cleanup| tree::cleanup_line(cleanup) + "\n"));
+    text.extend(report.cleans_up.as_ref().map(|run| format!("it cleans up after {run}\n")));
     for unseen in &report.unseen {
         let why = one_line(&unseen.why);
         text.push_str(&format!("{} cannot be read, and what is there is left out: {why}\n", unseen.cloud));

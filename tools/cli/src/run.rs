@@ -95,6 +95,7 @@ pub(super) fn again(args: AgainArgs, begin: Begin, cli: &Cli) -> Result<ExitCode
         show_values: false,
         detach: false,
         tags: Vec::new(),
+        context: Vec::new(),
         plain: false,
     };
     jointlambda_log::log_to(cli.workflow, &settings_of(&args), || AboveBars);
@@ -218,6 +219,12 @@ fn warn_of_waits(client: &Client, definition: &Definition, begin: &Begin) {
     }
 }
 
+/// A client that starts runs with the tags and the context of the command line.
+fn starter(client: &Client, args: &RunArgs) -> Client {
+    let context = args.context.iter().filter_map(|entry| entry.split_once('='));
+    context.fold(tagged(client, &args.tags), |client, (name, value)| client.with_context(name, value))
+}
+
 async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {
     let definition = cli.definition();
     let key = args.id.clone().unwrap_or_else(fresh_key);
@@ -249,7 +256,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     let used_before = clouds.clouds().meter();
 
     let began = Instant::now();
-    let run = begin.with(&tagged(clouds.client(), &args.tags), &key).await;
+    let run = begin.with(&starter(clouds.client(), args), &key).await;
     on_ctrl_c(args, cli, &key, clouds.clouds().before_exit());
     if let (Ok(_), Some(store), true) = (&run, &args.store, is_start) {
         announce(before, store, &key);
@@ -268,7 +275,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         Ok(run) => {
             let followed = async {
                 let ended = clouds.follow_any(&run).await;
-                if ended.is_ok() && cli.workflow.children().next().is_some() {
+                if ended.is_ok() || cli.workflow.family().iter().any(|one| one.cleanup().is_some()) {
                     crate::tree::follow_detached(&clouds, cli.workflow, &run).await;
                 }
                 ended
@@ -373,7 +380,7 @@ async fn deployed(
     cli: &Cli,
 ) -> Result<ExitCode, Trouble> {
     let (definition, run) = (client.drawn(), client.run_id(key));
-    match begin.with(&tagged(client, &args.tags), key).await {
+    match begin.with(&starter(client, args), key).await {
         Err(error) if is_no_such_run(&error) => return Err(no_such_run(args, key)),
         begun => begun.map_err(|error| not_run(&error))?,
     };

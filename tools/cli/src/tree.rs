@@ -3,7 +3,9 @@
 use std::{fmt::Write as _, time::Duration};
 
 use jointlambda_local::embedded::Embedded;
-use jointlambda_runtime::{ChildReport, RunReport, Which, id::RunId, untyped::AnyWorkflow};
+use jointlambda_runtime::{
+    ChildReport, CleanupReport, CleanupState, RunReport, Which, id::RunId, untyped::AnyWorkflow,
+};
 use jointlambda_text::cut;
 
 use crate::exit::{one_line, say};
@@ -44,7 +46,8 @@ pub(super) fn children(report: &RunReport, text: impl Fn(&ChildReport) -> String
     all
 }
 
-/// Waits for the detached runs that a run has started since its last redrive, because only this process runs their functions.
+/// Waits for the cleanups and the detached runs that a run has started since its last redrive, because only this process runs their
+/// functions.
 pub(super) async fn follow_detached(clouds: &Embedded, workflow: AnyWorkflow, run: &RunId) {
     if workflow.children().next().is_none() {
         return;
@@ -54,7 +57,11 @@ pub(super) async fn follow_detached(clouds: &Embedded, workflow: AnyWorkflow, ru
     let descendants = workflow.children().flat_map(AnyWorkflow::family);
     let clients: Vec<_> =
         descendants.map(|one| clouds.client().clone().for_workflow(one.definition.name)).collect();
+    let has_cleanups = workflow.family().iter().any(|one| one.cleanup().is_some());
     let has_open = async || {
+        if has_cleanups && clouds.client().report(run).await.is_ok_and(|report| awaits_cleanup(&report)) {
+            return true;
+        }
         // Twice, because a run may start one of a workflow that was just listed.
         for client in clients.iter().chain(&clients) {
             let open =
@@ -70,7 +77,11 @@ pub(super) async fn follow_detached(clouds: &Embedded, workflow: AnyWorkflow, ru
             if !has_open().await {
                 break;
             }
-            if checks == 10 {
+            if checks == 10 && own.cleanup.is_some() {
+                say(
+                    "note: the run has ended; its cleanup starts when its functions have had their `timeout`",
+                );
+            } else if checks == 10 {
                 say("note: the run has ended; waiting for the runs that it has started");
             }
             tokio::time::sleep(Duration::from_millis(20 * checks.clamp(1, 50))).await;
@@ -80,4 +91,17 @@ pub(super) async fn follow_detached(clouds: &Embedded, workflow: AnyWorkflow, ru
         () = ended => {}
         never = clouds.sweep_every(Duration::from_secs(1)) => match never {},
     }
+    if let Ok(RunReport { cleanup: Some(cleanup), .. }) = clouds.client().report(run).await {
+        say(cleanup_line(&cleanup));
+    }
+}
+
+fn awaits_cleanup(report: &RunReport) -> bool {
+    report.cleanup.as_ref().is_some_and(|cleanup| cleanup.state == CleanupState::Waiting)
+        || report.children.iter().any(|child| awaits_cleanup(&child.run))
+}
+
+/// Names the cleanup of a run, and says what it is doing.
+pub(super) fn cleanup_line(cleanup: &CleanupReport) -> String {
+    format!("its cleanup, the run {} of `{}`, {}", cleanup.key, one_line(&cleanup.workflow), cleanup.text())
 }

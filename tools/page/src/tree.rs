@@ -17,7 +17,7 @@ const FEW: usize = 4;
 pub(crate) fn cards(report: &RunReport) -> Markup {
     let removed: Vec<_> = report.instances.iter().filter(|step| step.is_removed).cloned().collect();
     html! {
-        @if !report.shown.is_empty() || !report.unread.is_empty() {
+        @if !report.shown.is_empty() || !report.unread.is_empty() || !report.context.is_empty() || report.cleanup.is_some() {
             section.card.tree aria-label="State" { h2 { "State" } (state(report)) }
         }
         @if !removed.is_empty() {
@@ -34,6 +34,12 @@ fn state(report: &RunReport) -> Markup {
         dl.facts {
             @for (name, value) in &report.shown {
                 div { dt { (name) } dd { code { (cut(&value.to_string())) } } }
+            }
+            @for (name, value) in &report.context {
+                div { dt { "context " (name) } dd { code dir="auto" { (value) } } }
+            }
+            @if let Some(cleanup) = &report.cleanup {
+                div { dt { "cleanup" } dd { (cleanup.workflow) " " code { (cleanup.key) } " " (cleanup.text()) } }
             }
             @for (topic, count) in &report.unread {
                 div { dt { "unread messages of " (topic) } dd { (count) } }

@@ -74,6 +74,11 @@ pub trait Parts {
         sound
     }
 
+    /// The client that starts runs.
+    fn starter(&self, sound: Client) -> Client {
+        sound
+    }
+
     /// The backends that functions on `cloud` use.
     fn backends(&self, _cloud: usize, sound: Vec<Backend>) -> Vec<Backend> {
         sound
@@ -282,7 +287,7 @@ impl Harness {
         }
         let outside = || parts.services(clouds.backends_for_client());
         let client = |backends| Client::of(workflow, backends, options.clone());
-        let starter = client(parts.client(faults.wrap(outside())));
+        let starter = parts.starter(client(parts.client(faults.wrap(outside()))));
         let stopper = client(parts.stopper(from(0)));
         let observer = client(parts.client(outside()));
         let sweeper = Runtime::of(workflow, parts.sweeper(from(0)).into(), options.clone());

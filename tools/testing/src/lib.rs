@@ -7,6 +7,7 @@
 //! - [`run`] runs the workflow once. Waits take no time: when every task waits, the clock jumps to the next
 //!   timer.
 //! - [`every_fault`] runs it again for each thing that can go wrong at each operation, one at a time.
+//! - [`every_cancel`] runs it again for each point at which it can be cancelled.
 //! - [`Conditions`] cover more cases: late and duplicate events, a cloud that is down, or one fault again.
 //!
 //! # Workflows that wait
@@ -50,6 +51,7 @@
 #[doc(hidden)]
 pub mod answers;
 mod calls;
+mod cancel;
 #[doc(hidden)]
 pub mod harness;
 mod inboxes;
@@ -74,6 +76,7 @@ use jointlambda_testkit::fault::Schedule;
 use answers::Answers;
 pub use answers::Asked;
 pub use calls::{Call, calls};
+pub use cancel::every_cancel;
 use mocks::Mocks;
 pub use mocks::{Function, Mock, MockMut};
 pub use published::{replies, streamed};
@@ -149,6 +152,8 @@ pub struct Conditions {
     /// Whether the calls of each run are compared with those of the direct call.
     compares_calls: bool,
     search: search::Search,
+    cancel: Option<cancel::When>,
+    context: Vec<(String, String)>,
 }
 
 impl Conditions {
@@ -206,6 +211,13 @@ impl Conditions {
         Conditions { deadline: Some(deadline.span()), ..self }
     }
 
+    /// Gives the run, and the direct call, a value in its context.
+    #[must_use]
+    pub fn context(mut self, name: &str, value: impl std::fmt::Display) -> Self {
+        self.context.push((name.to_owned(), value.to_string()));
+        self
+    }
+
     /// Sets what `now()` returns when the run, or the direct call, starts.
     #[must_use]
     pub fn starting_at(self, time: SystemTime) -> Self {
@@ -258,7 +270,8 @@ impl Conditions {
         Conditions { answers: self.answers.and_by(give), ..self }
     }
 
-    /// Runs the workflow function itself, as ordinary Rust. Time is skipped, and tickets are answered.
+    /// Runs the workflow function itself, as ordinary Rust. Time is skipped, and tickets are answered. After an `Err` or a
+    /// panic, its cleanup runs too.
     pub fn plain<W: Workflow>(&self, input: W::Input) -> W::Output {
         trial::direct::<W>(self, input)
     }
@@ -312,8 +325,8 @@ impl Conditions {
     where
         W::Input: Clone,
     {
-        let Attempt { ended, operations, happened, calls, published, winners, idle } =
+        let Attempt { ended, operations, happened, calls, published, winners, idle, points } =
             Trials::of::<W>(self, input, drop).under(schedule)?;
-        Ok(Attempt { ended: decoded(ended), operations, happened, calls, published, winners, idle })
+        Ok(Attempt { ended: decoded(ended), operations, happened, calls, published, winners, idle, points })
     }
 }

@@ -15,7 +15,7 @@ use futures_util::future::LocalBoxFuture;
 use jointlambda_runtime::{
     NotSent, Ticket,
     current::call,
-    testing::{Address, ChildMock, Mock, Rig, Running, Subscription, use_rig, with_io},
+    testing::{Address, ChildMock, Context, Mock, Rig, Running, Subscription, use_rig, with_io},
     untyped::AnyWorkflow,
 };
 use tokio::{
@@ -51,6 +51,9 @@ pub(crate) struct Around {
     published: RefCell<Published>,
     /// The detached runs of a direct call, until they are waited for.
     detached: RefCell<Vec<JoinHandle<()>>>,
+    /// Its cleanups, until they begin.
+    cleanups: RefCell<Vec<LocalBoxFuture<'static, ()>>>,
+    context: Context,
     /// The runtime with virtual time, if functions use real I/O.
     clock: Option<Handle>,
     /// When the run began: by the clock of the workflow, if the test sets that, and by virtual time.
@@ -73,6 +76,9 @@ impl Around {
             root: conditions.address(workflow),
             published: RefCell::default(),
             detached: RefCell::default(),
+            cleanups: RefCell::default(),
+            context: Context::of(&conditions.context)
+                .unwrap_or_else(|why| panic!("the context is refused: {why}")),
             mocks: conditions.mocks.for_one_run(),
             clock: conditions.has_real_io.then(Handle::current),
             began: (conditions.start, Instant::now()),
@@ -89,9 +95,12 @@ impl Around {
         self.began.1.elapsed()
     }
 
-    /// Waits for the detached runs of a direct call. One that panics has failed, which its starter never learns.
+    /// Waits for the cleanups and the detached runs of a direct call. One that panics has failed, which its starter never learns.
     pub(crate) async fn detached_runs(&self) {
-        let next = || self.detached.borrow_mut().pop();
+        let next = || {
+            self.cleanups.take().into_iter().for_each(|cleanup| self.detach(cleanup));
+            self.detached.borrow_mut().pop()
+        };
         while let Some(run) = next() {
             _ = run.await;
         }
@@ -148,6 +157,14 @@ impl Rig for Around {
 
     fn detach(&self, run: LocalBoxFuture<'static, ()>) {
         self.detached.borrow_mut().push(spawn_local(with_io(run)));
+    }
+
+    fn clean_up(&self, run: LocalBoxFuture<'static, ()>) {
+        self.cleanups.borrow_mut().push(run);
+    }
+
+    fn context(&self) -> Context {
+        self.context.clone()
     }
 
     fn child(&self, workflow: &str) -> Option<ChildMock> {

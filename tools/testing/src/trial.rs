@@ -10,19 +10,22 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use futures_util::future::LocalBoxFuture;
+use futures_util::{FutureExt as _, future::LocalBoxFuture};
 use jointlambda_local::{Config, Profile, virtual_time};
 use jointlambda_runtime::{
     Fusion, Saved, Travel,
     backend::Backend,
-    client::RunError,
+    client::{Client, RunError},
     definition::races::Races,
     machine::Workflow,
     runtime::Options,
-    testing::{RememberedDigests, direct_run, with_io},
+    testing::{RememberedDigests, direct_run, with_cleanup, with_io},
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
-use jointlambda_testkit::fault::{Action, FunctionsState, Operation, Outages, Schedule, Standing};
+use jointlambda_testkit::{
+    fault::{Action, FunctionsState, Operation, Outages, Schedule, Standing},
+    layer,
+};
 use tokio::{
     task::LocalSet,
     time::{Instant, timeout},
@@ -31,6 +34,7 @@ use tokio::{
 use crate::{
     Conditions,
     calls::{self, Call},
+    cancel::{Canceller, When},
     harness::{Harness, Idle, LATEST, Parts},
     published::Published,
     purity::PureCalls,
@@ -52,6 +56,8 @@ pub struct Attempt<T> {
     pub(crate) published: Published,
     pub(crate) winners: Vec<(String, u32)>,
     pub(crate) idle: Idle,
+    /// How many points there were at which it could be cancelled, if they were counted.
+    pub(crate) points: u64,
 }
 
 impl<T> Attempt<T> {
@@ -86,20 +92,16 @@ pub(crate) fn direct<W: Workflow>(conditions: &Conditions, input: W::Input) -> W
             let ((around, _rig), _answering) =
                 (Around::functions(conditions, AnyWorkflow::of::<W>()), conditions.answers.plain());
             let tasks = LocalSet::new();
-            let output = tasks
-                .run_until(with_io(direct_run(
-                    0,
-                    Some(conditions.address(AnyWorkflow::of::<W>())),
-                    W::plain(input),
-                )))
-                .await;
+            let call =
+                direct_run(0, Some(conditions.address(AnyWorkflow::of::<W>())), with_cleanup::<W>(input));
+            let output = tasks.run_until(with_io(AssertUnwindSafe(call).catch_unwind())).await;
             finish_detached(&tasks, &around, AnyWorkflow::of::<W>()).await;
             (output, around.calls(), around.published())
         })
     });
     calls::remember(&calls);
     published.remember();
-    output
+    output.unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 fn finish_detached<'a>(
@@ -227,11 +229,35 @@ impl<'c> Trials<'c> {
         happened
     }
 
+    pub(crate) fn every_cancel(&self, check: &dyn Fn(Result<AnyOutput, RunError>)) -> usize {
+        let _digests = RememberedDigests::begin();
+        let Attempt { ended, points, .. } = self.first();
+        check(ended);
+        let (search, mut cancelled) = (self.conditions.search, 0);
+        let run = |&point: &u64| {
+            let attempt = || virtual_time(0, self.attempt(&self.conditions.schedule, Some(When::At(point))));
+            catch_unwind(AssertUnwindSafe(|| on_new_thread(attempt).unwrap_or_else(|why| panic!("{why}"))))
+        };
+        search.each(&search.choose((0..points).collect()), run, |point, attempt| {
+            let judge = || {
+                let attempt = attempt.unwrap_or_else(|panic| resume_unwind(panic));
+                attempt.remember();
+                cancelled += usize::from(matches!(attempt.ended, Err(RunError::Cancelled)));
+                check(attempt.ended);
+            };
+            if let Err(panic) = catch_unwind(AssertUnwindSafe(judge)) {
+                eprintln!("that was with a cancellation: the same `Conditions` with `.cancel_at({point})` and `run` do it again");
+                resume_unwind(panic)
+            }
+        });
+        cancelled
+    }
+
     /// Runs the workflow once, and checks its `pure` functions.
     pub(crate) fn first(&self) -> Attempt<AnyOutput> {
         let (attempt, mut differing) = on_new_thread(|| {
             let calls = PureCalls::noted();
-            let attempt = virtual_time(0, self.attempt(&self.conditions.schedule));
+            let attempt = virtual_time(0, self.attempt(&self.conditions.schedule, self.conditions.cancel));
             let differing = virtual_time(0, async {
                 let _rig = Around::functions(self.conditions, self.workflow);
                 calls.differing(self.workflow).await
@@ -260,7 +286,11 @@ impl<'c> Trials<'c> {
     }
 
     fn compare(&self, attempt: &Attempt<AnyOutput>) {
-        let (Some(expected), differing) = (&self.expected, &self.conditions.differing) else { return };
+        let is_cancelled = matches!(attempt.ended, Err(RunError::Cancelled));
+        let (Some(expected), differing, false) = (&self.expected, &self.conditions.differing, is_cancelled)
+        else {
+            return;
+        };
         let compared =
             calls::compare(self.workflow, differing, expected, &attempt.calls, attempt.ended.is_err());
         compared.unwrap_or_else(|why| panic!("{why}"));
@@ -268,21 +298,28 @@ impl<'c> Trials<'c> {
 
     /// Runs the workflow once with these faults.
     pub(crate) fn under(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
-        on_new_thread(|| virtual_time(0, self.attempt(schedule))).inspect(Attempt::remember)
+        on_new_thread(|| virtual_time(0, self.attempt(schedule, self.conditions.cancel)))
+            .inspect(Attempt::remember)
     }
 
-    async fn attempt(&self, schedule: &Schedule) -> Result<Attempt<AnyOutput>, String> {
+    async fn attempt(&self, schedule: &Schedule, cancel: Option<When>) -> Result<Attempt<AnyOutput>, String> {
         let (around, _rig) = Around::functions(self.conditions, self.workflow);
-        let harness = Harness::of_any(self.workflow, self, schedule, self.options())?;
+        assert!(
+            cancel.is_none() || !self.conditions.is_series,
+            "a test cancels one run, and no series: remove `.series()`"
+        );
+        let trial = Trial { of: self, canceller: cancel.map(Canceller::new) };
+        let harness = Harness::of_any(self.workflow, &trial, schedule, self.options())?;
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
         let (ended, keys) = match &self.begin {
             Begin::Input(input) if self.conditions.is_series => self.run_series(&harness, input).await?,
             _ => (
-                self.run_once(&harness, starting.write().await).await?,
+                self.run_once(&harness, starting.write().await, trial.canceller.clone()).await?,
                 vec![self.conditions.run_key().to_owned()],
             ),
         };
+        let points = trial.canceller.as_ref().map_or(0, Canceller::points);
         harness.drain_events().await;
         let published = Published::of(self.workflow, &harness.observer, &keys).await;
         let published =
@@ -313,6 +350,7 @@ impl<'c> Trials<'c> {
             published,
             winners,
             idle,
+            points,
         })
     }
 
@@ -321,6 +359,7 @@ impl<'c> Trials<'c> {
         &self,
         harness: &Harness,
         starting: impl Sized,
+        canceller: Option<Canceller>,
     ) -> Result<Result<AnyOutput, RunError>, String> {
         let begun = Instant::now();
         let run = match &self.begin {
@@ -332,6 +371,7 @@ impl<'c> Trials<'c> {
                 .map_err(|why| format!("the run cannot move: {why}"))?,
         };
         drop(starting);
+        canceller.into_iter().for_each(|canceller| canceller.spawn(harness, run.clone()));
         let ends = async {
             let ended = harness.any_ends_of(&[run]).await?.remove(0);
             if self.workflow.children().next().is_some() {
@@ -361,7 +401,11 @@ impl<'c> Trials<'c> {
             never = harness.sweep_for_ever() => match never {},
         };
         let last = keys.last().ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
-        Ok((harness.any_ends_of(&[harness.client.run_id(last)]).await?.remove(0), keys))
+        let ended = harness.any_ends_of(&[harness.client.run_id(last)]).await?.remove(0);
+        if self.workflow.cleanup().is_some() {
+            _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
+        }
+        Ok((ended, keys))
     }
 
     fn options(&self) -> Options {
@@ -373,16 +417,34 @@ pub(crate) fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T
     Ok(ended?.decode()?)
 }
 
-impl Parts for Trials<'_> {
+/// The deployment of one run.
+struct Trial<'t> {
+    of: &'t Trials<'t>,
+    canceller: Option<Canceller>,
+}
+
+impl Parts for Trial<'_> {
+    fn starter(&self, sound: Client) -> Client {
+        self.of
+            .conditions
+            .context
+            .iter()
+            .fold(sound, |client, (name, value)| client.with_context(name, value))
+    }
+
+    fn backends(&self, _: usize, sound: Vec<Backend>) -> Vec<Backend> {
+        self.canceller.iter().fold(sound, |sound, canceller| layer::over_all(sound, |_| canceller.clone()))
+    }
+
     fn config(&self, mut config: Config) -> Config {
-        if self.conditions.has_latencies {
+        if self.of.conditions.has_latencies {
             config.profile = Profile::TOKYO;
         }
         config
             .clouds
             .iter_mut()
-            .for_each(|cloud| cloud.duplicate_percent = self.conditions.duplicate_percent);
-        if let Some(start) = self.conditions.start {
+            .for_each(|cloud| cloud.duplicate_percent = self.of.conditions.duplicate_percent);
+        if let Some(start) = self.of.conditions.start {
             config.epoch_ms = Some(start.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64);
         }
         config
@@ -391,7 +453,7 @@ impl Parts for Trials<'_> {
     /// The services of the clouds. Some of them may be down.
     fn services(&self, embedded: Vec<Backend>) -> Vec<Backend> {
         let outages = Arc::<Outages>::default();
-        for down in &self.conditions.down {
+        for down in &self.of.conditions.down {
             let cloud = embedded.iter().position(|cloud| *cloud.name == **down);
             let cloud = cloud.unwrap_or_else(|| {
                 let names: Vec<_> = embedded.iter().map(|cloud| &*cloud.name).collect();
@@ -407,15 +469,15 @@ impl Parts for Trials<'_> {
     }
 
     fn skips_idle_checks(&self) -> bool {
-        self.conditions.down.is_empty()
+        self.of.conditions.down.is_empty()
     }
 
     fn fusion(&self) -> Fusion {
-        self.conditions.fusion
+        self.of.conditions.fusion
     }
 
     fn longest(&self) -> Duration {
-        self.options().deadline_of(self.workflow.definition).saturating_add(LATEST)
+        self.of.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
     }
 }
 

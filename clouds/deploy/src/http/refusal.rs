@@ -78,7 +78,9 @@ impl From<StartError> for Refusal {
             StartError::OtherInput { .. } | StartError::OtherDeployment { .. } => StatusCode::CONFLICT,
             StartError::BadKey { .. } => StatusCode::NOT_FOUND,
             StartError::Fault(ref fault) if fault.is_damage() => return Refusal::damaged(),
-            StartError::Fault(Fault::Value { .. }) => StatusCode::UNPROCESSABLE_ENTITY,
+            StartError::BadContext { .. } | StartError::Fault(Fault::Value { .. }) => {
+                StatusCode::UNPROCESSABLE_ENTITY
+            }
             _ => return Refusal::unavailable(&error),
         };
         Refusal::new(status, error)

@@ -25,6 +25,9 @@ impl Builder<'_> {
         if let Some((cursor, value)) = topics::replied(awaited) {
             return self.reply(awaited, cursor, value);
         }
+        if let Some(call) = crate::lower::compensations::added(awaited) {
+            return self.compensation(call);
+        }
         if let Some((call, workflow)) = topics::sent(awaited) {
             return self.send(call, workflow);
         }

@@ -98,6 +98,16 @@ impl Builder<'_> {
         result
     }
 
+    /// Lowers `add_compensation::<W>(value)`.
+    pub(super) fn compensation(&mut self, call: &ExprCall) -> Expr {
+        const NAME: &str = "add_compensation";
+        self.out.has_compensations = true;
+        let (node, result) =
+            self.wait_for(&Expr::Call(call.clone()), Wait::Write, NAME, "add a compensation".to_owned());
+        self.label_call(node, NAME, &call.args.iter().cloned().collect::<Vec<_>>());
+        result
+    }
+
     /// The glue that asks a cursor for its next message.
     pub(super) fn request(&self, cursor: &Expr) -> Expr {
         parse_quote_spanned!(cursor.span()=> ::jointlambda::private::request(&mut #cursor))

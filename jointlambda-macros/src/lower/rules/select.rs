@@ -92,6 +92,10 @@ impl Checker<'_> {
                 future,
                 "a reply takes no time, so it is no arm of `select!`\nhelp: reply before the `select!`, or in the handler of an arm",
             ),
+            (None, future) if crate::lower::compensations::added(future).is_some() => self.error(
+                future,
+                "a compensation takes no time, so it is no arm of `select!`\nhelp: add it before the `select!`",
+            ),
             (None, _) => return Some(arm),
         }
         None

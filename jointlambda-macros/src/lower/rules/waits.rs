@@ -10,7 +10,7 @@ use syn::{
 
 use super::{Checker, awaited::OWN_BRANCHES};
 use crate::lower::{
-    children,
+    children, compensations,
     topics::{self, Read},
 };
 use crate::lower::{
@@ -80,10 +80,14 @@ impl Checker<'_> {
         call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
     }
 
-    /// Checks a wait for a child run or for a message. Returns whether it is one.
+    /// Checks a wait for a child run, for a message or for a write. Returns whether it is one.
     pub(super) fn child_or_message(&mut self, awaited: &Expr) -> bool {
         let (operands, time): (Vec<_>, _) = match (children::started(awaited), topics::received(awaited)) {
             _ if let Some((call, _)) = topics::sent(awaited) => (call.args.iter().collect(), None),
+            _ if let Some(call) = compensations::added(awaited) => {
+                self.compensation(call);
+                (call.args.iter().collect(), None)
+            }
             _ if let Some((_, value)) =
                 topics::replied(awaited).filter(|_| !self.model.topics.is_empty()) =>
             {
@@ -110,6 +114,27 @@ impl Checker<'_> {
         time.into_iter().for_each(|time| self.span(time));
         operands.into_iter().for_each(|operand| self.visit_expr_mut(&mut operand.clone()));
         true
+    }
+
+    /// Checks that a compensation is for the workflow's own cleanup.
+    fn compensation(&mut self, call: &ExprCall) {
+        let text = |tokens: &dyn ToTokens| tokens.to_token_stream().to_string().replace(' ', "");
+        let given = compensations::cleanup_of(call).expect("the call has that form");
+        match (self.model.workflow.cleanup.as_ref().map(|own| text(own)), text(given)) {
+            (None, name) => self.error(
+                given,
+                format!(
+                    "no cleanup would get this compensation\nhelp: write `#[workflow(cleanup = {name})]`"
+                ),
+            ),
+            (Some(own), name) if own != name => self.error(
+                given,
+                format!(
+                    "the cleanup of this workflow is `{own}`\nhelp: write `add_compensation::<{own}>(…)`"
+                ),
+            ),
+            _ => {}
+        }
     }
 
     /// Checks a duration, if it is a literal.

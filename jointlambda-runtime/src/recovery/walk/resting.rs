@@ -215,7 +215,7 @@ impl<'a> RepairVisitor<'a> {
             return Ok(Some(Resting { left: FanOut { frame, branches: branches.collect() }.into(), open }));
         }
         let started = at_most::started(&fan_out.branches, frame.fan_in.limit(), frame.width(), &arrived);
-        let (frame_of_branches, term) = (&frame, self.actor.term);
+        let (frame_of_branches, term) = (&frame, self.actor.term.clone());
         let each = fan_out.branches(&at).zip(arrived).zip(started).map(
             |(((at, mut first), arrived), started)| async move {
                 let still = |left| Ok(Some(Resting { left, open: OpenSteps::default() }));

@@ -48,7 +48,18 @@ impl<'r> Rows<'r> {
     pub(crate) async fn resolve(self, run: Run) -> Result<Run, Fault> {
         let is_unfinished =
             matches!(run.state, RunState::Moved(..)) && !self.is_continued(&run.state).await?;
-        Ok(if is_unfinished { run.without_successor() } else { run })
+        Ok(match run.state {
+            // No move is finished after the deadline, and the run's cleanup must not wait for one.
+            RunState::Moved(end, _)
+                if is_unfinished
+                    && run.note.cleanup.is_some()
+                    && self.runtime.is_past(&run.record.term).await =>
+            {
+                Run { state: RunState::Ended(end), ..run }
+            }
+            _ if is_unfinished => run.without_successor(),
+            _ => run,
+        })
     }
 
     /// Whether the run that continues one in this state exists.
@@ -78,7 +89,7 @@ impl<'r> Rows<'r> {
 
     /// When the key of a run of this workflow was started, before any move or redrive.
     pub(crate) async fn first_start(self, run: &Run) -> Result<Timestamp, Fault> {
-        let own = run.record.term;
+        let own = run.record.term.clone();
         Ok(match (own.origin, run.note.first_started_at) {
             (None, _) => own.started_at,
             (_, Some(first)) => first,

@@ -1,5 +1,6 @@
 //! Run rows. This folder alone knows their slots: `state.rs` reads them, and `transitions.rs` writes them.
 
+mod cleanup;
 mod links;
 mod owner;
 mod state;
@@ -9,8 +10,9 @@ pub mod unnumbered;
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 
-pub use self::links::MAX_REDRIVES;
+pub use self::{cleanup::CLEANUP_PREFIX, links::MAX_REDRIVES};
 pub(crate) use self::{
+    cleanup::Stage,
     owner::Owner,
     state::RunState,
     transitions::{Cancel, OnEnd},
@@ -34,6 +36,8 @@ pub(crate) struct Run {
     pub(crate) actor: Actor,
     pub(crate) record: RunRecord,
     pub(crate) state: RunState,
+    /// How far its cleanup has come.
+    pub(crate) stage: Stage,
     pub(crate) note: Note,
     /// When a sweep checks it next, if it is in the run index.
     pub(crate) check_at: Option<Timestamp>,
@@ -55,10 +59,11 @@ impl Run {
         let (mut record, note) = Note::unpack::<RunRecord>(&body, "a run row")?;
         record.term = note.complete(record.term);
         Ok(Run {
-            actor: Actor::client_or_sweep(run, record.term),
+            actor: Actor::client_or_sweep(run, record.term.clone()),
             record,
             note,
             state: RunState::of(row)?,
+            stage: Stage::of(row)?,
             check_at: row.check_at,
             checked_at: row.looked_at,
             expires_at: row.expires_at,

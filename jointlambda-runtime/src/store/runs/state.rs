@@ -22,6 +22,12 @@ pub(super) const LINK: u32 = 2;
 pub(super) const SENT_AGAIN: u32 = 3;
 /// The slot that decides whether a run moves or is cancelled. It holds an optional [`Link`].
 pub(super) const FATE: u32 = 4;
+/// The slot with the time before which its cleanup does not start.
+pub(super) const CLEANUP_AT: u32 = 5;
+/// The slot that decides whether its cleanup starts or is skipped.
+pub(super) const CLEANUP_WANTED: u32 = 6;
+/// The slot that is filled once its cleanup run exists.
+pub(super) const CLEANUP_STARTED: u32 = 7;
 
 /// The state of one incarnation of a run.
 #[derive(Clone, Debug)]
@@ -106,6 +112,10 @@ impl RunState {
     }
 }
 
-fn slot<T: DeserializeOwned>(row: &Row, slot: u32, what: &'static str) -> Result<Option<T>, Fault> {
+pub(super) fn slot<T: DeserializeOwned>(
+    row: &Row,
+    slot: u32,
+    what: &'static str,
+) -> Result<Option<T>, Fault> {
     row.slots.get(&slot).map(|bytes| codec::unpack_row(bytes, what)).transpose()
 }

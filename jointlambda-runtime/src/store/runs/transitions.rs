@@ -42,7 +42,7 @@ pub(crate) enum Cancel {
 pub(crate) enum OnEnd {
     /// Nothing is left to do for the run.
     CancelTimer,
-    /// A sweep may still have to export the run, or to notify its parent.
+    /// A sweep may still have to export the run, to notify its parent, or to start its cleanup.
     KeepTimer,
 }
 
@@ -65,7 +65,8 @@ impl Rows<'_> {
             (_, true) => started_at,
             _ => runtime.next_check(term, started_at),
         };
-        let note = Note { parent_deadline: term.parent_deadline, is_unsent, ..note };
+        let note =
+            Note { parent_deadline: term.parent_deadline, context: term.context.clone(), is_unsent, ..note };
         let reserved = END_BYTES + note.after(Bytes::new()).len();
         let body = runtime.with_excerpt(runtime.definition.home, codec::pack_row(record), input, reserved);
         let row = NewRow {
@@ -87,7 +88,7 @@ impl Rows<'_> {
 
     /// From `Open` to `Cancelling`. For a run that has ended, this cancels the children that it has left.
     pub(crate) async fn cancel_run(self, run: &Run) -> Result<Cancel, Fault> {
-        if run.is_open() && self.decide_fate(&run.actor, None).await?.is_move() {
+        if run.is_open() && !self.begin_cancel(run).await? {
             return Ok(Cancel::Moving);
         }
         if !self.mark(&run.actor, CANCEL, Bytes::new()).await? {
@@ -96,6 +97,11 @@ impl Rows<'_> {
         // A sweep may have postponed the check since the run was read.
         self.check_at(run, self.now()).await?;
         Ok(Cancel::Marked)
+    }
+
+    /// The first write of a cancellation. Returns `false` if a move came first.
+    pub(crate) async fn begin_cancel(self, run: &Run) -> Result<bool, Fault> {
+        Ok(!self.decide_fate(&run.actor, None).await?.is_move())
     }
 
     /// From `Open` to `Moving`. Returns the link that counts, or `None` if a cancellation or an end came first.
@@ -155,7 +161,13 @@ impl Rows<'_> {
         Ok(!self.fill(actor, slot, Arrival::NEVER_FULL, value).await?.gone)
     }
 
-    async fn fill(self, actor: &Actor, slot: u32, of: u32, value: Bytes) -> Result<Arrived, Fault> {
+    pub(super) async fn fill(
+        self,
+        actor: &Actor,
+        slot: u32,
+        of: u32,
+        value: Bytes,
+    ) -> Result<Arrived, Fault> {
         let mode = ArrivalMode::IfIncarnation(actor.term.started_at);
         let arrival = Arrival { value, mode, ..self.arrival(&actor.term, slot, of) };
         self.arrive(&RowKey::run(&actor.run), &arrival).await

@@ -24,6 +24,7 @@ mod http;
 mod identity;
 mod installed;
 mod leases;
+mod lifecycle;
 mod limits;
 mod lists;
 mod live;

@@ -85,7 +85,10 @@ fn actions(app: &App, told: &Told) -> Markup {
     let is_known = !report.is_of_another_version || app.runs.definition().lock.is_some();
     let can_continue = match report.status {
         Status::Running => report.has_failed_branch(),
-        Status::Failed(_) | Status::Err | Status::Cancelled => report.parent.is_none(),
+        Status::Failed(_) | Status::Err | Status::Cancelled => {
+            report.parent.is_none()
+                && report.cleanup.as_ref().is_none_or(|cleanup| !cleanup.has_compensations)
+        }
         _ => false,
     };
     let all = [
@@ -106,6 +109,15 @@ fn actions(app: &App, told: &Told) -> Markup {
         .parent
         .iter()
         .map(|parent| (format!("Parent: {}", parent.workflow), &parent.workflow, &parent.key))
+        .chain(
+            report
+                .cleans_up
+                .iter()
+                .map(|run| (format!("Aborted run: {}", run.workflow), &run.workflow, &run.key)),
+        )
+        .chain(report.cleanup.iter().filter(|cleanup| cleanup.status.is_some()).map(|cleanup| {
+            (format!("Cleanup: {} {}", cleanup.workflow, cleanup.text()), &cleanup.workflow, &cleanup.key)
+        }))
         .chain(children.map(|child| (title(child), &child.workflow, &child.run.key)));
     html! {
         div.actions {

@@ -1,0 +1,57 @@
+//! The [log](super::log) of a run's compensations.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::log::{Appended, Content, Identified, Log};
+use crate::{
+    error::Fault,
+    id::Digest,
+    runtime::{Runtime, actor::Actor},
+};
+
+/// How many compensations a run can have at most. Its cleanup loops over them, and by default a loop has no more iterations.
+const MAX_COMPENSATIONS: u32 = 10_000;
+/// How many one request reads.
+const PAGE: u32 = 100;
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Entry {
+    id: Digest,
+    value: Bytes,
+}
+
+impl Identified for Entry {
+    fn id(&self) -> Option<Digest> {
+        Some(self.id)
+    }
+}
+
+/// No topic or stream has an empty name.
+fn log<'r>(runtime: &'r Runtime, actor: &'r Actor) -> Log<'r, Entry> {
+    Log::new(runtime, actor, "", 'c')
+}
+
+/// Appends a compensation, unless its id has one.
+pub(crate) async fn add(runtime: &Runtime, actor: &Actor, id: Digest, value: Bytes) -> Result<(), Fault> {
+    let content = Content { digest: id, request: None };
+    match log(runtime, actor).append(&Entry { id, value }, content, MAX_COMPENSATIONS).await? {
+        Appended::At(_) => Ok(()),
+        _ => Err(Fault::Bound(format!(
+            "the run has added {MAX_COMPENSATIONS} compensations, which is the limit: let one undo several effects"
+        ))),
+    }
+}
+
+pub(crate) async fn has_any(runtime: &Runtime, actor: &Actor) -> Result<bool, Fault> {
+    Ok(log(runtime, actor).get(0).await?.is_some())
+}
+
+pub(crate) async fn all(runtime: &Runtime, actor: &Actor) -> Result<Vec<Bytes>, Fault> {
+    let (log, mut all) = (log(runtime, actor), Vec::new());
+    let (length, _) = log.end().await?;
+    for from in (0..length).step_by(PAGE as usize) {
+        all.extend(log.page(from, PAGE.min(length - from)).await?.into_iter().map(|entry| entry.value));
+    }
+    Ok(all)
+}
