@@ -89,6 +89,7 @@ mod bounds;
 mod check;
 pub mod children;
 pub mod chunks;
+pub mod cleanup;
 mod client;
 pub mod clocks;
 mod commit;

@@ -6,6 +6,7 @@ use crate::{
     check::Report,
     children::{Children, Event},
     chunks::Chunks,
+    cleanup::Cleanup,
     clocks::Clocks,
     incarnations::Incarnations,
     limited::Limited,
@@ -306,6 +307,13 @@ pub fn streams() -> impl Iterator<Item = Report> {
         .map(|(executions, resumes, crashes)| Streams { executions, resumes, mutation: None }.check(crashes))
 }
 
+/// Checks the cleanup of two branches, of a duplicate, and beside an operator who skips it, each with a crash.
+pub fn cleanup() -> impl Iterator<Item = Report> {
+    let all: [(&[u8], _, _); 3] = [(&[0, 1], 2, false), (&[0, 0, 1], 1, false), (&[0], 2, true)];
+    all.into_iter()
+        .map(|(executions, sweepers, skips)| Cleanup { executions, sweepers, skips, mutation: None }.check(1))
+}
+
 /// Checks three senders to a series, two of them with the same message, beside each fate of its first run.
 pub fn series() -> impl Iterator<Item = Report> {
     use series::Fate::*;
@@ -424,6 +432,7 @@ pub fn reports(is_long: bool) -> impl Iterator<Item = Report> {
     let others = others
         .chain(streams())
         .chain(series())
+        .chain(cleanup())
         .chain(permits())
         .chain(versions().into_iter().map(Versions::check));
     let others = others.chain(waits.into_iter().map(Waits::check));

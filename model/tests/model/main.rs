@@ -2,6 +2,7 @@
 
 mod batches;
 mod chunks;
+mod cleanup;
 mod clocks;
 mod holds;
 mod incarnations;
