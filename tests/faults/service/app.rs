@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::limits::Api;
 
-/// The workflows. The last three are children.
+/// The workflows. The last five are children.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Tab,
@@ -21,15 +21,18 @@ pub(crate) enum Kind {
     Order,
     Campaign,
     Talk,
+    Trip,
     Report,
     Credit,
     Meter,
     Courier,
+    Hotel,
+    Untrip,
 }
 
 impl Kind {
     /// Those that an operator starts.
-    pub(crate) const STARTED: [Kind; 9] = [
+    pub(crate) const STARTED: [Kind; 10] = [
         Kind::Tab,
         Kind::Approval,
         Kind::Transfer,
@@ -39,20 +42,22 @@ impl Kind {
         Kind::Order,
         Kind::Campaign,
         Kind::Talk,
+        Kind::Trip,
     ];
 
-    pub(crate) fn child(self) -> Option<Kind> {
+    pub(crate) fn children(self) -> &'static [Kind] {
         match self {
-            Kind::Transfer => Some(Kind::Credit),
-            Kind::Subscription => Some(Kind::Meter),
-            Kind::Order => Some(Kind::Courier),
-            _ => None,
+            Kind::Transfer => &[Kind::Credit],
+            Kind::Subscription => &[Kind::Meter],
+            Kind::Order => &[Kind::Courier],
+            Kind::Trip => &[Kind::Hotel, Kind::Untrip],
+            _ => &[],
         }
     }
 }
 
 /// The workflows of one release, in the order of [`Kind`].
-pub(crate) type Release = [AnyWorkflow; 13];
+pub(crate) type Release = [AnyWorkflow; 16];
 
 /// One execution of a function.
 #[derive(Clone, Debug)]
@@ -72,6 +77,7 @@ pub(crate) struct Outside {
     pub(crate) executions: Vec<Execution>,
     pub(crate) tickets: BTreeMap<u32, Ticket>,
     pub(crate) api: Api,
+    pub(crate) bank: crate::bank::Bank,
     /// Until then, some functions return an `Err` or panic.
     pub(crate) is_fixed: bool,
 }
@@ -113,7 +119,7 @@ macro_rules! release {
         mod $name {
             use std::time::Duration;
 
-            use jointlambda::{Stream, Successor, Tick, Topic, child, prelude::*, select};
+            use jointlambda::{Aborted, Stream, Successor, Tick, Topic, add_compensation, child, prelude::*, select};
 
             use super::{OUTSIDE, is_whole, line, work};
             use crate::limits::{API, Request};
@@ -261,6 +267,44 @@ macro_rules! release {
                 Ok(heard)
             }
 
+            /// Ends with an `Err`, a failure, its deadline or a value, unless it is cancelled.
+            #[workflow(context, cleanup = Untrip, deadline = "10m", $($lock)*)]
+            pub(super) async fn trip(id: u32) -> Result<u32, String> {
+                if super::IS_AUDITED { $($parent)* }
+                let (_, last) = try_join!(fail_fast; async {
+                    add_compensation::<Untrip>(1).await;
+                    reserve(id, 1).await;
+                    sleep(Duration::from_secs(if id % 4 == 0 { 1_200 } else { 40 })).await;
+                    match id % 4 {
+                        1 => refuse(id, 1).await,
+                        2 => crash(id).await,
+                        _ => Ok(0),
+                    }
+                }, async {
+                    add_compensation::<Untrip>(2).await;
+                    child::<Hotel>(id).await;
+                    add_compensation::<Untrip>(3).await;
+                    Ok(reserve(id, 3).await)
+                })?;
+                Ok(last)
+            }
+
+            #[workflow(child, context, $($lock)*)]
+            pub(super) async fn hotel(id: u32) {
+                if super::IS_AUDITED { $($child)* }
+                sleep("45s").await;
+                reserve(id, 2).await;
+            }
+
+            #[workflow(child, context, $($lock)*)]
+            pub(super) async fn untrip(aborted: Aborted<u32>) {
+                if super::IS_AUDITED { $($child)* }
+                let id: u32 = aborted.key["run ".len()..].parse().unwrap();
+                for item in aborted.compensations.into_iter().chain([0]) {
+                    unreserve(id, item).await;
+                }
+            }
+
             #[workflow(schedule(every = "5m"), $($lock)*)]
             pub(super) async fn report(_tick: Tick) -> u32 {
                 if super::IS_AUDITED { $($parent)* }
@@ -386,6 +430,19 @@ macro_rules! release {
                 words
             }
 
+            #[function(timeout = "30s", interrupt = "2s")]
+            async fn reserve(id: u32, item: u32) -> u32 {
+                work(id, "reserve", item, 9).await;
+                OUTSIDE.with_borrow_mut(|outside| outside.bank.book(id, item));
+                item
+            }
+
+            #[function]
+            async fn unreserve(id: u32, item: u32) {
+                work(id, "unreserve", item, 2).await;
+                OUTSIDE.with_borrow_mut(|outside| outside.bank.undo(id, item));
+            }
+
             #[function(at_most_once)]
             async fn charge(id: u32) {
                 work(id, "charge", 0, 10).await;
@@ -461,13 +518,13 @@ release!(
 );
 
 macro_rules! workflows {
-    ($release:ident) => { workflows!($release: Tab Approval Transfer Subscription Pair Shipment Order Campaign Talk Report Credit Meter Courier) };
+    ($release:ident) => { workflows!($release: Tab Approval Transfer Subscription Pair Shipment Order Campaign Talk Trip Report Credit Meter Courier Hotel Untrip) };
     ($release:ident: $($name:ident)*) => { [$(AnyWorkflow::of::<$release::$name>()),*] };
 }
 
 /// A change of the parents, one of them and a child, and a rollback. `lock` runs for each.
 pub(crate) fn with_lock_files() -> Vec<Release> {
-    let mut files: [File; 13] = Default::default();
+    let mut files: [File; 16] = Default::default();
     let lock = |mut release: Release| {
         for (workflow, file) in release.iter_mut().zip(&mut files) {
             workflow.described().unwrap().record(file, false).unwrap();

@@ -28,7 +28,7 @@ use crate::{
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// How many minutes the runs get to end. A lost event is sent again after a pause that grows with its age.
-const PATIENCE: u32 = 45;
+pub(crate) const PATIENCE: u32 = 45;
 /// How long children are watched after the last request, in minutes.
 const WATCHED: u32 = 8;
 
@@ -168,6 +168,8 @@ impl Driver {
                     .push(Violation { promise: Promise::TicksStart, what: format!("{ticks} ticks ran") });
             }
         }
+        let trips = operators.iter_mut().filter(|operator| operator.kind == Kind::Trip);
+        join_all(trips.map(|operator| operator.finish_trip(newest))).await;
         (0..newest).for_each(|release| hosts.start_worker(release));
         for (operator, status) in operators.iter_mut().zip(open) {
             operator.known.expect(!is_open(&status), Promise::RunsEnd, || format!("it {status}"));
@@ -176,6 +178,8 @@ impl Driver {
         hosts.shut_down();
         let last = operators
             .iter()
+            // The last calls of a trip are those of its cleanup.
+            .filter(|operator| operator.kind != Kind::Trip)
             .filter_map(|operator| Some((oracle::executions(operator.run).last()?.began, operator)))
             .max_by_key(|(at, _)| *at);
         if let Some((ended, operator)) = last {
@@ -215,7 +219,7 @@ fn is_open(status: &Status) -> bool {
 }
 
 /// Returns the status of a run when it has ended, or has had its time.
-async fn wait_for_end(operator: &Operator, release: usize) -> Status {
+pub(crate) async fn wait_for_end(operator: &Operator, release: usize) -> Status {
     let client = operator.client(release);
     for _ in 0..PATIENCE {
         match operator.status(&client).await.expect("the run exists") {
@@ -252,8 +256,11 @@ pub(crate) async fn redrive_to_end(
 /// Brings a run to its end, and checks it. All releases have workers, and all functions are fixed.
 async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
     let (run, kind, client) = (operator.run, operator.kind, operator.client(newest));
-    if kind == Kind::Talk {
-        return operator.finish_conversation(newest).await;
+    match kind {
+        Kind::Talk => return operator.finish_conversation(newest).await,
+        // Earlier workers are back, and must book nothing either.
+        Kind::Trip => return operator.finish_trip(newest).await,
+        _ => {}
     }
     let (status, refusal) = redrive_to_end(operator, newest).await;
     let was_cancelled = operator.known.met.contains("cancel");

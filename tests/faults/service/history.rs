@@ -96,7 +96,7 @@ impl History {
         let mut kinds: Vec<_> = Kind::STARTED.into();
         random.shuffle(&mut kinds);
         kinds.truncate(random.usize(1..=3));
-        kinds.extend(kinds.clone().into_iter().filter_map(Kind::child));
+        kinds.extend(kinds.clone().into_iter().flat_map(Kind::children));
         kinds.extend((random.u8(..4) == 0).then_some(Kind::Report));
         let store = [Store::Database, Store::Database, Store::Database, Store::Quorum, Store::Platform]
             [random.usize(..5)];

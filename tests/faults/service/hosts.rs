@@ -15,9 +15,10 @@ use jointlambda_runtime::{
     Fault, Runtime,
     backend::{Backend, StoreError},
     client::Versions,
-    envelope::Envelope,
+    envelope::{Envelope, Task},
     id::{DeploymentId, RunId},
     sweep_all,
+    untyped::AnyWorkflow,
 };
 use jointlambda_testkit::{
     fault::Operation,
@@ -29,7 +30,7 @@ use tokio::{
 };
 
 use crate::{
-    app::Release,
+    app::{Kind, Release},
     history::{Setup, Store},
     mutants::Mutated,
 };
@@ -137,7 +138,7 @@ impl Hosts {
 
     /// A client of a workflow of a release.
     pub(crate) fn client(&self, release: usize, workflow: usize) -> Client {
-        Client::of(self.releases[release][workflow], self.backends(None), self.options())
+        Client::of(self.releases[release][workflow], self.backends(None), self.options(release))
     }
 
     /// What `build --prune` asks about a workflow of a release: the key of a run that needs it.
@@ -147,7 +148,8 @@ impl Hosts {
         workflow: usize,
     ) -> Result<Option<String>, Fault> {
         let backends = self.backends(None);
-        let runtime = Runtime::of(self.releases[release][workflow], backends.clone().into(), self.options());
+        let runtime =
+            Runtime::of(self.releases[release][workflow], backends.clone().into(), self.options(release));
         let newest = self.client(self.releases.len() - 1, workflow);
         newest.run_that_needs(Versions::One(runtime.deployment()), &backends[0].table).await
     }
@@ -155,8 +157,9 @@ impl Hosts {
     pub(crate) fn start_worker(&self, release: usize) {
         let life = watch::Sender::new(Life::Running);
         let backends: Arc<[_]> = self.backends(Some(life.subscribe())).into();
-        let runtime =
-            |&kind| Runtime::of(self.releases[release][kind as usize], backends.clone(), self.options());
+        let runtime = |&kind| {
+            Runtime::of(self.releases[release][kind as usize], backends.clone(), self.options(release))
+        };
         let runtimes = self.setup.kinds.iter().map(runtime).collect();
         let worker = Arc::new(Worker { release, runtimes, life, reported_at: Mutex::default() });
         for runtime in worker.runtimes.clone() {
@@ -197,9 +200,15 @@ impl Hosts {
         self.workers.lock().unwrap().drain(..).for_each(|worker| _ = worker.life.send_replace(Life::Dead));
     }
 
-    fn options(&self) -> Options {
+    fn options(&self, release: usize) -> Options {
         let fusion = if self.setup.fuses_calls { Fusion::On } else { Fusion::Off };
         let options = Options::default().fusion(fusion).retention(RETENTION);
+        // A parent finds its children by their types, and those do not have the lock files of this release.
+        let with_child = |options: Options, child: &AnyWorkflow| {
+            let deadline = Options::default().deadline_of(child.definition);
+            options.child(child.definition, deadline)
+        };
+        let options = self.releases[release][Kind::Credit as usize..].iter().fold(options, with_child);
         if self.setup.stores_deltas { options.stores_deltas() } else { options }
     }
 
@@ -234,8 +243,18 @@ impl Hosts {
 
     /// Gives an event to a worker of its deployment. If that falls silent, the lease ends, and a frozen one goes on later.
     async fn deliver(self: Arc<Self>, event: Received) -> Result<(), Fault> {
-        let deployment = Envelope::peek(&event.envelope).expect("only the runtime sends events").deployment;
+        let Envelope { deployment, task, .. } =
+            Envelope::peek(&event.envelope).expect("only the runtime sends events");
         let mut able = self.running();
+        // Without these events a cleanup waits for a sweep, and so a release can come in between.
+        let is_trip =
+            |runtime: &Runtime| runtime.deployment() == deployment && runtime.definition().name == "trip";
+        if matches!(task, Task::Attend)
+            && self.setup.seed % 2 == 1
+            && able.iter().flat_map(|worker| &worker.runtimes).any(is_trip)
+        {
+            return Ok(());
+        }
         able.retain(|worker| worker.deployments().any(|own| own == deployment));
         if let Some(worker) = fastrand::choice(able) {
             let runtime =

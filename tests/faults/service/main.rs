@@ -3,6 +3,7 @@
 //! `JOINTLAMBDA_HISTORIES=FROM..TO` chooses the seeds of the histories.
 
 mod app;
+mod bank;
 mod conversation;
 mod driver;
 mod history;
@@ -25,8 +26,19 @@ const HISTORIES: u64 = 1_000;
 /// With fewer histories, a pair of features may never meet by chance.
 const LEAST: u64 = 200;
 /// The workflows, and the pause of a limit, which only one of them has.
-const FEATURES: [&str; 10] =
-    ["approval", "campaign", "order", "pair", "pause", "shipment", "subscription", "tab", "talk", "transfer"];
+const FEATURES: [&str; 11] = [
+    "approval",
+    "campaign",
+    "order",
+    "pair",
+    "pause",
+    "shipment",
+    "subscription",
+    "tab",
+    "talk",
+    "transfer",
+    "trip",
+];
 const EVENTS: [&str; 7] = ["cancel", "freeze", "kill", "outage", "redrive", "release", "stop"];
 
 fn seeds() -> Range<u64> {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    backend::{Backend, Created, Invocation, NewRow, Sent},
+    backend::{Arrival, Arrived, Backend, Created, Invocation, NewRow, Sent},
     id::{DeploymentId, Incarnation, ObjectKey, RowKey},
 };
 use jointlambda_testkit::layer::{self, Layer};
@@ -35,6 +35,10 @@ pub(crate) enum Mutant {
     NoRowForId,
     /// No row records where the executions of a call begin to read a stream.
     NoRowForCall,
+    /// Each end of a run takes its timer, although a cleanup may be due.
+    EndTakesTimer,
+    /// The row of a wait does not have the context of its run.
+    WaitDropsContext,
 }
 
 /// The backend of a mutant.
@@ -45,6 +49,8 @@ pub(crate) struct Mutated {
 
 /// How the note with the arms of a wait begins: a nil, and a map with the one key `a`.
 const ARMS: &[u8] = b"\xc0\x81\xa1a";
+/// The same for a note with a context.
+const CONTEXT: &[u8] = b"\xc0\x81\xa1c\x81\xa1v";
 
 impl Layer for Mutated {
     async fn has_workers(&self, beneath: &Backend, deployment: DeploymentId) -> layer::Result<Option<bool>> {
@@ -64,6 +70,10 @@ impl Layer for Mutated {
                 let note = row.body.windows(ARMS.len()).rposition(|bytes| bytes == ARMS);
                 row.body.truncate(note.unwrap_or(usize::MAX));
             }
+            Mutant::WaitDropsContext if key.as_run().is_none() => {
+                let note = row.body.windows(CONTEXT.len()).rposition(|bytes| bytes == CONTEXT);
+                row.body.truncate(note.unwrap_or(usize::MAX));
+            }
             Mutant::RetentionFromTheStart => {
                 row.expires_at = beneath.table.now() + RETENTION.as_millis() as u64
             }
@@ -75,6 +85,13 @@ impl Layer for Mutated {
             _ => {}
         }
         layer::create(beneath, key, row, events).await
+    }
+
+    async fn arrive(&self, beneath: &Backend, key: &RowKey, mut arrival: Arrival) -> layer::Result<Arrived> {
+        if self.mutant == Mutant::EndTakesTimer && key.as_run().is_some() && arrival.slot == 0 {
+            arrival.of = 1;
+        }
+        beneath.table.arrive(key, arrival).await
     }
 
     async fn get(&self, beneath: &Backend, key: &ObjectKey, length: usize) -> layer::Result<Option<Bytes>> {
@@ -132,4 +149,14 @@ fn a_message_is_read_by_two_runs_without_the_row_of_its_id() {
 #[test]
 fn a_whole_text_is_written_again_without_the_row_of_the_call() {
     assert!(is_killed(Mutant::NoRowForCall, Promise::WrittenOnce));
+}
+
+#[test]
+fn a_booking_stays_if_the_end_of_its_run_takes_the_timer() {
+    assert!(is_killed(Mutant::EndTakesTimer, Promise::BookingsUndone));
+}
+
+#[test]
+fn a_call_has_no_tenant_if_a_wait_drops_the_context() {
+    assert!(is_killed(Mutant::WaitDropsContext, Promise::ContextFollows));
 }

@@ -74,6 +74,7 @@ impl Operator {
 
     async fn start(&mut self, client: &Client) {
         let (sent, key) = (Instant::now(), self.key());
+        let client = if self.kind == Kind::Trip { &client.with_context("tenant", self.run) } else { client };
         match repeat!(client.start_any(&key, AnyInput::of(self.run)), StartError::Fault(_)) {
             Ok(_) => _ = self.known.started.get_or_insert((sent, Instant::now())),
             Err(error) => self.known.expect(false, Promise::SameResponse, || format!("start: {error}")),
@@ -107,7 +108,11 @@ impl Operator {
 
     async fn cancel(&mut self, client: &Client) {
         let run = client.run_id(&self.key());
-        if let Ok(Status::Cancelled) = repeat!(client.cancel(&run), RunError::Fault(_)) {
+        let cancelled = match self.kind == Kind::Trip && self.skips_cleanup() {
+            true => repeat!(client.cancel_without_cleanup(&run), RunError::Fault(_)),
+            false => repeat!(client.cancel(&run), RunError::Fault(_)),
+        };
+        if let Ok(Status::Cancelled) = cancelled {
             self.known.cancelled.get_or_insert(Instant::now());
             self.hosts.network.lock().unwrap().cancelled.push(run);
         }

@@ -70,6 +70,12 @@ pub(crate) enum Promise {
     TextOnce,
     /// Once the text of a call is whole, later executions get its value without writing it again.
     WrittenOnce,
+    /// Nothing stays booked of a run that has not returned `Ok`, unless its cleanup was skipped.
+    BookingsUndone,
+    /// Such a run has one cleanup, which gets each compensation once, and is not redriven. Other runs have none.
+    OneCleanup,
+    /// Each call of a run, of its children and of its cleanup has the run's context.
+    ContextFollows,
 }
 
 /// A broken promise.
@@ -169,7 +175,7 @@ impl Known {
         if let Some(cancelled) = self.cancelled.filter(|_| kind != Kind::Talk) {
             // Each open branch may have a call that a frozen worker still begins.
             let branches = 1 + usize::from(kind >= Kind::Pair) + usize::from(kind == Kind::Campaign);
-            let late = calls_after(cancelled, &|_| kind.child().is_none());
+            let late = calls_after(cancelled, &|_| kind.children().is_empty());
             self.expect(late <= branches, Promise::CancelFences, || format!("{late} calls began afterwards"));
             let late = calls_after(cancelled + CHILD_STOPS_WITHIN, &is_of_meter);
             self.expect(late <= LATE_CALLS, Promise::CancelReachesChildren, || {
