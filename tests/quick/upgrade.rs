@@ -7,6 +7,7 @@ mod family;
 mod faults;
 mod file;
 mod history;
+mod lifecycle;
 mod limits;
 mod program;
 mod refusals;

@@ -22,12 +22,18 @@ pub(crate) struct Bank {
     undone: BTreeSet<(u32, u32)>,
     /// The runs with a call that had another tenant, or none.
     strangers: BTreeSet<u32>,
+    /// The runs with an item that came after its undo.
+    overtaken: BTreeSet<u32>,
 }
 
 impl Bank {
     pub(crate) fn book(&mut self, run: u32, item: u32) {
         self.check_tenant(run);
-        self.booked.extend(Some((run, item)).filter(|item| !self.undone.contains(item)));
+        if self.undone.contains(&(run, item)) {
+            self.overtaken.insert(run);
+        } else {
+            self.booked.insert((run, item));
+        }
     }
 
     pub(crate) fn undo(&mut self, run: u32, item: u32) {
@@ -75,6 +81,10 @@ impl Operator {
             format!("it {status} with {booked:?}: {cleanup:?}")
         });
         self.known.expect(!is_stranger, Promise::ContextFollows, || "a call had another tenant".to_owned());
+        // A frozen worker stops before a request, and so never between the read of a run and its function.
+        let is_in_order = OUTSIDE.with_borrow(|outside| !outside.bank.overtaken.contains(&run));
+        self.known
+            .expect(is_in_order, Promise::UndoComesLast, || "an item was booked after its undo".to_owned());
 
         let undos: Vec<_> = executions(run).into_iter().filter(|one| one.function == "unreserve").collect();
         let items = BTreeSet::from_iter(undos.iter().map(|one| one.argument));

@@ -74,6 +74,8 @@ pub(crate) enum Promise {
     BookingsUndone,
     /// Such a run has one cleanup, which gets each compensation once, and is not redriven. Other runs have none.
     OneCleanup,
+    /// No call of such a run, or of its children, has its effect after the undo.
+    UndoComesLast,
     /// Each call of a run, of its children and of its cleanup has the run's context.
     ContextFollows,
 }
