@@ -56,6 +56,8 @@ impl Core {
                         rows.cancel_run(&run).await?;
                         Repair::of(&reader).close(&run, None).await?;
                     }
+                    // The mark says that an operator has given this cleanup up.
+                    _ if run.note.aborted.is_some() => _ = rows.cancel_run(&run).await?,
                     // Its children find the mark themselves.
                     None if matches!(Status::of(&run), Status::Failed(_)) => {
                         _ = rows.cancel_run(&run).await?

@@ -63,7 +63,7 @@ impl CleanupReport {
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct CleanupTrouble {
-    /// The keys of the cleanup runs that have failed, or returned an `Err`.
+    /// The keys of the cleanup runs that have failed or returned an `Err`, unless they were cancelled since.
     pub failed: Vec<String>,
     /// The keys of the runs whose cleanup should have started by now.
     pub stuck: Vec<String>,
@@ -77,7 +77,11 @@ impl<W> Client<W> {
         if let Some(guest) = core.cleanup_client()? {
             let (conditions, prefix) = (vec![Condition::Failed, Condition::Err], CLEANUP_PREFIX.to_owned());
             let found = guest.find(Filter { conditions, prefix, ..Filter::default() }, MAX_LISTED).await?;
-            trouble.failed = found.runs.into_iter().map(|run| run.key).collect();
+            for run in found.runs {
+                if core.rows().latest(&run.run).await?.is_some_and(|run| !run.state.is_cancelled()) {
+                    trouble.failed.push(run.key);
+                }
+            }
         }
         // An earlier version may have had a cleanup.
         let versions = core.versions().await?.into_iter().map(|version| version.id);

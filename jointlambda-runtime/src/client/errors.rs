@@ -119,7 +119,7 @@ pub enum RedriveError {
     OwnErr,
     /// The run's workflow adds compensations. It would continue as if nothing had been undone.
     #[error(
-        "a run with compensations is not redriven, because its cleanup undoes what it would build on: start another run with a new key"
+        "a run with compensations is never redriven, because a cleanup undoes what it would build on: start another run with a new key"
     )]
     HasCompensations,
     /// The run had values in object stores, and a release up to a99bd8b has deleted them when it cancelled the run.

@@ -13,7 +13,7 @@ fn a_run_waits_for_its_cleanup_and_status_links_the_two() {
     assert!(status["context"]["tenant"] == "42" && status["cleanup"]["status"] == "returned", "{status}");
     let cleanup = with(&["status", status["cleanup"]["key"].as_str().unwrap()]).stdout;
     assert!(cleanup.contains("it cleans up after the run `rome` of `trip`"), "{cleanup}");
-    assert!(with(&["redrive", "rome"]).stderr.contains("a run with compensations is not redriven"));
+    assert!(with(&["redrive", "rome"]).stderr.contains("a run with compensations is never redriven"));
     assert!(
         with(&["cancel", "rome", "--skip-cleanup"]).error().contains("the cleanup of the run has started")
     );
@@ -23,9 +23,11 @@ fn a_run_waits_for_its_cleanup_and_status_links_the_two() {
     with(&["run", "--id", "oslo", "--input", "\"Value\""]);
     let key = with(&["status", "oslo", "--json"]).json()["cleanup"]["key"].clone();
     let doctor = with(&["doctor"]);
-    assert!(doctor.code == Some(1) && doctor.stdout.contains(key.as_str().unwrap()), "{}", doctor.stdout);
+    assert!(doctor.code == Some(2) && doctor.stdout.contains(key.as_str().unwrap()), "{}", doctor.stdout);
     with(&["redrive", key.as_str().unwrap()]);
     assert_eq!(with(&["status", key.as_str().unwrap(), "--json"]).json()["redrives"], 1);
+    assert!(with(&["cancel", key.as_str().unwrap()]).stderr.contains("it is given up"));
+    assert_eq!(with(&["doctor"]).code, Some(0));
 }
 
 #[test]
@@ -37,7 +39,7 @@ fn cancel_skips_the_cleanup_only_if_it_is_told_to() {
         let store = directory.path().to_str().unwrap();
         let args = ["run", "--id", key, "--input", "\"Waits\"", "--context", "tenant=42", "--store", store];
         drop(Running::until("trip", &args, &format!("run {key} in ")));
-        assert!(with(&[&["cancel", key], flags].concat()).stderr.contains("its cleanup, the run cleanup-"));
+        assert!(with(&[&["cancel", key], flags].concat()).stderr.contains("its cleanup"));
         with(&["resume", key]);
         assert_eq!(with(&["status", key, "--json"]).json()["cleanup"]["state"], state);
     }

@@ -20,7 +20,11 @@ fn a_series_replies_and_its_stream_is_printed() {
     assert_eq!(with(&["status", "ada", "--json"]).json()["key"], said["key"]);
     assert!(with(&["follow", "ada", "letters"]).error().contains("name one of `words`"));
 
+    let with_context = send(&[r#"{"Add": 1}"#, "--input", "0", "--context", "tenant=7"]);
+    assert!(with_context.stderr.contains("#[workflow(context)]"), "{with_context:?}");
+
     drop(running);
+    assert!(with(&["resume", "ada"]).stdout.starts_with("7\n"));
     let parts = with(&["follow", "ada", "words", "--from", "1", "--json"]).stdout;
     let parts: Vec<serde_json::Value> =
         parts.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

@@ -58,6 +58,13 @@ impl AppProgram {
                 Some((workflow, matches)) => (Some(workflow), matches),
                 None => (matches.try_get_one::<String>(WORKFLOW).ok().flatten().map(String::as_str), matches),
             };
+            // `status` and `doctor` show the key of a cleanup run beside the workflow that it cleans up after.
+            let cleanup = self
+                .all
+                .iter()
+                .find(|cli| Some(cli.definition().name) == named)
+                .and_then(|cli| cli.workflow.cleanup());
+            let named = cleanup.filter(|_| children::names_a_cleanup_run(verb, matches)).or(named);
             match named.and_then(|name| self.all.iter().position(|cli| cli.definition().name == name)) {
                 Some(at) => {
                     let named = self.all.remove(at);

@@ -35,15 +35,19 @@ pub(crate) fn with_descendants(mut all: Vec<Cli>) -> Vec<Cli> {
 pub(crate) fn with_cleanup(cli: Cli, verb: &str, matches: &ArgMatches) -> Vec<Cli> {
     let family = cli.workflow.family();
     let Some(cleanup) = family.iter().find_map(AnyWorkflow::cleanup) else { return vec![cli] };
-    let key = ["key", "id"].into_iter().find_map(|id| matches.try_get_one::<String>(id).ok()?);
-    let is_its_key = key.and_then(|key| RunId::parse(key.strip_prefix(CLEANUP_PREFIX)?)).is_some();
     let own = cli.definition().name;
     let wanted = match verb {
         "ui" => &[own, cleanup][..],
-        _ if is_its_key && verb != "run" => &[cleanup],
+        _ if names_a_cleanup_run(verb, matches) => &[cleanup],
         _ => &[own],
     };
     with_descendants(vec![cli]).into_iter().filter(|cli| wanted.contains(&cli.definition().name)).collect()
+}
+
+/// Whether a command is about the run with a key that only cleanup runs have.
+pub(crate) fn names_a_cleanup_run(verb: &str, matches: &ArgMatches) -> bool {
+    let key = ["key", "id"].into_iter().find_map(|id| matches.try_get_one::<String>(id).ok()?);
+    verb != "run" && key.and_then(|key| RunId::parse(key.strip_prefix(CLEANUP_PREFIX)?)).is_some()
 }
 
 pub(crate) fn descends_from(cli: &Cli, ancestor: AnyWorkflow) -> bool {

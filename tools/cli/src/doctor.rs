@@ -329,7 +329,11 @@ fn findings(
 
 fn cleanups(CleanupTrouble { failed, stuck }: &CleanupTrouble) -> impl Iterator<Item = Finding> {
     let each = [
-        (failed, "these cleanup runs have failed", "`status` says why; mend that, and `redrive` them"),
+        (
+            failed,
+            "these cleanup runs have failed",
+            "`status` says why; mend that and `redrive` them, or `cancel` them to give up",
+        ),
         (
             stuck,
             "the cleanups of these runs have not started",
@@ -474,8 +478,9 @@ fn versions(keys: &[String]) -> Finding {
         return Finding::good(About::Versions, text);
     }
     let text = format!(
-        "{} runs of other versions are open: {}",
-        figures::count(keys.len() as u64),
+        "{} of other versions {} open: {}",
+        figures::runs(keys.len()),
+        if keys.len() == 1 { "is" } else { "are" },
         named(keys.iter().map(String::as_str))
     );
     Finding::note(

@@ -161,6 +161,12 @@ pub(super) fn cancel(run: &StoredRun, matches: &ArgMatches, cli: &Cli) -> Result
             Err(Trouble::new(format!("run {key} is being cancelled, and has not stopped yet"))
                 .hint("a sweep of the run's own version stops it; its deadline does at the latest"))
         }
+        ended @ (Status::Failed(_) | Status::Err)
+            if crate::children::names_a_cleanup_run("cancel", matches) =>
+        {
+            say(format!("run {key} {ended}; it is given up, and `doctor` no longer reports it"));
+            Ok(ExitCode::SUCCESS)
+        }
         ended if skips_cleanup && cleanup.is_some() => {
             say(format!("run {key} {ended}; its cleanup was skipped"));
             Ok(ExitCode::SUCCESS)

@@ -73,11 +73,16 @@ pub(super) fn run(
 pub(super) fn again(args: AgainArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {
     let AgainArgs { run, latency, times, json, full, .. } = args;
     let mut id = run.key().to_owned();
-    if RunId::parse(&id).is_some() {
-        id = crate::operate::of_run(&run, cli, crate::place::Use::Look, async |client, run| {
+    let summary = || {
+        crate::operate::of_run(&run, cli, crate::place::Use::Look, async |client, run| {
             client.summary(run).await
-        })?
-        .key;
+        })
+    };
+    if RunId::parse(&id).is_some() {
+        id = summary()?.key;
+    } else if cli.workflow.topics().next().is_some() {
+        // It may be the key of a series.
+        id = summary().map_or(id, |run| run.key);
     }
     let at = run.at;
     let args = RunArgs {
@@ -221,8 +226,13 @@ fn warn_of_waits(client: &Client, definition: &Definition, begin: &Begin) {
 
 /// A client that starts runs with the tags and the context of the command line.
 fn starter(client: &Client, args: &RunArgs) -> Client {
-    let context = args.context.iter().filter_map(|entry| entry.split_once('='));
-    context.fold(tagged(client, &args.tags), |client, (name, value)| client.with_context(name, value))
+    with_context(tagged(client, &args.tags), &args.context)
+}
+
+/// A client that starts runs with the values of `--context`.
+pub(super) fn with_context(client: Client, entries: &[String]) -> Client {
+    let entries = entries.iter().filter_map(|entry| entry.split_once('='));
+    entries.fold(client, |client, (name, value)| client.with_context(name, value))
 }
 
 async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {

@@ -103,5 +103,8 @@ fn awaits_cleanup(report: &RunReport) -> bool {
 
 /// Names the cleanup of a run, and says what it is doing.
 pub(super) fn cleanup_line(cleanup: &CleanupReport) -> String {
+    if cleanup.state == CleanupState::Skipped {
+        return "its cleanup was skipped".to_owned();
+    }
     format!("its cleanup, the run {} of `{}`, {}", cleanup.key, one_line(&cleanup.workflow), cleanup.text())
 }

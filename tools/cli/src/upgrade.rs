@@ -179,10 +179,15 @@ async fn pass(args: &UpgradeArgs, client: &Client) -> Result<Vec<RunUpgrade>, Tr
     }
     let mut runs = Vec::new();
     for key in &args.keys {
-        runs.push(client.upgrade(&client.run_id(key), mode).await.map_err(|error| match error {
-            UpgradeError::NoSuchRun(_) => args.at.no_such_run(key),
-            error => Trouble::of(&error),
-        })?);
+        runs.push(
+            client
+                .upgrade(&client.run_named(key).await.map_err(|error| Trouble::of(&error))?, mode)
+                .await
+                .map_err(|error| match error {
+                    UpgradeError::NoSuchRun(_) => args.at.no_such_run(key),
+                    error => Trouble::of(&error),
+                })?,
+        );
     }
     Ok(runs)
 }
@@ -192,7 +197,8 @@ async fn save(args: &UpgradeArgs, client: &Client) -> Result<(), Trouble> {
     let [key] = &args.keys[..] else {
         return Err(Trouble::new("`--save` takes one run").hint("give one key"));
     };
-    let saved = client.save(&client.run_id(key)).await.map_err(|fault| Trouble::of(&fault))?;
+    let run = client.run_named(key).await.map_err(|error| Trouble::of(&error))?;
+    let saved = client.save(&run).await.map_err(|fault| Trouble::of(&fault))?;
     let saved = saved
         .ok_or_else(|| Trouble::new("`--save` takes a waiting run of another definition in the lock file"))?;
     fs::write(file, saved)
