@@ -1,5 +1,7 @@
 //! Cleanups and contexts under every single fault, with a cancellation at every point, and on a quorum.
 
+use std::cell::Cell;
+
 use jointlambda::{AbortReason, RunError, testing::Conditions};
 use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
 use jointlambda_quorum::Quorum;
@@ -95,10 +97,16 @@ fn undone(tenant: &str) -> (AbortReason, Account) {
 #[test]
 fn an_err_a_failure_and_the_deadline_are_undone_once_under_every_fault() {
     for (end, text) in [('e', "no car"), ('f', "broken"), ('d', "had not ended")] {
+        let is_first = Cell::new(true);
         Conditions::default().context("tenant", end).sample(300).every_fault::<Tour>(end, |ended| {
             let (reason, _) = undone(&end.to_string());
-            assert!(reason.to_string().contains(text), "{reason}");
-            assert_eq!(matches!(reason, AbortReason::Err(_)), ended.is_ok());
+            // A fault may end the run in another way.
+            assert!(!is_first.take() || reason.to_string().contains(text), "{reason}");
+            let expected = match ended {
+                Ok(returned) => AbortReason::Err(returned.unwrap_err()),
+                Err(failed) => AbortReason::Failed(failed.to_string()),
+            };
+            assert_eq!(reason, expected);
         });
     }
 }
