@@ -140,12 +140,11 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
                 "properties": { "workflow": text, "key": text, "run": text, "reply": reply(schemas) },
             });
         }
-        if of == Of::Series && !served.workflow.definition.params.is_empty() {
-            parameters.push(in_query(
-                "input",
-                "The input of a new run, as JSON",
-                json!({ "type": "string" }),
-            ));
+        if let Some(schema) = input(served, schemas).filter(|_| of == Of::Series) {
+            let (what, content) =
+                ("The input of a new run", json!({ "application/json": { "schema": schema } }));
+            parameters
+                .push(json!({ "name": "input", "in": "query", "description": what, "content": content }));
         }
         items.push((format!("/messages/{topic}/{{id}}"), json!({ "parameters": parameters, "put": send })));
     }
