@@ -34,6 +34,8 @@ pub enum Mutation {
     CellBeforeSuccessor,
     /// A sender closes the topic, and then moves the cell.
     ClosesBeforeCell,
+    /// A sender that has found the run ended waits for its end, also after a redrive.
+    IgnoresRedrive,
 }
 
 /// What becomes of the first run.
@@ -96,6 +98,8 @@ enum Op {
     ReadRun(u8, u8),
     Append(u8, u8),
     Wait(u8),
+    /// The same for a sender that has found the run ended.
+    WaitOrRetry(u8),
     MoveCell(u8),
     Close(u8),
     LookAgain(u8),
@@ -152,7 +156,8 @@ impl Scripts for Series {
             ReadCell(id) if self.is(NoRowForId) => next(ReadRun(id, store.cell)),
             ReadCell(id) => next(Record(id, store.cell)),
             Record(id, run) => next(ReadRun(id, *store.first_try[usize::from(id)].get_or_insert(run))),
-            ReadRun(id, 0) if store.is_over() => next(Wait(id)),
+            ReadRun(id, 0) if store.is_over() && self.is(IgnoresRedrive) => next(Wait(id)),
+            ReadRun(id, 0) if store.is_over() => next(WaitOrRetry(id)),
             ReadRun(id, run) => {
                 if run == 1 {
                     store.second.get_or_insert(Starter::Sender);
@@ -172,7 +177,12 @@ impl Scripts for Series {
             {
                 Blocked
             }
-            Wait(id) => next(if self.is(ClosesBeforeCell) { Close(id) } else { MoveCell(id) }),
+            WaitOrRetry(id) if !(store.is_over() || store.second.is_some() || store.cell > 0) => {
+                next(ReadRun(id, 0))
+            }
+            Wait(id) | WaitOrRetry(id) => {
+                next(if self.is(ClosesBeforeCell) { Close(id) } else { MoveCell(id) })
+            }
             MoveCell(id) => {
                 store.cell = 1;
                 next(if self.is(ClosesBeforeCell) || self.is(LeavesWithoutClosing) {

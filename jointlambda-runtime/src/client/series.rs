@@ -181,7 +181,9 @@ impl Sender<'_> {
             (self.rows.first_try(self.message.id, now).await?, Instant::now() + PATIENCE);
         loop {
             let key = member.key(self.rows.key);
-            let refusal = match self.core.send(&key, self.message.clone()).await {
+            let sent = self.core.send(&key, self.message.clone()).await;
+            let was_ended = matches!(sent, Err(SendError::Ended(_)));
+            let refusal = match sent {
                 Err(SendError::NoSuchRun(_)) if Instant::now() < until => {
                     self.start(member).await?;
                     continue;
@@ -196,7 +198,9 @@ impl Sender<'_> {
             if let Some(refusal) = refusal.filter(|_| !run.has_ended()) {
                 return Err(refusal);
             }
-            self.wait_for_end(member, until).await?;
+            if !self.wait_for_end(member, was_ended, until).await? {
+                continue;
+            }
             if self.input.is_none() && self.core.run_with(&member.next().key(self.rows.key)).await?.is_none()
             {
                 return Err(self.no_open_run());
@@ -239,19 +243,24 @@ impl Sender<'_> {
     }
 
     /// Waits until the next run may begin. A run that has closed its topic may still be about to start it, with its state.
-    async fn wait_for_end(&self, member: Member, until: Instant) -> Result<(), SendError> {
+    /// Returns `false` if a run that `was_ended` has been redriven, and so may take the message after all.
+    async fn wait_for_end(&self, member: Member, was_ended: bool, until: Instant) -> Result<bool, SendError> {
         let run = async |member: Member| self.core.run_with(&member.key(self.rows.key)).await;
         for reads in 1.. {
-            if run(member).await?.is_none_or(|run| run.has_ended())
+            let own = run(member).await?;
+            if own.as_ref().is_none_or(Run::has_ended)
                 || run(member.next()).await?.is_some()
                 || self.rows.current().await? != Some(member)
             {
-                return Ok(());
+                return Ok(true);
             }
             if Instant::now() >= until {
                 break;
             }
             READS.pause(reads).await;
+            if was_ended && own.is_some_and(|run| run.is_open()) {
+                return Ok(false);
+            }
         }
         Err(SendError::Closing)
     }

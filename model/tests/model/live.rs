@@ -36,6 +36,7 @@ fn each_mutant_of_series_is_found() {
         (DoesNotWait, HandsOver, STATE_KEPT),
         (CellBeforeSuccessor, HandsOver, STATE_KEPT),
         (ClosesBeforeCell, IsRedriven, SENDERS_END),
+        (IgnoresRedrive, IsRedriven, SENDERS_END),
     ] {
         let report = Series { senders: &[0, 0], fate, mutation: Some(wrong) }.hunt(1, property);
         assert!(report.violates(property), "{wrong:?}: {report}");

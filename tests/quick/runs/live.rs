@@ -266,3 +266,23 @@ async fn late_runs_and_late_chunks_take_no_more_requests_than_early_ones() {
     let [_, few, many] = [cost("a", 1).await, cost("b", 100).await, cost("c", 1_000).await];
     assert!(many <= 10 * few, "{few} and {many}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_message_to_a_series_is_accepted_whenever_its_ended_run_is_redriven() {
+    for offset in (0..300).step_by(3) {
+        let harness = Harness::<Tally>::new(&Slow, &Schedule::default()).unwrap();
+        let (client, series) = (&harness.client, harness.client.series("ada").or_start(0));
+        let run = client.run_id(&series.send(&COMMANDS, "a", Command::Add(1)).await.unwrap());
+        client.cancel(&run).await.unwrap();
+        let sent = async {
+            tokio::time::sleep(Duration::from_millis(offset)).await;
+            series.send(&COMMANDS, "b", Command::Add(2)).await
+        };
+        let (sent, redriven) = tokio::join!(sent, client.redrive(&run));
+        assert!(sent.is_ok() && redriven.is_ok(), "after {offset} ms: {sent:?}, {redriven:?}");
+    }
+}
+
+/// Requests take as long as in a real cloud.
+struct Slow;
+impl jointlambda_testing::harness::Parts for Slow {}
