@@ -38,6 +38,7 @@ mod commit;
 
 // A dispatch opens waits, and a wait that ends dispatches what follows.
 mod dispatch;
+mod edit;
 mod waits;
 
 mod retry;
@@ -56,11 +57,12 @@ mod sweep;
 pub mod testing;
 
 pub use client::{
-    Activity, Asking, ChildReport, CleanupReport, CleanupState, Client, Condition, ErrorGroup, Filter,
-    FollowError, Follower, LimitError, LimitReport, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED,
-    OpenFanOut, OtherDeployment, Overview, ParentRun, Part, Period, PurgeError, RedriveError, RunError,
-    RunList, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError,
-    Series, Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
+    Activity, Asking, ChildReport, CleanupReport, CleanupState, Client, Condition, EditKind, EditRecord,
+    ErrorGroup, Filter, FollowError, Follower, ForkSource, LimitError, LimitReport, MAX_LISTED, MAX_REDRIVES,
+    MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun, Part, Period, PurgeError,
+    RedriveError, Repair, RepairError, RepairMode, RepairRecord, RunError, RunList, RunRepair, RunReport,
+    RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series, Shown,
+    SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
 };
 #[doc(hidden)]
 pub use codec::from_json;

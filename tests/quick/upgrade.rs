@@ -11,6 +11,7 @@ mod lifecycle;
 mod limits;
 mod program;
 mod refusals;
+mod repair;
 mod requests;
 mod world;
 

@@ -89,6 +89,7 @@ impl Client {
             sent_again: Arc::default(),
             notify: Notify::Now,
             upgrades: false,
+            edit: None,
             tags: Vec::new(),
             context: Vec::new(),
             locator: None,

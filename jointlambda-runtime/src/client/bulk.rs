@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Client, Condition, Filter, RunError, Status, UpgradeMode, Upgraded};
-use crate::error::chain;
+use crate::{error::chain, id::RunId};
 
 /// What is done to each run of a filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,24 +49,38 @@ impl Bulk {
         (!filter.conditions.is_empty()).then_some(filter)
     }
 
+    /// Restricts a filter to the runs that a repair applies to: those that have failed or returned an `Err`, unless it asks for others.
+    pub fn restrict_to_repairs(mut filter: Filter) -> Option<Filter> {
+        if filter.conditions.is_empty() {
+            filter.conditions = vec![Condition::Failed, Condition::Err];
+        }
+        filter.conditions.retain(|one| *one != Condition::Returned);
+        (!filter.conditions.is_empty()).then_some(Filter { after: None, ..filter })
+    }
+
+    /// Checks that a run has not left a filter since it was counted.
+    ///
+    /// # Errors
+    /// Why the run must stay unchanged.
+    pub async fn check_matches(client: &Client, run: &RunId, filter: &Filter) -> Result<(), String> {
+        let matches = async {
+            let core = client.core.located().await?;
+            let examined = core.examine(vec![core.summary(run).await?], filter).await?;
+            Ok::<_, RunError>(examined.iter().any(|run| filter.matches(run)))
+        };
+        match matches.await.map_err(|error| chain(&error))? {
+            true => Ok(()),
+            false => Err("it no longer matches the filter".to_owned()),
+        }
+    }
+
     /// Does it to one run, unless that has left the filter since it was counted.
     ///
     /// # Errors
     /// Why the run is unchanged.
     pub async fn apply(self, client: &Client, key: &str, filter: &Filter) -> Result<(), String> {
         let run = &client.run_id(key);
-        let matches = async {
-            let core = client.core.located().await?;
-            Ok::<_, RunError>(
-                core.examine(vec![core.summary(run).await?], filter)
-                    .await?
-                    .iter()
-                    .any(|run| filter.matches(run)),
-            )
-        };
-        if !matches.await.map_err(|error| chain(&error))? {
-            return Err("it no longer matches the filter".to_owned());
-        }
+        Bulk::check_matches(client, run, filter).await?;
         match self {
             Bulk::Cancel | Bulk::CancelWithoutCleanup => {
                 let cancelled = if self == Bulk::Cancel {

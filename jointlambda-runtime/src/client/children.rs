@@ -16,6 +16,7 @@ use crate::{
     lang::child::LAUNCH,
     recovery::{repair::Repair, report::InstanceReport, traced::Traced},
     runtime::actor::Actor,
+    store::runs::Run,
     waits::{Gate, child::is_sealed},
     wire::envelope::Term,
     wire::{
@@ -134,7 +135,7 @@ impl Core {
         let Some(mut child) = wait.child().await? else { return Ok(Adopted::NotStarted) };
         let (key, is_caught) =
             (child.record.key.clone(), waiting.wait_for().child().is_some_and(|child| child.is_caught));
-        if Status::of(&child) == Status::Cancelling && guest.runtime.owns(&child) {
+        if Status::of(&child) == Status::Cancelling && guest.runtime.owns(&child) && !self.is_trial() {
             Repair::of(&guest.runtime).stop(&child, None).await?;
             child.state = rows.state_of(&child.actor).await?;
         }
@@ -223,6 +224,31 @@ impl Core {
             }
         }
         Ok(children)
+    }
+
+    /// Adds the descendants of a run that have ended without a value, each with its client.
+    pub(super) fn failed_descendants<'a>(
+        &'a self,
+        run: &'a RunId,
+        all: &'a mut Vec<(Core, Run)>,
+    ) -> BoxFuture<'a, Result<(), RunError>> {
+        Box::pin(async move {
+            let report = self.report_alone(run, Versions::All, MAX_REPORTED, None).await?;
+            let steps = report.instances.iter().chain(&report.other_instances);
+            for (guest, id) in steps
+                .filter(|step| !step.state.is_done() || step.child_has_failed)
+                .filter_map(|step| self.child_of(step))
+            {
+                let Some(child) = self.rows().latest(&id).await? else { continue };
+                if matches!(Status::of(&child), Status::Failed(_) | Status::Err | Status::Cancelled)
+                    && all.iter().all(|(_, known)| known.actor.of != child.actor.of)
+                {
+                    all.push((guest.clone(), child));
+                    guest.failed_descendants(&id, all).await?;
+                }
+            }
+            Ok(())
+        })
     }
 
     fn child_of(&self, instance: &InstanceReport) -> Option<(Core, RunId)> {

@@ -12,6 +12,7 @@ mod examine;
 mod filter;
 mod find;
 mod follow;
+mod fork;
 mod history;
 mod inspect;
 mod limits;
@@ -23,6 +24,8 @@ mod purge;
 mod redrive;
 mod redrive_open;
 mod reopen;
+mod repair;
+mod repairs;
 mod report;
 mod result;
 mod resume;
@@ -61,6 +64,8 @@ pub use self::{
     locate::Locate,
     old_tables::Versions,
     overview::{ErrorGroup, Overview, Period, VersionLoad},
+    repair::{RepairError, RepairMode, RunRepair},
+    repairs::{EditRecord, ForkSource, RepairRecord},
     report::{MAX_REPORTED, RunReport},
     schedule::{ScheduleChange, ScheduleError, ScheduleReport},
     send::SendError,
@@ -71,6 +76,7 @@ pub use self::{
 use crate::{
     backend::{Sql, Table},
     dispatch::start,
+    edit::pending::Pending,
     id::RunId,
     lang::untyped::AnyInput,
     runtime::Runtime,
@@ -83,6 +89,7 @@ use crate::{
 };
 pub use crate::{
     dispatch::start::StartError,
+    edit::{EditKind, Repair},
     id::MAX_KEY_BYTES,
     store::{runs::MAX_REDRIVES, series::MAX_SERIES_BYTES},
 };
@@ -99,6 +106,8 @@ struct Core {
     notify: Notify,
     /// Whether a redrive takes runs of other definitions.
     upgrades: bool,
+    /// The edits that a redrive or a move makes.
+    edit: Option<Arc<Pending>>,
     /// The tags of the runs that it starts.
     tags: Vec<String>,
     /// The names and values in their context.
@@ -245,6 +254,11 @@ impl Core {
 
     fn other_deployment(&self, run: &Run) -> OtherDeployment {
         OtherDeployment { theirs: run.record.deployment, ours: self.runtime.deployment }
+    }
+
+    /// Whether it only tries a repair, and must write nothing.
+    fn is_trial(&self) -> bool {
+        self.edit.as_ref().is_some_and(|edit| edit.is_trial())
     }
 
     /// The same client for another definition, or for a child.

@@ -87,7 +87,7 @@ impl Core {
                 // Another client may redrive the run at the same time, and be faster. Then the stored values are
                 // gone.
                 Err(_) if matches!(self.latest(&run).await, Ok(latest) if latest.actor.run != run) => {
-                    return if self.runtime.is_guest {
+                    return if self.runtime.is_guest || self.edit.is_some() {
                         Ok(failed.of.redriven())
                     } else {
                         self.redrive(&run).await
@@ -121,16 +121,23 @@ impl Core {
             // time of the new run, so that all clients that redrive this run use the same names for what they
             // store.
             let link = Link { run: failed.of.redriven(), started_at: term.started_at };
-            let link = self.rows().begin_redrive(failed, link).await?;
+            let link =
+                if self.is_trial() { Some(link) } else { self.rows().begin_redrive(failed, link).await? };
             let Link { run: next, started_at } = link.ok_or(RedriveError::NoSuchRun(run))?;
             let origin = Some(failed.origin());
             // A call that is made again has its full time again.
             left.begin_times(started_at, term.deadline);
             let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
+            let mut new = RunSpec::after(&self.runtime, &old).await?;
+            if let Some(edit) = &self.edit {
+                edit.apply(&self.runtime, (&old, &again), &mut left, &mut new.note)?;
+                if edit.is_trial() {
+                    return Ok(again.run);
+                }
+            }
             let has_failed_branch = left.has_failed_branch();
             // The new run may have ended since another client redrove this one.
-            if let Some(there) =
-                start::create(&self.runtime, &again, RunSpec::after(&self.runtime, &old).await?, left).await?
+            if let Some(there) = start::create(&self.runtime, &again, new, left).await?
                 && !self.runtime.is_guest
                 && there.is_open()
             {
@@ -159,7 +166,7 @@ impl Core {
     /// Collects what is left to do in an ended run, with its values. First it decides every open part as
     /// cancelled: the new run calls those again, so a copy that still runs here must not count too.
     async fn take_over(&self, run: &Run, gave_err: bool) -> Result<Remainder, Fault> {
-        if !Repair::of(&self.runtime).close(run, None).await? {
+        if !self.is_trial() && !Repair::of(&self.runtime).close(run, None).await? {
             let why =
                 format!("{} is too large to be redriven: start another run with a new key", run.actor.run);
             return Err(Fault::Bound(why));

@@ -52,23 +52,23 @@ impl Core {
         })
     }
 
-    async fn move_with(&self, run: &Run, failed: Branches) -> Result<Option<RunId>, RedriveError> {
+    pub(super) async fn move_with(&self, run: &Run, failed: Branches) -> Result<Option<RunId>, RedriveError> {
         let mover = Mover::of(&self.runtime, run).await?;
         // A run that cannot be translated is refused before its children are redriven.
         mover.translate().await?;
         let mut reopened = self.reopen(run, failed, &run.record.term).await?;
-        if reopened.is_empty() {
+        if reopened.is_empty() && !self.edit.as_ref().is_some_and(|edit| edit.is_for(run)) {
             return Ok(None);
         }
         reopened.begin_times(self.rows().now(), run.record.term.deadline);
-        mover.redrive(reopened).await?;
+        mover.redrive(reopened, self.edit.as_deref()).await?;
         Ok(Some(run.actor.of.redriven()))
     }
 }
 
 /// The branches that a failure or an `Err` has ended, and in which nothing still runs. Some that ended in an earlier run
 /// may have nothing to repeat.
-async fn failed_branches(reader: &Runtime, run: &Run) -> Result<Branches, RedriveError> {
+pub(super) async fn failed_branches(reader: &Runtime, run: &Run) -> Result<Branches, RedriveError> {
     let mut now = without_values(reader, run, false, &Branches::new()).await?;
     let mut ended = branches::ended(&now.left, &[]);
     ended.retain(|branch| branch_of(&mut now.left, branch).is_some_and(|end| end.may_be_err()));

@@ -27,6 +27,9 @@ impl Core {
     ) -> BoxFuture<'a, Result<Reopened, RedriveError>> {
         Box::pin(async move {
             let mut reopened = Reopened::default();
+            if !run.is_open() {
+                without_given(&mut inherited, run);
+            }
             if inherited.is_empty() || run.record.term.origin.is_none() && !run.is_open() {
                 return Ok(reopened);
             }
@@ -67,6 +70,7 @@ impl Core {
         let Remainder { mut left, mut inherited, .. } =
             redrive::without_values(&reader.runtime, old, Status::of(old) == Status::Err, wanted).await?;
         inherited.retain(|branch| (1..=branch.len()).any(|length| wanted.contains(&branch[..length])));
+        without_given(&mut inherited, old);
         let found: Branches = wanted
             .iter()
             .filter(|branch| branch_of(&mut left, branch).is_some_and(|it| is_open(it)))
@@ -90,4 +94,10 @@ impl Core {
         }
         Ok(inherited)
     }
+}
+
+/// Leaves out the branches of a run that have ended with a result that an operator gave.
+fn without_given(inherited: &mut Branches, run: &Run) {
+    let given = run.note.repaired.as_ref().map_or(&[][..], |repaired| &repaired.given);
+    inherited.retain(|branch| given.iter().all(|given| !branch.starts_with(given)));
 }

@@ -6,7 +6,8 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Activity, ChildReport, CleanupReport, Core, ParentRun, RunError, Status, children::MOST_REPORTED,
+    Activity, ChildReport, CleanupReport, Core, ParentRun, RepairRecord, RunError, Status,
+    children::MOST_REPORTED,
 };
 use crate::{
     id::RunId,
@@ -91,6 +92,10 @@ pub struct RunReport {
     /// How many messages the run has not read, for each topic that has some.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unread: BTreeMap<String, u32>,
+    /// Its repairs, oldest first. [`inspect`](super::Client::inspect) has all, and their values if it was asked for any. Other
+    /// reports have them if one has redriven or moved the run.
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub repairs: Vec<RepairRecord>,
     /// What it is doing, if it is open. Only [`inspect`](super::Client::inspect) sets this and the fields below.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<Activity>,
@@ -179,6 +184,12 @@ impl Core {
                 }
                 None => Default::default(),
             };
+            let has_repairs =
+                details.is_some() && unseen.is_empty() || chain.iter().any(|run| run.note.repaired.is_some());
+            let mut repairs = if has_repairs { self.repairs_of(latest).await? } else { Vec::new() };
+            if details.is_none_or(|values| *values == ValuesOf::Nothing) {
+                repairs = repairs.into_iter().map(RepairRecord::without_values).collect();
+            }
             let redrives = latest.redrives + chain.iter().filter(|run| run.note.is_redrive).count();
             let (record, parent) = (&latest.record, latest.record.relations.parent.as_deref());
             Ok(RunReport {
@@ -201,6 +212,7 @@ impl Core {
                 result: None,
                 shown,
                 unread,
+                repairs,
                 status: Status::of(latest),
                 started_at: self.rows().first_start(&chain[0]).await?,
                 continued_at: record.term.origin.map(|_| record.term.started_at),

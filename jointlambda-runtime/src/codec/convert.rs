@@ -23,6 +23,17 @@ pub(crate) fn read_whole<T: Travel>(old: &[u8]) -> Result<(T, Bytes), String> {
     keeps(old, &new).map(|()| (value, new.into()))
 }
 
+/// Decodes a value, and encodes it again. The error is that of serde.
+pub(crate) fn recode<T: Travel>(old: &[u8]) -> Result<Bytes, String> {
+    read::<T>(old, Dialect::Current).and_then(|value| write(&value)).map(Bytes::from).map_err(|error| error.0)
+}
+
+/// Like [`read_whole`], for a type that only its [`recode`] knows.
+pub(crate) fn without_loss(old: &[u8], recode: fn(&[u8]) -> Result<Bytes, String>) -> Result<Bytes, String> {
+    let new = recode(old).map_err(|error| misfit(&error))?;
+    keeps(old, &new).map(|()| new)
+}
+
 fn misfit(error: &str) -> String {
     match error
         .split(',')

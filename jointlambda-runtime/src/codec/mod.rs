@@ -13,6 +13,7 @@ pub(crate) mod json;
 mod read;
 pub(crate) mod request;
 pub(crate) mod shape;
+pub(crate) mod splice;
 #[cfg(test)]
 mod tests;
 pub(crate) mod travel;

@@ -247,6 +247,18 @@ impl<'r> Decider<'r> {
         })
     }
 
+    /// The stamp of the outcome in a home row. This needs no definition.
+    pub(crate) async fn stamp_in(self, home: &Home) -> Result<Option<Stamp>, Fault> {
+        let row = self.runtime.rows(home.cloud)?.get(&home.key).await?.unwrap_or_default();
+        Ok(match decided_by(row, home)? {
+            None | Some(Decided::Gone) => None,
+            Some(Decided::Arrived(end) | Decided::Committed(Committed::Ended(end))) => Some(end.stamp),
+            Some(Decided::Committed(Committed::Next { stamp, .. } | Committed::Stored { stamp, .. })) => {
+                Some(stamp)
+            }
+        })
+    }
+
     /// Reads the home row of an instance.
     async fn decided(self, instance: &Instance) -> Result<Option<Decided>, Fault> {
         let home = instance.home(self.runtime.definition)?;

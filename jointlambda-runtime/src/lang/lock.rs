@@ -8,10 +8,11 @@ use jointlambda_lock::{File, Kind};
 
 pub use self::describe::Described;
 use crate::{
-    codec::{self, convert::read_whole, shape::Shapes, travel::Travel},
+    codec::{self, convert, shape::Shapes, travel::Travel},
     definition::{Definition, lock::Lock},
     error::Fault,
     lang::{
+        function::Codec,
         machine::var::{Carried, Witness},
         private::each::Each,
         topic::Topic,
@@ -35,6 +36,8 @@ pub struct Locked {
     pub vars: &'static [LockedVar],
     /// For each function: its parameters.
     pub params: &'static [&'static [(&'static str, Type)]],
+    /// For each function: how to read a result that an operator gives.
+    pub results: &'static [fn() -> Option<Codec>],
     /// For each place where a child starts: its input.
     pub inputs: &'static [Type],
     /// For each topic: its messages.
@@ -77,8 +80,8 @@ pub struct Form {
 #[derive(Clone, Copy)]
 pub struct Type {
     shape: fn(&mut Shapes),
-    /// Encodes a value of an earlier version of the type again.
-    convert: fn(&[u8]) -> Result<Bytes, String>,
+    /// Decodes a value as this type, and encodes it again.
+    pub(crate) recode: fn(&[u8]) -> Result<Bytes, String>,
 }
 
 /// An `#[upgrade]` function.
@@ -120,7 +123,12 @@ impl Form {
 impl Type {
     /// The type `T`.
     pub const fn of<T: Travel>() -> Self {
-        Type { shape: Shapes::of::<T>, convert: |old| Ok(read_whole::<T>(old)?.1) }
+        Type { shape: Shapes::of::<T>, recode: convert::recode::<T> }
+    }
+
+    /// Encodes a value of an earlier version of the type again.
+    fn convert(self, old: &[u8]) -> Result<Bytes, String> {
+        convert::without_loss(old, self.recode)
     }
 
     /// The type of a topic's messages.

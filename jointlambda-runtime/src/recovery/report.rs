@@ -245,7 +245,7 @@ impl Visitor for Report<'_> {
         reported.workflow = self.runtime.code.links.child_at(frame.join).ok().map(|site| site.name);
         reported.child_has_failed =
             reported.child.is_some() && arrived.iter().flatten().any(|end| end.stamp.is_err);
-        self.detail_wait(&mut reported, &frame, &arrived).await?;
+        self.detail_wait(&mut reported, (&at.frames, &frame), &arrived).await?;
         self.found(visit, after_branches, InstanceReport { bytes, chunk: frame.fan_in.chunk(), ..reported });
         visit.mark.led = None;
         // The position that was added last is visited next: the branches come first, in their order.

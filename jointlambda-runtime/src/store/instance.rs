@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use jointlambda_providers::bounds::SLOTS;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     definition::{CloudIndex, Definition, NodeDef, NodeIndex},
@@ -46,7 +47,7 @@ pub(crate) struct Ran {
 }
 
 /// The row that holds the outcome of an instance.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Home {
     /// The cloud whose table has the row.
     pub(crate) cloud: CloudIndex,

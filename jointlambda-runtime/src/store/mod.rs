@@ -10,6 +10,7 @@ pub(crate) mod instance;
 pub mod layout;
 pub(crate) mod log;
 pub(crate) mod payload;
+pub(crate) mod repairs;
 pub(crate) mod rows;
 pub(crate) mod runs;
 pub(crate) mod series;

@@ -16,6 +16,7 @@ use crate::{
     commit::{Decider, Settled, finish::Cleaner},
     definition::CloudIndex,
     dispatch::start::{self, RunSpec},
+    edit::pending::Pending,
     error::Fault,
     flow::bounds::check_calls,
     id::RowKey,
@@ -194,13 +195,19 @@ impl<'r> Mover<'r> {
 
     /// Moves the run. Each step is a conditional write, so any number of processes may do this, or repeat it.
     pub(crate) fn finish(self) -> BoxFuture<'r, Result<(), Obstacle>> {
-        self.redrive(Reopened::default())
+        self.redrive(Reopened::default(), None)
     }
 
-    /// Moves the run, and begins some of its ended branches again. If another process is faster, they stay ended.
-    pub(crate) fn redrive(mut self, reopened: Reopened) -> BoxFuture<'r, Result<(), Obstacle>> {
+    /// Moves the run, begins some of its ended branches again, and makes a repair's edits. If another process is faster, the run
+    /// moves without those.
+    pub(crate) fn redrive(
+        mut self,
+        reopened: Reopened,
+        edit: Option<&'r Pending>,
+    ) -> BoxFuture<'r, Result<(), Obstacle>> {
         Box::pin(async move {
-            if !self.resting.open.arrivals.is_empty() {
+            let trial = edit.filter(|edit| edit.is_trial());
+            if trial.is_none() && !self.resting.open.arrivals.is_empty() {
                 self.catch_up().await?;
             }
             let (rows, Run { actor, record, .. }) = (self.runtime.home_rows(), self.run);
@@ -208,6 +215,10 @@ impl<'r> Mover<'r> {
                 (self.translate().await?, Cleaner::of(self.old()), &self.resting.open);
             let is_redrive = !reopened.is_empty();
             reopened.put_into(&mut left);
+            if let Some(trial) = trial {
+                let actor = Actor::client_or_sweep(actor.run.clone(), record.term.clone());
+                return trial.apply(self.runtime, (self.run, &actor), &mut left, &mut Default::default());
+            }
             // The outcome of the run's last call is the end of the run. So that end is its fence, and has to come later.
             let is_last = |step: &Instance| {
                 step.frames.is_empty() && self.old().node(step.node).is_ok_and(|node| node.tail)
@@ -237,10 +248,13 @@ impl<'r> Mover<'r> {
                 && !self.runtime.code.links.has_compensations()
                 && !term.context.undone_by().contains(&rows.first_id(self.run));
             let context = term.context.and_undone_by(is_last_to_add.then_some(&rows.first_id(self.run)));
-            let (term, has_failed_branch) = (Term { context, ..term }, left.has_failed_branch());
+            let next = Actor::from_wait(link.run, Term { context, ..term });
             let mut new = RunSpec::after(self.runtime, self.run).await?;
             new.note.is_redrive = is_redrive;
-            let there = start::create(self.runtime, &Actor::from_wait(link.run, term), new, left).await?;
+            edit.map(|edit| edit.apply(self.runtime, (self.run, &next), &mut left, &mut new.note))
+                .transpose()?;
+            let has_failed_branch = left.has_failed_branch();
+            let there = start::create(self.runtime, &next, new, left).await?;
             for_each(&open.waits, |wait| Box::pin(self.gate(wait).close())).await?;
             if !open.work.is_empty() {
                 Sender::of(self.runtime).discard(record.deployment, &actor.run).await?;
@@ -283,7 +297,11 @@ impl<'r> Mover<'r> {
     /// Commits a step as cancelled, so that nothing follows it in the old run. Returns whether that came first.
     fn fence<'a>(&'a self, step: &'a Instance) -> BoxFuture<'a, Result<bool, Fault>> {
         Box::pin(async move {
-            let settled = Decider::of(self.old()).commit_end(step, Ended::Cancelled).await?;
+            let mut step = step.clone();
+            // The fence of a tail call is an arrival, which must not let another branch start.
+            let innermost = step.frames.last_mut().filter(|_| self.old().callee(step.node).is_ok());
+            innermost.into_iter().for_each(|frame| frame.fan_in.unlimit());
+            let settled = Decider::of(self.old()).commit_end(&step, Ended::Cancelled).await?;
             Ok(matches!(settled, Settled::Ended(Ending { ended: Ended::Cancelled, .. })))
         })
     }

@@ -13,7 +13,7 @@ use crate::{
     time::Timestamp,
     wire::{
         context::Context,
-        envelope::{Frame, Term},
+        envelope::{EventId, Frame, Term},
         record::{AbortedRun, Cleanup},
     },
 };
@@ -46,12 +46,26 @@ pub(crate) struct Note {
     /// For a run: whether its creator has no functions, and has left its first calls to a sweep.
     #[serde(rename = "u", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unsent: bool,
+    /// For a run that a repair or a fork has made.
+    #[serde(rename = "e", skip_serializing_if = "Option::is_none")]
+    pub(crate) repaired: Option<Box<Repaired>>,
     /// For a message: when it was stored.
     #[serde(rename = "t", skip_serializing_if = "Option::is_none")]
     pub(crate) stored_at: Option<Timestamp>,
     /// For a wait: its [`arms`](super::wait::Waiting::arms).
     #[serde(rename = "a", skip_serializing_if = "Vec::is_empty")]
     pub(crate) arms: Vec<Frame>,
+}
+
+/// The repair with whose edits a run has begun.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Repaired {
+    /// The mark of its [record](crate::store::repairs).
+    #[serde(rename = "m")]
+    pub(crate) mark: EventId,
+    /// The branches whose call was given a result. The run before still has that call, and no redrive may make it.
+    #[serde(rename = "g")]
+    pub(crate) given: Vec<Vec<u32>>,
 }
 
 impl Note {

@@ -42,6 +42,7 @@ impl Glue<'_> {
             });
             quote!(&[#(#each),*])
         });
+        let results = model.functions.iter().map(|function| self.aliases.name(&function.output));
         let (children, topics) = (lowered.children.iter().map(|(_, child)| child), &lowered.topics);
         let upgrades =
             model.upgrades.iter().filter(|upgrade| upgrade.is_for(&model.workflow.ident)).map(upgrade);
@@ -55,6 +56,7 @@ impl Glue<'_> {
                 nodes: &[#(#nodes),*],
                 vars: &[#(#vars),*],
                 params: &[#(#params),*],
+                results: &[#(|| __private::Probe::<#results>::new().codec()),*],
                 inputs: &[#(__private::Type::of::<<#children as __private::Workflow>::Input>()),*],
                 topics: &[#(__private::Type::of_topic(&#topics)),*],
                 output: __private::Shapes::of::<<#workflow as __private::Workflow>::Output>,

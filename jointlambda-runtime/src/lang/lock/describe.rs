@@ -7,10 +7,10 @@ use jointlambda_lock::{
 use super::{Locked, STORED, StoredTypes, Type};
 use crate::{
     codec::shape::{self, Shapes},
-    definition::{Definition, NodeIndex, NodeKind, Outline, StateIndex, lock::Lock},
+    definition::{Definition, FunctionIndex, NodeIndex, NodeKind, Outline, StateIndex, VarIndex, lock::Lock},
     lang::{
         answers::AnswerType,
-        machine::{Code, Input, Machine, SHAPES, Step},
+        machine::{Code, Codec, Input, Machine, SHAPES, Step},
     },
 };
 
@@ -85,7 +85,7 @@ impl Described {
     }
 
     /// The names and types of the arguments at a node.
-    pub(super) fn takes(&self, node: usize) -> Vec<(&'static str, Type)> {
+    pub(crate) fn takes(&self, node: usize) -> Vec<(&'static str, Type)> {
         if let NodeKind::Call { function, .. } = self.lock.source.nodes[node].kind {
             return self.locked.params[usize::from(function)].to_vec();
         }
@@ -94,6 +94,16 @@ impl Described {
             .filter(|(site, _)| usize::from(site.node) == node)
             .map(|(_, input)| ("input", *input))
             .collect()
+    }
+
+    /// A variable with its type.
+    pub(crate) fn variable(&self, index: VarIndex) -> (&Variable, Type) {
+        (&self.own.variables[usize::from(index)], self.types.vars[usize::from(index)])
+    }
+
+    /// How to read the result of a function.
+    pub(crate) fn result_of(&self, function: FunctionIndex) -> Option<Codec> {
+        self.locked.results[usize::from(function)]()
     }
 
     /// The types of what the branches of a node return.

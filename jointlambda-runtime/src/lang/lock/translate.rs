@@ -176,14 +176,14 @@ impl<'a> Translator<'a> {
             Recipe::Same(input) => scope.get(*input).cloned(),
             Recipe::ByValue(input, Refusal { why, help }) => {
                 let old = scope.get(*input)?;
-                let converted = catch_unwind(|| (of.convert)(old))
+                let converted = catch_unwind(|| of.convert(old))
                     .unwrap_or_else(|_| Err("makes its new `Deserialize` panic".to_owned()));
                 converted.map_err(|loss| Refusal { why: format!("{why} {loss}"), help: help.clone() })
             }
             Recipe::List(input, elements) => {
                 let list = scope.get(*input)?;
                 let made = self.in_first_field(list, elements, of, scope)?;
-                (of.convert)(&made).map_err(|loss| Refusal {
+                of.convert(&made).map_err(|loss| Refusal {
                     why: format!("the list of a `for` {loss}"),
                     help: "return a `Vec` of its elements".to_owned(),
                 })

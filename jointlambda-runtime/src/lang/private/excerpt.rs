@@ -8,7 +8,7 @@ use super::Probe;
 use crate::{
     codec,
     lang::machine::{
-        Travel,
+        Codec, Travel,
         errors::{Stored, written},
         held,
     },
@@ -19,11 +19,18 @@ use crate::{
 pub trait Excerpt<M> {
     /// The first bytes of an outcome of this type.
     fn excerpt(self, outcome: &(dyn Any + Send)) -> Bytes;
+
+    /// How to store an outcome of this type.
+    fn codec(self) -> Option<Codec>;
 }
 
 impl<T: Stored<M>, M> Excerpt<M> for Probe<T> {
     fn excerpt(self, outcome: &(dyn Any + Send)) -> Bytes {
         codec::encode_start(&written(held::<T>(outcome)), MAX_BYTES)
+    }
+
+    fn codec(self) -> Option<Codec> {
+        Some(super::outcomes::<T, M>())
     }
 }
 
@@ -44,6 +51,11 @@ pub trait AnyExcerpt {
     /// Nothing. Such a program does not compile, and rustc says so elsewhere.
     fn excerpt(&self, _: &(dyn Any + Send)) -> Bytes {
         Bytes::new()
+    }
+
+    /// None, for the same reason.
+    fn codec(&self) -> Option<Codec> {
+        None
     }
 }
 

@@ -4,10 +4,11 @@ use bytes::Bytes;
 use serde::{Serialize, Serializer, ser::Error as _};
 use serde_json::value::RawValue;
 
-use super::{InstanceReport, InstanceState, Report};
+use super::{InstanceReport, InstanceState, Report, WaitsFor};
 use crate::{
-    codec::json::to_json,
+    codec::{convert, json::to_json},
     commit::Settled,
+    edit::steps,
     error::{Fault, StoreError},
     id::Incarnation,
     limits::Limits,
@@ -16,7 +17,7 @@ use crate::{
     store::{attempts::Why, instance::Instance, payload::Values},
     time::Timestamp,
     wire::{
-        envelope::{Call, Ended, Ending, Frame, Value},
+        envelope::{Call, Ended, Ending, Frame, Value, Vars},
         excerpt,
         ticket::{Claims, Ticket},
     },
@@ -62,6 +63,9 @@ pub struct StepValues {
     /// The arguments of a call, as an array.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub arguments: Option<Kept>,
+    /// The variables of a step that is not done, by name. With a lock file, its arguments come first, such as `ship::address`.
+    #[serde(serialize_with = "as_map", skip_serializing_if = "Vec::is_empty")]
+    pub variables: Vec<(String, Kept)>,
     /// What the function returned, or the first signal or message that a wait got.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<Kept>,
@@ -104,13 +108,18 @@ impl Kept {
     }
 
     pub(crate) async fn fetch(runtime: &Runtime, of: &Incarnation, value: &Value) -> Result<Self, Fault> {
+        Ok(Kept::read(runtime, of, value).await?.map_or_else(|missing| missing, |bytes| Kept::of(&bytes)))
+    }
+
+    /// The bytes of a value, or why they are missing.
+    async fn read(runtime: &Runtime, of: &Incarnation, value: &Value) -> Result<Result<Bytes, Self>, Fault> {
         match value.len() {
             // The placeholder of a summary.
-            0 => Ok(Kept::DELETED),
-            MAX_FETCHED.. => Ok(Kept::Missing("it is too large to show")),
+            0 => Ok(Err(Kept::DELETED)),
+            MAX_FETCHED.. => Ok(Err(Kept::Missing("it is too large to show"))),
             _ => match Values::of(runtime).fetch(of, value).await {
-                Err(Fault::Store(StoreError::Corrupt(_))) => Ok(Kept::DELETED),
-                fetched => Ok(Kept::of(&fetched?)),
+                Err(Fault::Store(StoreError::Corrupt(_))) => Ok(Err(Kept::DELETED)),
+                fetched => fetched.map(Ok),
             },
         }
     }
@@ -157,6 +166,10 @@ impl Report<'_> {
             if at == 0 {
                 values.arguments = Some(Kept::fetch(runtime, of, &call.args).await?);
                 values.attempts = rows.attempts(instance).await?.into_iter().map(FailedAttempt::of).collect();
+                if !step.state.is_done() {
+                    values.variables = self.arguments(call).await?;
+                    values.variables.extend(self.variables(&instance.frames, &call.vars).await?);
+                }
             }
             match settled {
                 _ if at < last => values.result = Some(Kept::IN_LINE),
@@ -180,7 +193,7 @@ impl Report<'_> {
     pub(super) async fn detail_wait(
         &self,
         step: &mut InstanceReport,
-        frame: &Frame,
+        (around, frame): (&[Frame], &Frame),
         arrived: &[Option<Ending>],
     ) -> Result<(), Fault> {
         let (runtime, actor) = (self.runtime, self.actor);
@@ -202,16 +215,46 @@ impl Report<'_> {
             let tickets = open.map(|(slot, _)| Ticket::new(&claims(slot), &runtime.options.keys)).collect();
             step.signals = Some(OpenSignals { type_name: answer.name, tickets });
         }
-        if let Some(Ending { ended: Ended::Returned(value), .. }) = arrived.iter().flatten().next()
-            && step.child.is_none()
-            && self.wants_values(step)
-        {
-            step.values = Some(Box::new(StepValues {
-                result: Some(Kept::fetch(runtime, &actor.of, value).await?),
-                ..StepValues::default()
-            }));
+        let first = arrived.iter().flatten().next().filter(|_| step.child.is_none());
+        let result =
+            if let Some(Ending { ended: Ended::Returned(value), .. }) = first { Some(value) } else { None };
+        // A call with a time limit shows the variables itself.
+        let is_open = !step.state.is_done() && step.waits_for != Some(WaitsFor::Call);
+        if !(result.is_some() || is_open) || !self.wants_values(step) {
+            return Ok(());
         }
+        let mut values = StepValues::default();
+        if let Some(value) = result {
+            values.result = Some(Kept::fetch(runtime, &actor.of, value).await?);
+        }
+        if is_open {
+            values.variables = self.variables(around, &frame.vars).await?;
+        }
+        step.values = (values != StepValues::default()).then(|| Box::new(values));
         Ok(())
+    }
+
+    /// The arguments of a call, if their names are known.
+    async fn arguments(&self, call: &Call) -> Result<Vec<(String, Kept)>, Fault> {
+        let names = steps::arguments(self.runtime, call.node);
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let all = Kept::read(self.runtime, &self.actor.of, &call.args)
+            .await?
+            .ok()
+            .and_then(|all| convert::items(&all));
+        Ok(names.into_iter().zip(all.into_iter().flatten().map(|one| Kept::of(&one))).collect())
+    }
+
+    /// The variables that a step with `own` ones can see.
+    async fn variables(&self, around: &[Frame], own: &Vars) -> Result<Vec<(String, Kept)>, Fault> {
+        let (scopes, mut all) =
+            (around.iter().map(|frame| &frame.vars).chain([own]).collect::<Vec<_>>(), Vec::new());
+        for variable in steps::variables(self.runtime, &scopes) {
+            all.push((variable.label, Kept::fetch(self.runtime, &self.actor.of, variable.value).await?));
+        }
+        Ok(all)
     }
 
     /// Whether continuations are read with their values, and not as summaries.
@@ -244,8 +287,11 @@ impl StepValues {
         let [arguments, result, passed_on] =
             [("arguments", &self.arguments), ("result", &self.result), ("passed on", &self.passed_on)]
                 .map(|(label, kept)| (label.to_owned(), kept.as_ref()));
-        [arguments]
+        let has_names = self.variables.iter().any(|(name, _)| name.contains("::"));
+        (!has_names)
+            .then_some(arguments)
             .into_iter()
+            .chain(self.variables.iter().map(|(name, kept)| (name.clone(), Some(kept))))
             .chain(attempts)
             .chain([result, passed_on])
             .filter_map(|(label, kept)| Some((label, kept?)))
@@ -262,6 +308,10 @@ impl FailedAttempt {
         };
         FailedAttempt { at, error }
     }
+}
+
+fn as_map<S: Serializer>(all: &[(String, Kept)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(all.iter().map(|(name, kept)| (name, kept)))
 }
 
 fn raw<S: Serializer>(json: &str, serializer: S) -> Result<S::Ok, S::Error> {

@@ -86,6 +86,23 @@ impl<'a> RepairVisitor<'a> {
         })
     }
 
+    /// Visits the calls that the workflow function has reached outside of branches, in order, until the visitor returns `false`.
+    pub(crate) async fn trunk(
+        runtime: &'a Runtime,
+        run: &'a Run,
+        mut visit: impl FnMut(&Call) -> bool,
+    ) -> Result<(), Fault> {
+        let (walk, Position { at, continuation: mut step, .. }) =
+            RepairVisitor::reading(runtime, run).await?;
+        loop {
+            match walk.outcome_of(&at, &step, true).await? {
+                _ if matches!(&step, Continuation::Call(call) if !visit(call)) => return Ok(()),
+                Some((_, Settled::Next(next))) => step = next.continuation,
+                _ => return Ok(()),
+            }
+        }
+    }
+
     async fn reading(runtime: &'a Runtime, run: &'a Run) -> Result<(Self, Position<Mark>), Fault> {
         let walk = RepairVisitor::new(runtime, &run.actor, Purpose::Find { now: runtime.now() }, None);
         let root = walk.root(&run.record).await?;
@@ -103,17 +120,9 @@ impl<'a> RepairVisitor<'a> {
         let mut at_ms = at.since.saturating_sub(self.actor.term.started_at);
         let mut visit = Visit::new(Mark::default(), 0);
         loop {
-            let (node, turns) = match &step {
-                Continuation::Call(call) => (call.node, call.turns.clone()),
-                Continuation::Fork(fork) => (fork.join, fork.turns.clone()),
-                _ => return Ok((step, at_ms, None)),
+            let Some((instance, settled)) = self.outcome_of(at, &step, follows_bare).await? else {
+                return Ok((step, at_ms, None));
             };
-            let instance = Instance::new(self.actor, at.frames.clone(), node, turns, at.objects);
-            let settled = match (self.decider.settled(&instance).await?, &step) {
-                (None, Continuation::Fork(fork)) if follows_bare => self.after_bare(&instance, fork).await?,
-                (settled, _) => settled,
-            };
-            let Some(settled) = settled else { return Ok((step, at_ms, None)) };
             match self.skip_decided_turns(instance, settled, &mut visit).await?.1 {
                 Settled::Next(next) if !next.continuation.is_end() => {
                     (step, at_ms) = (next.continuation, next.stamp.at_ms)
@@ -121,6 +130,26 @@ impl<'a> RepairVisitor<'a> {
                 settled => return Ok((step, at_ms, Some(settled))),
             }
         }
+    }
+
+    /// A call or a fan-in with its outcome, if it has one.
+    async fn outcome_of(
+        &self,
+        at: &At,
+        step: &Continuation,
+        follows_bare: bool,
+    ) -> Result<Option<(Instance, Settled)>, Fault> {
+        let (node, turns) = match step {
+            Continuation::Call(call) => (call.node, call.turns.clone()),
+            Continuation::Fork(fork) => (fork.join, fork.turns.clone()),
+            _ => return Ok(None),
+        };
+        let instance = Instance::new(self.actor, at.frames.clone(), node, turns, at.objects);
+        let settled = match (self.decider.settled(&instance).await?, step) {
+            (None, Continuation::Fork(fork)) if follows_bare => self.after_bare(&instance, fork).await?,
+            (settled, _) => settled,
+        };
+        Ok(settled.map(|settled| (instance, settled)))
     }
 
     /// What follows a full fan-in that commits nothing. Only a workflow without a lock file has those.
@@ -174,11 +203,9 @@ impl<'a> RepairVisitor<'a> {
     /// The call as the new run makes it: with the same id, and not at all if it is `at_most_once` and has begun.
     fn take_call(&self, at: At, mut call: Call, open: &mut OpenSteps) -> Result<Continuation, Fault> {
         let id = call_id(self.runtime.definition, self.actor, call.node, &path(&at.frames, &call.turns));
-        let mut instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
+        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         call.carry(CALL_ID, &id);
         call.carry(BEGUN_AT, &(self.runtime.callee(call.node)?.1.on, instance.row().begun()));
-        // The fence of a tail call is an arrival, which must not let another branch start.
-        instance.frames.last_mut().into_iter().for_each(|frame| frame.fan_in.unlimit());
         open.work.push(instance);
         Ok(Continuation::Call(call))
     }

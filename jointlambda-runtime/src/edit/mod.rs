@@ -1,0 +1,285 @@
+//! Edits what is left of a run, in memory. `docs/internals/repair.md` says how an edit takes effect.
+
+pub(crate) mod pending;
+mod request;
+pub(crate) mod steps;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+pub use self::request::{EditKind, Repair};
+use self::{
+    request::Edit,
+    steps::{Step, arguments, one_call, steps, titles, variables},
+};
+use crate::{
+    codec::{
+        convert,
+        splice::{Path, listed},
+    },
+    commit::{Decider, execute::Loaded},
+    definition::{NodeIndex, NodeKind, VarIndex},
+    error::Failed,
+    lang::{lock::Described, machine::Input},
+    runtime::{Runtime, actor::Actor},
+    store::{instance::Instance, repairs::StoredEdit},
+    wire::envelope::{Call, CloudSet, Continuation, Failure, Fork, Frame, Value},
+};
+
+/// How many of the next steps are named.
+const MAX_NEXT: usize = 10;
+
+/// Makes the edits of one repair. All values that it needs are in place.
+pub(crate) struct Editor<'a> {
+    pub(crate) runtime: &'a Runtime,
+    pub(crate) repair: &'a Repair,
+    /// The actor of the run that continues with the edits. Tickets name it.
+    pub(crate) actor: &'a Actor,
+    /// The fan-outs around an open call. They cannot change.
+    pub(crate) around: &'a [Frame],
+    /// Why the run has failed, if it has.
+    pub(crate) failure: Option<&'a Failure>,
+}
+
+/// What the edits have done.
+#[derive(Default)]
+pub(crate) struct Edited {
+    pub(crate) edits: Vec<StoredEdit>,
+    /// The titles of the first steps that follow.
+    pub(crate) next: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    /// The results that were given, each with its branch.
+    pub(crate) given: Vec<(Vec<u32>, Bytes)>,
+}
+
+/// Where a value is, at a step.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Slot {
+    Variable(VarIndex),
+    Argument(NodeIndex, usize),
+}
+
+/// A value that can be set. Its branch is `None` if a fan-out around the edited part holds it.
+type Place = (Option<Vec<u32>>, Slot);
+
+impl Editor<'_> {
+    /// An error says why the repair is refused.
+    pub(crate) fn apply(&self, left: &mut Continuation) -> Result<Edited, String> {
+        let mut edited = Edited::default();
+        for edit in &self.repair.edits {
+            let made = match edit.kind {
+                EditKind::Set => self.set(edit, left, &mut edited.warnings)?,
+                EditKind::Give | EditKind::Fail => self.end_call(edit, left, &mut edited.given)?,
+            };
+            edited.edits.push(made);
+        }
+        edited.next =
+            steps(self.around, left).iter().take(MAX_NEXT).map(|step| step.title(self.runtime)).collect();
+        Ok(edited)
+    }
+
+    fn described(&self) -> Result<&Described, String> {
+        self.runtime.described().ok_or_else(|| {
+            "only a workflow with a lock file can check the type of a value: write `#[workflow(lock = \"NAME.lock\")]`".to_owned()
+        })
+    }
+
+    fn set(
+        &self,
+        edit: &Edit,
+        left: &mut Continuation,
+        warnings: &mut Vec<String>,
+    ) -> Result<StoredEdit, String> {
+        let (described, whole) = (self.described()?, listed([&edit.name]));
+        let (name, path) = Path::split(&edit.name)
+            .ok_or(format!("{whole} is no name with a path, such as `order.items[2].price`"))?;
+        let ((branch, slot), step) = self.find(name, left, warnings)?;
+        let branch = branch.ok_or(format!(
+            "the other branches of the open call share {whole}: fail the call first, and then set it"
+        ))?;
+        let set = |old: &Bytes, recode: fn(&[u8]) -> _| {
+            let new = path
+                .set(old, edit.value()?, &recode)
+                .map_err(|why| format!("the value for {whole} does not fit: {why}"))?;
+            Ok::<_, String>((
+                StoredEdit::new(edit.kind, &edit.name, step, [path.get(old), path.get(&new)]),
+                new,
+            ))
+        };
+        let loaded =
+            |value: &Value| value.bytes().cloned().expect("values are loaded before they are edited");
+        match (part_of(left, &branch), slot) {
+            (Continuation::Call(call), Slot::Argument(node, position)) => {
+                let (mut all, of) = (
+                    convert::items(&loaded(&call.args)).unwrap_or_default(),
+                    described.takes(node.into())[position].1,
+                );
+                let argument = all.get_mut(position).ok_or("the call has lost its arguments")?;
+                let (made, new) = set(argument, of.recode)?;
+                *argument = new;
+                call.args = Value::Inline(convert::tuple(&all));
+                Ok(made)
+            }
+            (
+                Continuation::Call(Call { vars, .. }) | Continuation::Fork(Fork { vars, .. }),
+                Slot::Variable(index),
+            ) => {
+                let (variable, of) = described.variable(index);
+                if variable.topic.is_some() || !variable.signals.is_empty() {
+                    return Err(format!(
+                        "{whole} belongs to a wait, and cannot be set: send the message or the signal"
+                    ));
+                }
+                let (_, value) = vars.iter_mut().find(|(own, _)| *own == index).expect("it was found there");
+                let (made, new) = set(&loaded(value), of.recode)?;
+                *value = Value::Inline(new);
+                Ok(made)
+            }
+            _ => unreachable!("only steps have values"),
+        }
+    }
+
+    /// The one place with this name, and the title of a step that sees it.
+    fn find(
+        &self,
+        name: &str,
+        left: &Continuation,
+        warnings: &mut Vec<String>,
+    ) -> Result<(Place, String), String> {
+        let (runtime, all) = (self.runtime, steps(self.around, left));
+        let chosen: Vec<_> = all
+            .iter()
+            .filter(|step| self.repair.at.as_ref().is_none_or(|at| step.is_named(runtime, at)))
+            .collect();
+        if let (Some(at), []) = (&self.repair.at, &chosen[..]) {
+            return Err(format!(
+                "the run is not at {}; its steps are {}",
+                listed([at]),
+                titles(runtime, &all)
+            ));
+        }
+        let (mut found, mut names) = (BTreeMap::<Place, &Step<'_>>::new(), Vec::new());
+        for step in chosen {
+            for (label, place) in self.places(step) {
+                if label == name && (!found.contains_key(&place) || step.has_caused(runtime, self.failure)) {
+                    found.insert(place, step);
+                }
+                if !names.contains(&label) {
+                    names.push(label);
+                }
+            }
+        }
+        if found.values().any(|step| step.has_caused(runtime, self.failure)) {
+            found.retain(|_, step| step.has_caused(runtime, self.failure));
+        }
+        if found.len() > 1 {
+            return Err(format!(
+                "several steps have a {} of their own: choose one of {} with `--at`",
+                listed([name]),
+                titles(runtime, found.into_values())
+            ));
+        }
+        let (place, step) = found.pop_first().ok_or_else(|| {
+            format!("the run has no {} now; the names are {}", listed([name]), listed(&names))
+        })?;
+        let is_set = |label: &str| {
+            self.repair.edits.iter().any(|edit| Path::split(&edit.name).is_some_and(|(own, _)| own == label))
+        };
+        let namesakes = names
+            .iter()
+            .filter(|label| label.rsplit("::").next() == name.rsplit("::").next() && !is_set(label));
+        warnings.extend(namesakes.map(|label| {
+            format!("`{label}` keeps its value: an argument is a copy that was made before its call")
+        }));
+        Ok((place, step.title(runtime)))
+    }
+
+    fn places(&self, step: &Step<'_>) -> impl Iterator<Item = (String, Place)> {
+        let arguments = arguments(self.runtime, step.node).into_iter().enumerate();
+        let arguments = arguments.map(|(position, label)| {
+            (label, (Some(step.branch.clone()), Slot::Argument(step.node, position)))
+        });
+        arguments.chain(variables(self.runtime, &step.scopes).into_iter().map(|variable| {
+            let branch =
+                variable.scope.checked_sub(self.around.len()).map(|depth| step.branch[..depth].to_vec());
+            (variable.label, (branch, Slot::Variable(variable.index)))
+        }))
+    }
+
+    /// Replaces a call by what follows its result, or its failure.
+    fn end_call(
+        &self,
+        edit: &Edit,
+        left: &mut Continuation,
+        given: &mut Vec<(Vec<u32>, Bytes)>,
+    ) -> Result<StoredEdit, String> {
+        let (runtime, mut all) = (self.runtime, steps(self.around, left));
+        let step = all.swap_remove(one_call(runtime, &all, &edit.name, self.failure)?);
+        let (title, Step { branch, .. }) = (step.title(runtime), step);
+        let frames = [self.around, &frames_to(left, &branch)].concat();
+        let part = part_of(left, &branch);
+        let Continuation::Call(call) = part else { unreachable!("the step is a call") };
+        let (node, function) = runtime.callee(call.node).map_err(|fault| fault.to_string())?;
+        let mut instance =
+            Instance::new(self.actor, frames.clone(), call.node, call.turns.clone(), CloudSet::NONE);
+        let cause = format!("an operator has failed it: {}", self.repair.why);
+        let (input, result) = match (edit.kind, &node.kind) {
+            (EditKind::Give, NodeKind::Call { function, .. }) if node.line.is_empty() => {
+                let codec = self.described()?.result_of(*function).ok_or("the result has no JSON")?;
+                let recode = |given: &[u8]| {
+                    (codec.decode)(given)
+                        .and_then(|value| (codec.encode)(&*value))
+                        .map_err(|fault| fault.to_string())
+                };
+                let misfit = |why: String| {
+                    format!(
+                        "the result for `{title}` does not fit: {}",
+                        why.trim_start_matches("failed to decode an outcome: ")
+                    )
+                };
+                let result = Path::default().set(&[], edit.value()?, &recode).map_err(misfit)?;
+                (
+                    Some(Input::One((codec.decode)(&result).map_err(|fault| misfit(fault.to_string()))?)),
+                    Some(result),
+                )
+            }
+            (EditKind::Give, _) => {
+                return Err(format!(
+                    "`{title}` and the `pure` calls after it have one commit, so it takes no result: set its arguments"
+                ));
+            }
+            (_, NodeKind::Call { caught: true, .. }) => {
+                (Some(Input::Failed(Failed::of(function.name, &cause))), None)
+            }
+            _ => (None, None),
+        };
+        let loaded = Loaded { frames, vars: call.vars.clone(), ..Loaded::default() };
+        *part = match input {
+            None => Continuation::Failed(instance.failure(node, cause, 1)),
+            Some(input) => Decider::of(runtime)
+                .compute_continuation(&mut instance, input, loaded)
+                .map_err(|fault| fault.to_string())?,
+        };
+        given.extend(result.clone().map(|result| (branch, result)));
+        Ok(StoredEdit::new(edit.kind, &title, title.clone(), [None, result]))
+    }
+}
+
+/// The part that these branches lead to.
+pub(crate) fn part_of<'c>(left: &'c mut Continuation, branch: &[u32]) -> &'c mut Continuation {
+    branch.iter().fold(left, |part, index| match part {
+        Continuation::Fork(fork) => &mut fork.branches[*index as usize],
+        _ => unreachable!("a branch is in a fan-out"),
+    })
+}
+
+/// The frames around that part.
+fn frames_to(mut left: &Continuation, branch: &[u32]) -> Vec<Frame> {
+    let each = branch.iter().map_while(|&index| {
+        let Continuation::Fork(fork) = left else { return None };
+        left = &fork.branches[index as usize];
+        Some(Frame { index, ..Frame::of_first(fork) })
+    });
+    each.collect()
+}

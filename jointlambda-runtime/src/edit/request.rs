@@ -1,0 +1,171 @@
+//! What an operator asks of a repair or a fork.
+
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::{
+    codec::{self, splice::listed},
+    id::Digest,
+};
+
+/// How many edits one repair has at most, and how long its texts are. Its record must fit into a row.
+const MAX_EDITS: usize = 16;
+const MAX_NAME_BYTES: usize = 256;
+const MAX_WHY_BYTES: usize = 1_024;
+/// How long the JSON of one value is at most.
+const MAX_JSON_BYTES: usize = 1 << 20;
+
+/// The edits of [`Client::repair`](crate::Client::repair) or [`Client::fork`](crate::Client::fork), with their reason.
+///
+/// Names are those that `status --show-values` prints, and values have the JSON that it prints. Variables are set first, and then
+/// results are given. The same edits with the same reason take effect once for a run.
+///
+/// ```
+/// # use jointlambda_runtime::Repair;
+/// let repair = Repair::because("ticket 812").by("ada").set("ship::address.zip", "10115");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Repair {
+    pub(crate) why: String,
+    pub(crate) by: String,
+    pub(crate) edits: Vec<Edit>,
+    pub(crate) at: Option<String>,
+    pub(crate) child: Option<String>,
+    pub(crate) upgrades: bool,
+}
+
+/// What an edit does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum EditKind {
+    /// It sets a variable or an argument.
+    Set,
+    /// It gives the result of a call.
+    Give,
+    /// It fails a call.
+    Fail,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Edit {
+    pub(crate) kind: EditKind,
+    pub(crate) name: String,
+    /// The value, or why the request has none.
+    pub(crate) json: Result<Value, String>,
+}
+
+impl Repair {
+    /// A repair without edits. Its record keeps the reason.
+    pub fn because(why: impl Into<String>) -> Self {
+        Repair {
+            why: why.into(),
+            by: String::new(),
+            edits: Vec::new(),
+            at: None,
+            child: None,
+            upgrades: false,
+        }
+    }
+
+    /// Says who repairs the run. Nothing checks that.
+    pub fn by(self, who: impl Into<String>) -> Self {
+        Repair { by: who.into(), ..self }
+    }
+
+    /// Sets a variable, such as `total`, or an argument, such as `ship::address`. A path after the name sets a part:
+    /// `order.items[2].price`. An argument was computed before its call, so a variable does not change it.
+    pub fn set(self, name: impl Into<String>, value: impl Serialize) -> Self {
+        self.with(EditKind::Set, name, serde_json::to_string(&value).as_deref())
+    }
+
+    /// Like [`set`](Self::set), with JSON.
+    pub fn set_json(self, name: impl Into<String>, json: &str) -> Self {
+        self.with(EditKind::Set, name, Ok(json))
+    }
+
+    /// Gives the result of a call, such as `charge` or `charge[3]`, in place of its function. An execution that has begun is not
+    /// stopped, so its effect may still happen.
+    pub fn give(self, call: impl Into<String>, result: impl Serialize) -> Self {
+        self.with(EditKind::Give, call, serde_json::to_string(&result).as_deref())
+    }
+
+    /// Like [`give`](Self::give), with JSON.
+    pub fn give_json(self, call: impl Into<String>, json: &str) -> Self {
+        self.with(EditKind::Give, call, Ok(json))
+    }
+
+    /// Fails an open call, as if it had used up its attempts. `catch` sees that.
+    pub fn fail(self, call: impl Into<String>) -> Self {
+        self.with(EditKind::Fail, call, Ok("null"))
+    }
+
+    /// Looks for the names of [`set`](Self::set) only at this step, such as `ship[3]`.
+    pub fn at(self, step: impl Into<String>) -> Self {
+        Repair { at: Some(step.into()), ..self }
+    }
+
+    /// Edits a child that has ended, and redrives its ancestors. It is named by its key, or by its workflow.
+    pub fn child(self, name: impl Into<String>) -> Self {
+        Repair { child: Some(name.into()), ..self }
+    }
+
+    /// Also takes a run of another definition in the lock file. It is translated first, so names are those of this one.
+    pub fn upgrading(self) -> Self {
+        Repair { upgrades: true, ..self }
+    }
+
+    fn with(
+        mut self,
+        kind: EditKind,
+        name: impl Into<String>,
+        json: Result<&str, &serde_json::Error>,
+    ) -> Self {
+        let json = match json {
+            Ok(json) if json.len() > MAX_JSON_BYTES => Err(format!("has over {MAX_JSON_BYTES} bytes")),
+            Ok(json) => serde_json::from_str(json)
+                .map_err(|error| format!("is not JSON: {error}; a text needs its quotes, as in `\"dhl\"`")),
+            Err(error) => Err(format!("has no JSON: {error}")),
+        };
+        self.edits.push(Edit { kind, name: name.into().trim().to_owned(), json });
+        self.edits.sort_by_key(|edit| edit.kind != EditKind::Set);
+        self
+    }
+
+    /// Checks what needs no run.
+    ///
+    /// # Errors
+    /// What is wrong with the request.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), String> {
+        let mut names = self.edits.iter().map(|edit| &edit.name).chain(&self.at).chain([&self.by]);
+        if self.why.trim().is_empty() || self.why.len() > MAX_WHY_BYTES {
+            return Err(format!("the record needs a reason, of up to {MAX_WHY_BYTES} bytes"));
+        }
+        if self.edits.len() > MAX_EDITS || names.any(|name| name.len() > MAX_NAME_BYTES) {
+            return Err(format!("there can be {MAX_EDITS} edits, and names of up to {MAX_NAME_BYTES} bytes"));
+        }
+        self.edits.iter().try_for_each(|edit| edit.value().map(drop))
+    }
+
+    /// Tells a repetition from another request, whoever makes it.
+    pub(crate) fn id(&self) -> Digest {
+        let edits = self
+            .edits
+            .iter()
+            .map(|edit| (edit.kind, &edit.name, edit.json.as_ref().ok().map(Value::to_string)));
+        Digest::of(&codec::pack(&(&self.why, &self.at, &self.child, edits.collect::<Vec<_>>())))
+    }
+
+    /// The edits that name a call.
+    pub(crate) fn outcomes(&self) -> impl Iterator<Item = &Edit> {
+        self.edits.iter().filter(|edit| edit.kind != EditKind::Set)
+    }
+}
+
+impl Edit {
+    pub(crate) fn value(&self) -> Result<&Value, String> {
+        self.json.as_ref().map_err(|why| format!("the value for {} {why}", listed([&self.name])))
+    }
+}

@@ -1,0 +1,123 @@
+//! A fork begins at an earlier call, under its own key.
+
+use jointlambda::{
+    Status,
+    runs::{Repair, RepairMode, RunRepair, ValuesOf},
+};
+use jointlambda_runtime::untyped::AnyInput;
+
+use super::{approval, order, order_later, shop};
+use crate::upgrade::{
+    faults::{every_fault, is_write},
+    released, version,
+    world::{KEY, World, effects, settle, ticket},
+};
+
+shop!(tab {
+    #[topic]
+    const PAID: Topic<u32> = Topic::named("paid");
+
+    #[workflow(context, lock = "empty.lock")]
+    pub(crate) async fn run() -> Result<String, String> {
+        let (mut paid, mut sum) = (PAID.open(), 0_u32);
+        for _ in 0..3 {
+            let cents = paid.next().await;
+            note(&format!("{cents} of {:?}", jointlambda::context("tenant"))).await;
+            sum += cents;
+        }
+        Ok(sum.to_string())
+    }
+});
+
+async fn fork(world: &World, release: usize, from: &str, repair: &Repair) -> Result<RunRepair, String> {
+    let (client, before) = (&world.frail[release], world.faults.operations());
+    let once =
+        async |mode| world.faults.client(client.fork(&world.run, from, "copy", repair, mode)).await.unwrap();
+    let tried = once(RepairMode::DryRun).await.map_err(|error| error.to_string())?;
+    assert!(!world.faults.log()[before..].iter().any(is_write));
+    let done = once(RepairMode::Apply).await.unwrap();
+    assert_eq!((&done.repeats, &done.record.edits), (&tried.repeats, &tried.record.edits));
+    settle().await;
+    Ok(done)
+}
+
+#[test]
+fn a_fork_repeats_the_effects_that_it_lists_and_leaves_its_source_alone() {
+    for release in [0, 1] {
+        World::run(&released!(order, order_later), async |world| {
+            world.start(0, "10115".to_owned()).await;
+            let repair = Repair::because("wrong price").set("total", 1_500);
+            assert!(fork(world, release, "mail", &repair).await.unwrap_err().contains("`ship`"));
+            let done = fork(world, release, "ship", &repair).await.unwrap();
+            assert_eq!((&*done.repeats[0], done.repeats.len()), ("ship", 2));
+            assert_eq!(
+                [world.outcome_of("copy").await, world.outcome().await],
+                ["10115 1500 10115", "10115 1999 10115"]
+            );
+            assert!(fork(world, release, "ship", &repair).await.unwrap().is_repeated);
+            assert_eq!(effects(), ["charge", "ship to 10115", "mail", "ship to 10115", "mail"]);
+            assert!(
+                fork(world, release, "ship", &Repair::because("other"))
+                    .await
+                    .unwrap_err()
+                    .contains("use a new key")
+            );
+        });
+    }
+}
+
+async fn pay(world: &World) {
+    let client = world.clients[0].with_context("tenant", 7).tagged("shop", "north");
+    client.start_any(KEY, AnyInput::of(())).await.unwrap();
+    for cents in ["1", "2", "4"] {
+        client.send_json(KEY, "paid", cents, cents).await.unwrap();
+    }
+    settle().await;
+}
+
+#[test]
+fn a_fork_in_a_loop_reads_the_later_messages_again_whatever_fails() {
+    let repair = Repair::because("discount").set("sum", 100);
+    let once = async |world: &World| {
+        _ = world
+            .faults
+            .client(world.frail[0].fork(&world.run, "note[1]", "copy", &repair, RepairMode::Apply))
+            .await;
+    };
+    every_fault(&released!(tab), pay, once, async |world| {
+        let client = &world.clients[0];
+        client.fork(&world.run, "note[1]", "copy", &repair, RepairMode::Apply).await.unwrap();
+        assert_eq!(world.outcome_of("copy").await, "106");
+        assert_eq!(effects()[3..], [r#"2 of Some("7")"#, r#"4 of Some("7")"#]);
+        let report = client.inspect(&client.run_id("copy"), ValuesOf::Nothing).await.unwrap();
+        let source = report
+            .repairs
+            .iter()
+            .find(|record| record.is_applied)
+            .and_then(|record| record.source.clone())
+            .unwrap();
+        assert_eq!((&*source.key, &*source.step, report.tags.len()), (KEY, "note[1]", 1));
+    });
+}
+
+#[test]
+fn a_fork_is_refused_where_it_could_not_continue() {
+    let repair = Repair::because("again");
+    World::run(&released!(tab), async |world| {
+        pay(world).await;
+        assert!(
+            fork(world, 0, "note", &repair).await.unwrap_err().contains("`note[0]`, `note[1]`, `note[2]`")
+        );
+    });
+    World::run(&released!(approval), async |world| {
+        world.start(0, ()).await;
+        assert!(
+            fork(world, 0, "ask", &repair).await.unwrap_err().contains("its ticket leads to the old run")
+        );
+        world.clients[0].signal(&ticket(0), 7_u32).await.unwrap();
+        settle().await;
+        assert_eq!(world.status().await, Status::Returned);
+        fork(world, 0, "note", &repair).await.unwrap();
+        assert_eq!(world.outcome_of("copy").await, "7 5 None");
+    });
+}
