@@ -12,6 +12,7 @@ mod operator;
 mod output;
 mod pages;
 mod plan;
+mod repair;
 mod resume;
 mod signal;
 mod store;
@@ -75,6 +76,7 @@ fn check_shape(json: &serde_json::Value) {
         ("chunks", "follow"),
         ("plans", "plan"),
         ("matched", "bulk"),
+        ("edits", "repair"),
         ("workflows", "overview"),
         ("findings", "doctor"),
     ];

@@ -1,4 +1,4 @@
-//! Reads a point in time, as people and programs write it. All commands and the page use this parser.
+//! A point in time, as people and programs write it. All commands and the page use this parser.
 
 use jiff::{
     Timestamp,
@@ -9,6 +9,11 @@ use jiff::{
 use jointlambda_providers::span;
 
 const FORMS: &str = "write a date or a time such as `2027-01-31`, `2027-01-31 08:00` in UTC or `2027-01-31T08:00:00+09:00`, or how long ago, such as `2h`";
+
+/// A time in milliseconds since the epoch, to the second and in UTC. [`parse`] reads it.
+pub fn text(ms: u64) -> String {
+    Timestamp::from_second((ms / 1_000) as i64).unwrap_or(Timestamp::MAX).to_string()
+}
 
 /// Reads a time of ISO 8601 or RFC 2822, or how long before `now_ms` it was. A time without an offset is in UTC. Returns
 /// milliseconds since the epoch, and 0 for an earlier time.

@@ -418,7 +418,7 @@ pub(super) fn command(
             plan,
             show,
         ]);
-    let command = command.subcommands([
+    let command = command.subcommands(super::repair::commands(&name)).subcommands([
         super::lock::command(&name),
         bulk::augment(super::upgrade::command(&name), &["keys", "dry_run", "wait"]),
         super::overview::command(&name),

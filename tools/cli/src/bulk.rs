@@ -1,4 +1,4 @@
-//! `cancel`, `redrive` and `upgrade` for all runs of a filter: the count first, then the progress.
+//! `cancel`, `redrive`, `repair` and `upgrade` for all runs of a filter: the count first, then the progress.
 
 use std::{
     io::{IsTerminal as _, stdin},
@@ -9,17 +9,17 @@ use std::{
 use clap::{ArgGroup, ArgMatches, Args, Command, builder::Resettable};
 use futures_util::{StreamExt as _, stream};
 use indicatif::ProgressBar;
-use jointlambda_runtime::{Client, Filter, client::Bulk};
+use jointlambda_runtime::{Client, Filter, Repair, RepairMode, RunRepair, client::Bulk};
 use serde::Serialize;
 
 use crate::{
     Cli, args,
-    exit::{Trouble, one_line, say, typable},
+    exit::{Trouble, chain, one_line, say, typable},
     figures,
     filter::{self, FilterArgs},
     interrupt, json,
     place::{At, Use},
-    print,
+    print, repair,
     run::runtime,
 };
 
@@ -51,6 +51,27 @@ struct Outcome {
     truncated: bool,
     changed: usize,
     refused: Vec<Refusal>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    repairs: Vec<RunRepair>,
+}
+
+/// What is done to each run.
+pub(super) enum Action {
+    Change(Bulk),
+    Repair(Repair, RepairMode),
+}
+
+impl Action {
+    async fn apply(&self, client: &Client, key: &str, filter: &Filter) -> Result<Option<RunRepair>, String> {
+        match self {
+            Action::Change(action) => action.apply(client, key, filter).await.map(|()| None),
+            Action::Repair(repair, mode) => {
+                let run = client.run_id(key);
+                Bulk::check_matches(client, &run, filter).await?;
+                client.repair(&run, repair, *mode).await.map(Some).map_err(|error| chain(&error))
+            }
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -83,12 +104,21 @@ pub(super) fn action(verb: &str, matches: &ArgMatches) -> Option<Bulk> {
         "upgrade" => Bulk::Upgrade,
         _ => return None,
     };
-    matches.contains_id(MANY).then_some(action)
+    has_filter(matches).then_some(action)
 }
 
-pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let (args, at, [verb, done]) =
-        (args::parse::<BulkArgs>(matches)?, args::parse::<At>(matches)?, action.words());
+pub(super) fn has_filter(matches: &ArgMatches) -> bool {
+    matches.contains_id(MANY)
+}
+
+pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let (args, at) = (args::parse::<BulkArgs>(matches)?, args::parse::<At>(matches)?);
+    let ([verb, done], filter, mode) = match action {
+        Action::Change(action) => (action.words(), action.restrict(args.filter.filter()), RepairMode::Apply),
+        Action::Repair(_, mode) => {
+            (["repair", "repaired"], Bulk::restrict_to_repairs(args.filter.filter()), *mode)
+        }
+    };
     // An unset variable of the shell must not select all runs.
     if let Some(flag) = ["prefix", "error"]
         .into_iter()
@@ -96,9 +126,7 @@ pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<Exit
     {
         return Err(Trouble::new(format!("`--{flag}` is empty")).hint("for all runs, write `--all`"));
     }
-    let filter = action
-        .restrict(args.filter.filter())
-        .ok_or_else(|| Trouble::new(format!("no run with this status can be {done}")))?;
+    let filter = filter.ok_or_else(|| Trouble::new(format!("no run with this status can be {done}")))?;
     let (runtime, find) =
         (runtime()?, async |client: &Client| filter::find(client, &filter, Bulk::MAX_RUNS).await);
     let found = runtime.block_on(at.ask(cli, Use::Look, find))?.map_err(|error| Trouble::of(&error))?;
@@ -111,21 +139,37 @@ pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<Exit
     }
     let mut outcome =
         Outcome { action: verb, matched: keys.len(), truncated: found.truncated, ..Outcome::default() };
-    let is_confirmed = keys.is_empty() || args.yes || confirms(verb);
+    let is_confirmed = keys.is_empty() || args.yes || mode == RepairMode::DryRun || confirms(verb);
     if is_confirmed {
         interrupt::on_interrupt(|| say("interrupted; the same command continues with the other runs"));
         let apply = async |client: &Client| Ok(apply(action, &at.for_changes(client), &keys, &filter).await);
-        outcome.refused =
-            runtime.block_on(at.ask(cli, Use::Change, apply))?.map_err(|error| Trouble::of(&error))?;
-        outcome.changed = keys.len() - outcome.refused.len();
+        (outcome.refused, outcome.repairs) = runtime
+            .block_on(at.ask(cli, repair::use_of(mode), apply))?
+            .map_err(|error| Trouble::of(&error))?;
+        let repeated = outcome.repairs.iter().filter(|one| one.is_repeated).count();
+        outcome.changed = keys.len() - outcome.refused.len() - repeated;
+        outcome
+            .repairs
+            .iter()
+            .find(|one| !one.is_repeated)
+            .into_iter()
+            .for_each(|one| say(repair::text(one).trim_end()));
         say(format!(
-            "{} {done}{}",
+            "{} {}{done}{}",
             figures::runs(outcome.changed),
+            if mode == RepairMode::DryRun { "would be " } else { "" },
             if found.truncated { "; repeat this for more" } else { "" }
         ));
+        if repeated > 0 {
+            say(format!(
+                "{} had this repair already; another `--why` makes it a new one",
+                figures::runs(repeated)
+            ));
+        }
         if at.store.is_some()
             && outcome.changed > 0
-            && !matches!(action, Bulk::Cancel | Bulk::CancelWithoutCleanup)
+            && mode == RepairMode::Apply
+            && !matches!(action, Action::Change(Bulk::Cancel | Bulk::CancelWithoutCleanup))
         {
             say("note: if no process has the store open, `resume KEY` continues a run");
         }
@@ -143,7 +187,7 @@ pub(super) fn bulk(action: Bulk, matches: &ArgMatches, cli: &Cli) -> Result<Exit
     }
 }
 
-fn confirms(verb: &str) -> bool {
+pub(super) fn confirms(verb: &str) -> bool {
     stdin().is_terminal() && {
         say(format!("{verb}? [y/N]"));
         stdin()
@@ -153,18 +197,27 @@ fn confirms(verb: &str) -> bool {
     }
 }
 
-async fn apply(action: Bulk, client: &Client, keys: &[String], filter: &Filter) -> Vec<Refusal> {
+async fn apply(
+    action: &Action,
+    client: &Client,
+    keys: &[String],
+    filter: &Filter,
+) -> (Vec<Refusal>, Vec<RunRepair>) {
+    let mut repairs = Vec::new();
     let (bar, mut said, mut refused) = (ProgressBar::new(keys.len() as u64), Instant::now(), Vec::new());
     let mut each = stream::iter(keys)
         .map(async |key| (key, action.apply(client, key, filter).await))
         .buffer_unordered(Bulk::AT_ONCE);
     while let Some((key, applied)) = each.next().await {
-        refused.extend(applied.err().map(|why| Refusal { key: key.clone(), why }));
+        match applied {
+            Ok(repair) => repairs.extend(repair),
+            Err(why) => refused.push(Refusal { key: key.clone(), why }),
+        }
         bar.inc(1);
         if bar.is_hidden() && said.elapsed() > SAY_EVERY {
             said = Instant::now();
             say(format!("{} of {}", figures::count(bar.position()), figures::runs(keys.len())));
         }
     }
-    refused
+    (refused, repairs)
 }

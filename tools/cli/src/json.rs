@@ -137,6 +137,8 @@ pub(super) struct Instances<'r> {
     unread: &'r BTreeMap<String, u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     has_no_worker: bool,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    repairs: &'r [jointlambda_runtime::RepairRecord],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     values: BTreeMap<&'static str, &'r Kept>,
 }
@@ -196,6 +198,7 @@ impl<'r> Instances<'r> {
             }),
             cleans_up: report.cleans_up.as_ref(),
             context: &report.context,
+            repairs: &report.repairs,
             children: report.children.iter().map(child).collect::<Result<_, _>>()?,
             other_children: report.other_children.iter().map(child).collect::<Result<_, _>>()?,
             shown: &report.shown,

@@ -35,6 +35,7 @@ mod progress;
 mod quorum;
 #[cfg(feature = "deployed")]
 mod reach;
+mod repair;
 mod report;
 mod run;
 #[cfg(test)]
@@ -153,7 +154,7 @@ impl Cli {
     fn execute(self, verb: &str, matches: &ArgMatches) -> Result<ExitCode, Trouble> {
         let definition = self.definition();
         if let Some(action) = bulk::action(verb, matches) {
-            return bulk::bulk(action, matches, &self);
+            return bulk::bulk(&bulk::Action::Change(action), matches, &self);
         }
         match verb {
             "run" => {
@@ -180,6 +181,8 @@ impl Cli {
                 let begin = if args.upgrade { run::Begin::RedriveUpgraded } else { run::Begin::Redrive };
                 run::again(args, begin, &self)
             }
+            "repair" => repair::repair(matches, &self),
+            "fork" => repair::fork(&args::parse(matches)?, &self),
             "purge" => operate::purge(&args::parse::<StoredRun>(matches)?, &self),
             "graph" => {
                 let args: GraphArgs = args::parse(matches)?;

@@ -45,7 +45,7 @@ pub(super) fn status(args: &StatusArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
         return Err(Trouble::new("the run has no such step with values")
             .hint("`status` without `--step` lists the steps"));
     }
-    let values = crate::values::text(&told.report);
+    let values = crate::values::text(&told.report) + &crate::repair::records(&told.report.repairs);
     let waits = signal::waits(cli, &told.report, &args.run.at).unwrap_or_default()
         + &send::waits(cli, &told.report, &args.run.at).unwrap_or_default();
     let text = if let Some(json) = json {

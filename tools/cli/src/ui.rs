@@ -30,7 +30,7 @@ use jointlambda_page::web::{
     Access, Action, CallText, Change, Delivered, Matches, Message, Refused, Reply, Runs, StreamText, Told,
 };
 use jointlambda_runtime::{
-    Filter, FollowError, Overview, StepValues, ValuesOf,
+    Filter, FollowError, Overview, Repair, RepairMode, RunRepair, StepValues, ValuesOf,
     client::{Bulk, Client, RunError, RunList, RunSummary, Status, Which},
     definition::Definition,
     id::RunId,
@@ -388,6 +388,32 @@ impl Runs for Desk {
         let (key, reply) = self.changing(sent, |(key, _)| key.clone())?;
         let shown = |reply| if self.shows_values { Reply::Given(reply) } else { Reply::Hidden };
         Ok(Delivered { key, reply: has_replies.then(|| reply.map_or(Reply::Awaited, shown)) })
+    }
+
+    async fn repair(
+        &self,
+        key: &str,
+        repair: &Repair,
+        mode: RepairMode,
+        filter: &Filter,
+    ) -> Result<RunRepair, Refused> {
+        let repair = repair.clone().by(crate::repair::login());
+        let repaired = async |client: &Client| {
+            let run = client.run_id(key);
+            Bulk::check_matches(client, &run, filter).await?;
+            client.repair(&run, &repair, mode).await.map_err(|error| chain(&error))
+        };
+        let mut done = match mode {
+            RepairMode::Apply => self.changing(repaired, |_| key.to_owned())?,
+            RepairMode::DryRun => self
+                .ask(Use::Look, async |client| Ok(repaired(client).await))
+                .flatten()
+                .map_err(Refused::Failed)?,
+        };
+        if !self.shows_values {
+            done.record = done.record.without_values();
+        }
+        Ok(done)
     }
 
     async fn streams(&self, key: &str) -> Result<Vec<StreamText>, Refused> {

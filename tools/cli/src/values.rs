@@ -26,16 +26,18 @@ pub(super) fn text(report: &RunReport) -> String {
 }
 
 fn section<'k>(text: &mut String, title: &str, values: impl Iterator<Item = (String, &'k Kept)>) {
-    let line = |kept: &Kept| match kept {
-        Kept::Value(json) => one_line(json),
-        Kept::Partial(json) => one_line(json) + "…",
-        Kept::Missing(why) => format!("not kept: {why}"),
-    };
-    let rows: Vec<_> = values
-        .map(|(name, kept)| vec![name, jointlambda_text::cut(&line(kept), MAX_WIDTH).into_owned()])
-        .collect();
+    let rows: Vec<_> = values.map(|(name, kept)| vec![name, line(kept)]).collect();
     if !rows.is_empty() {
         _ = writeln!(text, "\n{title}");
         aligned(text, &rows);
     }
+}
+
+pub(super) fn line(kept: &Kept) -> String {
+    let whole = match kept {
+        Kept::Value(json) => one_line(json),
+        Kept::Partial(json) => one_line(json) + "…",
+        Kept::Missing(why) => format!("not kept: {why}"),
+    };
+    jointlambda_text::cut(&whole, MAX_WIDTH).into_owned()
 }

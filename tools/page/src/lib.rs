@@ -11,6 +11,7 @@ mod data;
 mod graph;
 mod header;
 mod pictures;
+mod repairs;
 mod source;
 mod still;
 mod timeline;
@@ -99,6 +100,7 @@ fn body_with(run: &Run<'_>, actions: &Markup, cards: &Markup) -> Markup {
             }
             div.main {
                 (cards)
+                (repairs::card(&run.report.repairs))
                 (tree::cards(run.report))
                 (timeline::timeline(run.definition, &calls))
                 (data::table(run, &calls, &source))

@@ -12,6 +12,7 @@ mod forms;
 mod list;
 mod live;
 mod overview;
+mod repair;
 mod run;
 mod safety;
 mod streams;
@@ -28,7 +29,7 @@ use axum::{
     routing::get,
 };
 use jointlambda_runtime::{
-    Filter, Overview, StepValues, ValuesOf,
+    Filter, Overview, Repair, RepairMode, RunRepair, StepValues, ValuesOf,
     client::{Bulk, RunList, RunReport, RunSummary, Which},
     definition::Definition,
     id::RunId,
@@ -116,6 +117,17 @@ pub trait Runs: Send + Sync {
     async fn send(&self, key: &str, Message { topic, id, value, .. }: Message) -> Result<Delivered, Refused> {
         self.change(key, Change::Send { topic, id, value }).await?;
         Ok(Delivered { key: key.to_owned(), reply: None })
+    }
+
+    /// Repairs a run, unless it has left the filter. The record has values only if those are shown.
+    async fn repair(
+        &self,
+        _key: &str,
+        _repair: &Repair,
+        _mode: RepairMode,
+        _filter: &Filter,
+    ) -> Result<RunRepair, Refused> {
+        Err(Refused::Failed("this server does not repair runs".to_owned()))
     }
 
     /// The newest texts of each stream of a run.
@@ -309,6 +321,7 @@ fn pages(app: App) -> Router {
         pages = pages.route("/cancel", get(actions::confirm_cancel).post(actions::cancel));
         pages = pages
             .route("/redrive", get(actions::confirm_redrive).post(actions::redrive))
+            .route("/repair", get(repair::blank).post(repair::submit))
             .route("/start", forms::route(forms::Kind::Start))
             .route("/signal", forms::route(forms::Kind::Signal))
             .route("/send", forms::route(forms::Kind::Send))

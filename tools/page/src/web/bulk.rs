@@ -9,7 +9,7 @@ use axum::{
     response::{Html, IntoResponse, Redirect},
 };
 use futures_util::{StreamExt as _, future::ready, stream};
-use jointlambda_runtime::{Filter, MAX_LISTED, client::Bulk};
+use jointlambda_runtime::{Filter, MAX_LISTED, Repair, RepairMode, client::Bulk};
 use jointlambda_text::figures;
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -17,7 +17,7 @@ use serde::Deserialize;
 use crate::{
     header::{cut, key},
     web::{
-        App, Change, Refusal,
+        App, Change, Refusal, Refused, Runs,
         filter::Filters,
         home,
         live::{Now, news, state},
@@ -35,11 +35,17 @@ pub(crate) type Jobs = Mutex<Vec<Arc<Job>>>;
 
 pub(crate) struct Job {
     number: usize,
-    action: Bulk,
+    action: Action,
     query: String,
     filter: Filter,
     keys: Vec<String>,
     progress: Mutex<Progress>,
+}
+
+/// What a job does to each run.
+pub(crate) enum Action {
+    Change(Bulk),
+    Repair(Repair),
 }
 
 #[derive(Debug, Default)]
@@ -81,7 +87,15 @@ pub(crate) async fn count(
     Query(filters): Query<Filters>,
     Query(Asked { action }): Query<Asked>,
 ) -> Result<Html<String>, Refusal> {
-    let (mut keys, mut next) = (Vec::new(), action.restrict(filters.filter(&app)?));
+    prepare(&app, &filters, Action::Change(action)).await
+}
+
+/// Counts the runs of a filter, and asks whether to start the job.
+pub(crate) async fn prepare(app: &App, filters: &Filters, action: Action) -> Result<Html<String>, Refusal> {
+    let (mut keys, mut next) = match &action {
+        Action::Change(action) => (Vec::new(), action.restrict(filters.filter(app)?)),
+        Action::Repair(_) => (Vec::new(), Bulk::restrict_to_repairs(filters.filter(app)?)),
+    };
     let filter = next.clone().unwrap_or_default();
     while let Some(mut filter) = next.take().filter(|_| keys.len() < Bulk::MAX_RUNS) {
         let found = app.runs.find(&filter, MAX_LISTED).await?;
@@ -95,7 +109,7 @@ pub(crate) async fn count(
     let job =
         Arc::new(Job { number, action, query: filters.query(), filter, keys, progress: Mutex::default() });
     jobs.push(job.clone());
-    Ok(page(action.words()[0], &job.now(&app).page))
+    Ok(page(job.action.words()[0], &job.now(app).page))
 }
 
 pub(crate) async fn show(State(app): State<App>, Query(of): Query<Of>) -> Result<Html<String>, Refusal> {
@@ -127,6 +141,29 @@ pub(crate) async fn advance(
     Ok(Redirect::to(&job.url(&app, "/job")))
 }
 
+impl Action {
+    fn words(&self) -> [&'static str; 2] {
+        match self {
+            Action::Change(action) => action.words(),
+            Action::Repair(_) => ["repair", "repaired"],
+        }
+    }
+
+    async fn apply(&self, runs: &dyn Runs, key: &str, filter: &Filter) -> Result<(), Refused> {
+        match self {
+            Action::Change(action) => runs.change(key, Change::Bulk(*action, filter.clone())).await,
+            Action::Repair(repair) => {
+                match runs.repair(key, repair, RepairMode::Apply, filter).await?.is_repeated {
+                    true => Err(Refused::Failed(
+                        "it had this repair already; another reason makes it a new one".to_owned(),
+                    )),
+                    false => Ok(()),
+                }
+            }
+        }
+    }
+}
+
 impl Of {
     fn find(&self, app: &App) -> Result<Arc<Job>, Refusal> {
         let found = locked(&app.jobs).iter().find(|job| job.number == self.job).cloned();
@@ -144,7 +181,7 @@ impl Job {
             let (job, runs) = (self.clone(), app.runs.clone());
             // A change may block its task.
             tokio::spawn(async move {
-                match runs.change(&key, Change::Bulk(job.action, job.filter.clone())).await {
+                match job.action.apply(&*runs, &key, &job.filter).await {
                     Ok(()) => locked(&job.progress).changed += 1,
                     Err(why) => locked(&job.progress).refused.push((key, cut(&why.to_string()))),
                 }
@@ -174,7 +211,7 @@ impl Job {
             section.card.confirm {
                 @if phase == Phase::Counted {
                     h1 { (title) "?" }
-                    @if self.action == Bulk::Redrive && app.runs.definition().lock.is_some() {
+                    @if matches!(self.action, Action::Change(Bulk::Redrive) | Action::Repair(_)) && app.runs.definition().lock.is_some() {
                         p.note { "Runs of other versions move to this one." }
                     }
                     ul {
@@ -192,7 +229,7 @@ impl Job {
                     @match phase {
                         Phase::Counted if all > 0 => button.button.act name="phase" value="running" { (title) },
                         Phase::Running => button.button name="phase" value="stopping" { "Stop" },
-                        Phase::Ended if changed < all || all >= Bulk::MAX_RUNS => {
+                        Phase::Ended if (changed < all || all >= Bulk::MAX_RUNS) && matches!(self.action, Action::Change(_)) => {
                             a.button href={ (app.path("/bulk")) "?action=" (verb) "&" (self.query) } { "Repeat for the others…" }
                         }
                         _ => {}

@@ -73,6 +73,9 @@ fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Markup
                     || list.runs.iter().any(|run| filter.matches(run))
             })
     };
+    let repaired = Bulk::restrict_to_repairs(filter.clone())
+        .filter(|_| may_change && definition.lock.is_some() && !query.is_empty());
+    let to_repair = repaired.and_then(|filter| list.runs.iter().find(|run| filter.matches(run)));
     html! {
         @if is_live { span data-live={ (app.path("/live")) "?" (query) "&shown=" (state(list)) } hidden {} }
         (nav(app, Some(definition.name)))
@@ -94,6 +97,7 @@ fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Markup
                 @for (bulk, text) in [(Bulk::Redrive, "Redrive all…"), (Bulk::Upgrade, "Upgrade all…"), (Bulk::Cancel, "Cancel all…")] {
                     @if applies(bulk) { a.button href={ (app.path("/bulk")) "?action=" (bulk.words()[0]) "&" (query) } { (text) } }
                 }
+                @if let Some(run) = to_repair { a.button href={ (app.address("/repair", &run.key)) "&all=true&" (query) } { "Repair all…" } }
             }
             @if list.runs.is_empty() {
                 p.none { @if list.next.is_some() { "None of the runs so far matches. Older ones may." } @else { "There are no such runs." } }

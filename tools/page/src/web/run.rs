@@ -96,6 +96,7 @@ fn actions(app: &App, told: &Told) -> Markup {
         ("/send", "Send a message…", is_running && !app.runs.topics().is_empty()),
         ("/cancel", "Cancel…", is_running),
         ("/redrive", "Redrive…", is_known && can_continue),
+        ("/repair", "Repair…", app.runs.definition().lock.is_some() && (can_continue || is_running)),
     ];
     // A failure of a child is the cause of its parent's, and is redriven there.
     let children = report.children.iter().filter(|child| child.run.status != Status::Returned).take(3);

@@ -1,0 +1,222 @@
+//! The form of a repair. Its dry run is the confirmation, for one run or for all runs of a list.
+
+use axum::{
+    extract::{Form, Query, State},
+    http::StatusCode,
+    response::{IntoResponse as _, Redirect, Response},
+};
+use jointlambda_runtime::{Filter, Repair, RepairMode, RunRepair, ValuesOf};
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use crate::{
+    header::{cut, key},
+    repairs,
+    values::value,
+    web::{App, Refusal, Refused, bulk, filter::Filters, home, page},
+};
+
+/// The variables of this many steps are shown.
+const MAX_STEPS: usize = 4;
+
+/// The run that the form is for.
+#[derive(Deserialize)]
+pub(crate) struct Of {
+    key: String,
+    /// Whether it stands for all runs of the filter in the URL.
+    #[serde(default)]
+    all: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Fields {
+    set: String,
+    give: String,
+    fail: String,
+    at: String,
+    child: String,
+    why: String,
+    form: String,
+    then: Then,
+}
+
+/// The button that has sent the form.
+#[derive(Clone, Copy, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Then {
+    Edit,
+    #[default]
+    Try,
+    Repair,
+    Count,
+}
+
+struct Request {
+    app: App,
+    of: Of,
+    filters: Filters,
+    fields: Fields,
+}
+
+pub(crate) async fn blank(
+    State(app): State<App>,
+    Query(of): Query<Of>,
+    Query(filters): Query<Filters>,
+) -> Result<Response, Refusal> {
+    Request { app, of, filters, fields: Fields::default() }.form(None).await
+}
+
+pub(crate) async fn submit(
+    State(app): State<App>,
+    Query(of): Query<Of>,
+    Query(filters): Query<Filters>,
+    Form(fields): Form<Fields>,
+) -> Result<Response, Refusal> {
+    app.session.check_form(&fields.form)?;
+    let request = Request { app, of, filters, fields };
+    let Request { app, of, filters, fields } = &request;
+    let repair = match (fields.then, fields.repair()) {
+        (Then::Edit, _) => return request.form(None).await,
+        (_, Err(refused)) => return request.form(Some(refused)).await,
+        (Then::Count, Ok(repair)) if of.all => {
+            return Ok(bulk::prepare(app, filters, bulk::Action::Repair(repair)).await?.into_response());
+        }
+        (_, Ok(repair)) => repair,
+    };
+    let mode = if fields.then == Then::Repair { RepairMode::Apply } else { RepairMode::DryRun };
+    match app.runs.repair(&of.key, &repair, mode, &Filter::default()).await {
+        Ok(_) if mode == RepairMode::Apply => Ok(Redirect::to(&app.address("/run", &of.key)).into_response()),
+        Ok(tried) => Ok(request.confirmation(&tried)),
+        Err(refused) => request.form(Some(refused)).await,
+    }
+}
+
+impl Fields {
+    fn repair(&self) -> Result<Repair, Refused> {
+        let given = |text: &String| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
+        let mut repair = Repair::because(self.why.trim()).upgrading();
+        for (lines, add) in
+            [(&self.set, Repair::set_json as fn(_, String, &str) -> _), (&self.give, Repair::give_json)]
+        {
+            for line in lines.lines().filter(|line| !line.trim().is_empty()) {
+                let no_pair =
+                    || Refused::Failed("Each line needs a name and its JSON, such as total=1500.".to_owned());
+                let (name, json) = line.split_once('=').ok_or_else(no_pair)?;
+                repair = add(repair, name.to_owned(), json);
+            }
+        }
+        let repair = given(&self.fail).into_iter().fold(repair, Repair::fail);
+        let repair = given(&self.at).into_iter().fold(repair, Repair::at);
+        Ok(given(&self.child).into_iter().fold(repair, Repair::child))
+    }
+}
+
+impl Request {
+    fn url(&self) -> String {
+        let all = if self.of.all { format!("&all=true&{}", self.filters.query()) } else { String::new() };
+        self.app.address("/repair", &self.of.key) + &all
+    }
+
+    async fn form(&self, refused: Option<Refused>) -> Result<Response, Refusal> {
+        let Request { app, of, fields, .. } = self;
+        let told = app.runs.run(&of.key).await?;
+        let (report, title) = (&told.report, format!("Repair {}", key(&of.key)));
+        let has_more =
+            [&fields.give, &fields.fail, &fields.at, &fields.child].iter().any(|text| !text.is_empty());
+        let mut steps = Vec::new();
+        for step in report.instances.iter().filter(|step| !step.state.is_done()).take(MAX_STEPS) {
+            let values =
+                app.runs.values(&of.key, ValuesOf::Step(step.node.clone(), step.path.clone())).await?;
+            steps.push((step.title(), values.map(|mut all| all.pop().unwrap_or_default().variables)));
+        }
+        let body = html! {
+            (home(app))
+            section.card.confirm {
+                h1 dir="auto" { (title) }
+                @if of.all { p.note { "Try the edits on this run. Then you can make them in all runs of the list." } }
+                @if steps.iter().any(|(_, variables)| variables.is_none()) {
+                    p.note { "To see the variables, start " code { "ui" } " with " code { "--show-values" } "." }
+                }
+                @for (step, variables) in &steps {
+                    @if let Some(variables) = variables.as_ref().filter(|all| !all.is_empty()) {
+                        section.edits aria-label={ "Variables at " (step) } {
+                            h2 { "At " (step) }
+                            @for (name, kept) in variables { h3 { (name) } (value(kept)) }
+                        }
+                    }
+                }
+                form.fields method="post" action=(self.url()) {
+                    input type="hidden" name="form" value=(app.session.form);
+                    @if let Some(refused) = &refused { p.trouble role="alert" dir="auto" { (cut(&refused.to_string())) } }
+                    label {
+                        "Values to set, one NAME=JSON on each line"
+                        textarea name="set" rows="3" spellcheck="false" placeholder="ship::address.zip=\"10115\"" { (fields.set) }
+                    }
+                    details open[has_more] {
+                        summary { "Give or fail a call, or choose a step or a child" }
+                        div.fields {
+                            label {
+                                "Results to give, one CALL=JSON on each line"
+                                textarea name="give" rows="2" spellcheck="false" placeholder="charge={\"Ok\":\"ch_91\"}" { (fields.give) }
+                            }
+                            label { "Open call to fail" input name="fail" value=(fields.fail); }
+                            label { "Step, if several have the name" input name="at" value=(fields.at) placeholder="ship[3]"; }
+                            label { "Key or workflow of a child to edit" input name="child" value=(fields.child); }
+                        }
+                    }
+                    label { "Reason" input name="why" value=(fields.why) required; }
+                    div.actions {
+                        button.button.act name="then" value="try" { "Try the repair" }
+                        a.button href=(app.address("/run", &of.key)) { "Back" }
+                    }
+                }
+            }
+        };
+        let status = if refused.is_some() { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::OK };
+        Ok((status, page(&title, &body)).into_response())
+    }
+
+    fn confirmation(&self, tried: &RunRepair) -> Response {
+        let (Request { app, of, fields, .. }, title) = (self, format!("Repair {}?", key(&self.of.key)));
+        let Fields { set, give, fail, at, child, why, .. } = fields;
+        let kept = [
+            ("set", set),
+            ("give", give),
+            ("fail", fail),
+            ("at", at),
+            ("child", child),
+            ("why", why),
+            ("form", &app.session.form),
+        ];
+        let body = html! {
+            (home(app))
+            section.card.confirm {
+                h1 dir="auto" { (title) }
+                (repairs::edits(&tried.record))
+                (consequences(tried))
+                form method="post" action=(self.url()) {
+                    @for (name, text) in kept { input type="hidden" name=(name) value=(text); }
+                    @if !tried.is_repeated { button.button.act name="then" value="repair" { "Repair this run" } }
+                    @if of.all { button.button.act name="then" value="count" { "Repair all runs of the list…" } }
+                    button.button name="then" value="edit" { "Change the edits" }
+                }
+            }
+        };
+        page(&title, &body).into_response()
+    }
+}
+
+fn consequences(tried: &RunRepair) -> Markup {
+    html! {
+        ul {
+            @if tried.is_repeated {
+                li { "The run had this repair already. Another reason makes it a new one." }
+            } @else {
+                li { "This was a dry run, and nothing has changed yet." }
+                li { @if tried.next.is_empty() { "Then the branch or the run ends." } @else { "Then it continues with " (tried.next.join(", ")) "." } }
+            }
+            @for warning in &tried.warnings { li.trouble { (warning) "." } }
+        }
+    }
+}
