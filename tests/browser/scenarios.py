@@ -1,5 +1,5 @@
 """Tests the pages about runs in a browser: `scenarios.py FOLDER`, where FOLDER has the helper binaries of the suites
-`quick` and `postgres` and the example `chat`, as `target/debug` does.
+`quick` and `postgres`, those of the guide and the example `chat`, as `target/debug` does.
 
 Each scenario is a function, and its docstring says what it checks. The screenshots go to the folder `pictures` beside
 the Python that runs this.
@@ -194,6 +194,45 @@ def stuck_order_is_found_and_redriven(new_page, store):
                 expect(page.get_by_role("status")).to_have_text("2 of 2 runs redriven")
                 click(page, "Runs")
                 expect(page.locator(".badge")).to_have_text(["returned", "failed", "returned", "returned"])  # by their first start
+
+
+def incident_is_repaired_in_the_page(new_page, store: str) -> None:
+    """Finds runs by their error, looks at one, tries an edit, repairs all, and reads the record. Values need their flag."""
+    shipping = str(BINARIES / "guide-shipping")
+    for key in ("monday", "tuesday"):
+        subprocess.run([shipping, "run", "--store", store, "--id", key, "--input", "1999"], capture_output=True)
+    with Ui(store, "--read-only", program=shipping) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "monday")
+        assert page.get_by_text("Repair").count() == 0
+    with Ui(store, "--show-values", program=shipping) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "Overview", "unknown zip code", "Repair all…")
+        expect(page.get_by_label("Variables at ship")).to_contain_text('"zip":"1011"')
+        page.get_by_label("Values to set").fill('ship::address.zipp="10115"')
+        page.get_by_label("Reason").fill(MARKUP)
+        click(page, "Try the repair")
+        expect(page.get_by_role("alert")).to_contain_text("the fields are `city`, `zip`")
+        page.screenshot(path=PICTURES / "repair-form.png", full_page=True)
+        page.get_by_label("Values to set").fill('ship::address.zip="10115"')
+        click(page, "Try the repair")
+        expect(page.locator(".change")).to_have_text(['before"1011"', 'after"10115"'])
+        page.screenshot(path=PICTURES / "repair-tried.png", full_page=True)
+        click(page, "Repair all runs of the list…", "Repair 2 runs")
+        expect(page.get_by_role("status")).to_have_text("2 of 2 runs repaired")
+        click(page, "Runs")
+        expect(page.locator(".badge")).to_have_text(["returned", "returned"])
+        click(page, "monday")
+        expect(page.get_by_label("Repairs")).to_contain_text(f'{MARKUP}set ship::address.zip at shipbefore"1011"')
+        page.screenshot(path=PICTURES / "repair-record.png", full_page=True)
+    with Ui(store, program=shipping) as ui:
+        page = new_page()
+        page.goto(ui.address)
+        click(page, "monday")
+        expect(page.get_by_label("Repairs")).to_contain_text("set ship::address.zip")
+        assert "1011" not in page.get_by_label("Repairs").inner_text()
 
 
 def runs_are_started_answered_and_sent_messages(new_page, store):
@@ -418,7 +457,7 @@ def read_only_changes_nothing(new_page, store):
         expect(page.locator(".badge")).to_have_text("returned an Err")
         assert page.locator("form[method=post]").count() == 0
         assert page.get_by_text("Redrive").count() == 0
-        for path in ("/redrive", "/start", "/signal", "/send", "/bulk", "/job"):
+        for path in ("/redrive", "/repair", "/start", "/signal", "/send", "/bulk", "/job"):
             assert page.goto(f"{ui.root}{path}?key=refused&action=cancel").status == 404
 
 
@@ -554,6 +593,7 @@ SCENARIOS = (
     update_swallows_no_click,
     failed_run_is_redriven,
     stuck_order_is_found_and_redriven,
+    incident_is_repaired_in_the_page,
     runs_are_started_answered_and_sent_messages,
     series_replies_and_shows_its_stream,
     chat_has_its_answer_once_after_a_kill,

@@ -4,7 +4,7 @@ use std::{env, fmt::Write as _, fs, io, path::Path};
 
 fn main() -> io::Result<()> {
     let out = env::var_os("OUT_DIR").expect("cargo sets it");
-    let (mut tutorial, mut samples) = (String::new(), String::new());
+    let mut samples = String::new();
     for part in ["start", "write", "run", "reference"] {
         let folder = Path::new("../../docs").join(part);
         println!("cargo::rerun-if-changed={}", folder.display());
@@ -13,12 +13,12 @@ fn main() -> io::Result<()> {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().replace('-', "_");
             let code = rust_blocks(&fs::read_to_string(&path)?);
             match name.as_str() {
-                "tutorial" => tutorial = code,
+                // These have binaries.
+                "tutorial" | "repair" => fs::write(Path::new(&out).join(name + ".rs"), code)?,
                 _ => _ = writeln!(samples, "mod {part}_{name} {{\n{code}}}"),
             }
         }
     }
-    fs::write(Path::new(&out).join("tutorial.rs"), tutorial)?;
     fs::write(Path::new(&out).join("samples.rs"), samples)
 }
 

@@ -1,4 +1,7 @@
-//! Follows the tutorial: types each command of its `console` blocks into a shell, and waits for the lines below it.
+//! Follows pages of the guide: types each command of their `console` blocks into a shell, and waits for the lines below it.
+
+#[path = "tutorial/repair.rs"]
+mod repair;
 
 use std::{
     env,
@@ -51,10 +54,7 @@ fn follow(cargo: &str) {
             source += code;
             fs::write(folder.path().join("orders/src/lib.rs"), &source).expect("the package is there");
         }
-        for step in block.strip_prefix("console").unwrap_or_default().split("\n$ ").skip(1) {
-            let mut lines = step.lines();
-            shell.run(lines.next().expect("a command"), lines.collect());
-        }
+        shell.follow(block);
     }
 }
 
@@ -81,6 +81,14 @@ impl Shell {
         let (stdout, (sender, lines)) = (BufReader::new(process.stdout.take().expect("piped")), channel());
         thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
         Shell { process, lines }
+    }
+
+    /// Runs the commands of a block, if it is a `console` block.
+    fn follow(&mut self, block: &str) {
+        for step in block.strip_prefix("console").unwrap_or_default().split("\n$ ").skip(1) {
+            let mut lines = step.lines();
+            self.run(lines.next().expect("a command"), lines.collect());
+        }
     }
 
     /// Waits until the command has succeeded, and each expected line has been printed. `…` stands for any text.

@@ -1,0 +1,3 @@
+//! The command of the page about repairs.
+
+jointlambda::main!(orders::repair::shipping::Parcel);
