@@ -150,6 +150,7 @@ macro_rules! release {
             #[workflow($($lock)*)]
             pub(super) async fn tab(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let mut paid = PAID.open();
                 let mut sum = 0;
                 let mut receipt = vec![line(id, 0)];
@@ -166,57 +167,63 @@ macro_rules! release {
                 while let Some(cents) = paid.next_or_close().await {
                     sum += book(id, cents).await;
                 }
-                Ok(sum + u32::from(!is_whole(id, &receipt)))
+                Ok(bonus + sum + u32::from(!is_whole(id, &receipt)))
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn approval(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let document = "x".repeat(if id % 2 == 0 { 10 } else { 1_100 });
                 let (ticket, mut answer) = callback::<u32>();
                 ask(id, ticket).await;
                 let decision = select! { decision = &mut answer => decision, () = sleep("2m") => 0 };
-                Ok(book(id, decision).await + u32::from(document.is_empty()))
+                Ok(book(id, decision).await + bonus + u32::from(document.is_empty()))
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn transfer(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let debited = book(id, 100).await;
                 let credited = try_fan_out(1..3_u32, async |cents| child::<Credit>((id, cents)).await).await?;
-                Ok(debited + credited.iter().sum::<u32>())
+                Ok(bonus + debited + credited.iter().sum::<u32>())
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn subscription(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let used = select! { used = child::<Meter>(id) => used, () = sleep("90s") => 0 };
                 book(id, 0).await;
                 sleep("3m").await;
-                Ok(used)
+                Ok(bonus + used)
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn pair(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let (one, other) = try_join!(refuse(id, 1), crash(id))?;
-                Ok(one + other)
+                Ok(bonus + one + other)
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn shipment(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let packed = fan_out(1..6_u32, async |item| pack(id, item).await).at_most(2).await;
                 let quote = race!(quote(id, 4), quote(id, 9))?;
                 let waited = catch(pack(id, 0)).within("1h").await.map_err(|_| "late".to_owned())?;
                 charge(id).await;
                 let total = packed.iter().sum::<u32>() + quote + waited;
-                finish(id, total).await
+                Ok(finish(id, total).await? + bonus)
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn order(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let (mut picked, mut paid) = (PICKED.open(), PAID.open());
                 let mut cart = Cart { id, total: 0 };
                 _ = catch(async {
@@ -238,15 +245,16 @@ macro_rules! release {
                 let ((), payment) = join!(async { cart.add(picked.next().await).await }, paid.next());
                 // Each message was sent once.
                 let more = picked.next_or_close().await.or(paid.next_or_close().await);
-                Ok(cart.total + delivered + cents + payment + more.unwrap_or(0))
+                Ok(bonus + cart.total + delivered + cents + payment + more.unwrap_or(0))
             }
 
             #[workflow($($lock)*)]
             pub(super) async fn campaign(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
+                let bonus = 0_u32;
                 let replies = try_fan_out(1..4_u32, async |cost| prompt(id, cost).await).await?;
                 select! { () = peek(id) => {}, () = sleep("8s") => {} }
-                Ok(replies.iter().sum::<u32>() + prompt(id, 4).await?)
+                Ok(bonus + replies.iter().sum::<u32>() + prompt(id, 4).await?)
             }
 
             /// Each message is a bit. A run that has read two hands them to its successor.

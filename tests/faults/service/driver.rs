@@ -271,6 +271,7 @@ async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
             let result = client.any_result(&client.run_id(&operator.key())).await.expect("it has returned");
             operator.known.check_result(run, kind, result.decode::<Result<u32, String>>().unwrap().unwrap());
             operator.inspect(&client).await;
+            operator.check_repairs(&client).await;
         }
         open if is_open(open) => {
             operator.known.expect(false, Promise::RunsEnd, || format!("it {status} with all workers"))

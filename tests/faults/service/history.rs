@@ -4,7 +4,7 @@ use std::fmt;
 
 use fastrand::Rng;
 
-use crate::{app::Kind, mutants::Mutant};
+use crate::{app::Kind, mutants::Mutant, repairs::Edit};
 
 /// Where rows and events are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +40,8 @@ pub(crate) enum Verb {
     Redrive,
     Upgrade,
     Inspect,
+    Repair(Edit),
+    Fork,
 }
 
 /// One operation. Ages count releases back from the newest.
@@ -145,7 +147,15 @@ impl History {
                 _ => Operation::Fix,
             }
         };
-        History { setup, operations: (0..length).map(&mut next).collect() }
+        let mut operations: Vec<_> = (0..length).map(&mut next).collect();
+        // In every other history, repairs and forks take the place of some requests.
+        for operation in operations.iter_mut().filter(|_| !seed.is_multiple_of(2)) {
+            if let Operation::Request { verb: verb @ (Verb::Send(_) | Verb::Redrive), .. } = operation {
+                let others = [Edit::Set, Edit::Set, Edit::Give, Edit::Fail, Edit::Child].map(Verb::Repair);
+                *verb = others.into_iter().chain([Verb::Fork]).nth(random.usize(..12)).unwrap_or(*verb);
+            }
+        }
+        History { setup, operations }
     }
 
     /// Removes operations for as long as the history still fails.

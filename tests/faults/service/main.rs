@@ -12,6 +12,7 @@ mod limits;
 mod mutants;
 mod operator;
 mod oracle;
+mod repairs;
 
 use std::{collections::BTreeMap, env, ops::Range};
 
@@ -39,6 +40,7 @@ const FEATURES: [&str; 11] = [
     "transfer",
     "trip",
 ];
+const EDITED: [&str; 4] = ["set", "give", "fail", "fork"];
 const EVENTS: [&str; 7] = ["cancel", "freeze", "kill", "outage", "redrive", "release", "stop"];
 
 fn seeds() -> Range<u64> {
@@ -80,10 +82,15 @@ fn every_run_ends_right_whatever_the_workers_and_the_operator_do() {
     }
     println!("Runs in which two features met:\n{:14}{EVENTS:?}", "");
     let met = |feature| EVENTS.map(|event| pairs.get(&(feature, event)).copied().unwrap_or(0));
-    FEATURES.into_iter().chain(EVENTS).for_each(|feature| println!("{feature:14}{:?}", met(feature)));
+    FEATURES
+        .into_iter()
+        .chain(EDITED)
+        .chain(EVENTS)
+        .for_each(|feature| println!("{feature:14}{:?}", met(feature)));
     if let Some((promise, history)) = broken.pop_first() {
         panic!("{}", explain(history, promise));
     }
-    let have_all_met = FEATURES.into_iter().chain(EVENTS).all(|feature| !met(feature).contains(&0));
+    let have_all_met =
+        FEATURES.into_iter().chain(EDITED).chain(EVENTS).all(|feature| !met(feature).contains(&0));
     assert!(have_all_met || seeds().count() < LEAST as usize, "two features have never met");
 }

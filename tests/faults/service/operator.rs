@@ -1,13 +1,13 @@
 //! The operator: makes the requests of a history, repeats those that fail, and tells the oracle the responses.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use jointlambda::{
     Client, RunError, StartError, Status,
     runs::{RedriveError, SendError, SignalError, UpgradeMode, ValuesOf},
 };
 use jointlambda_runtime::untyped::AnyInput;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::{
     app::{Kind, OUTSIDE},
@@ -31,12 +31,13 @@ macro_rules! repeat {
     ($request:expr, $fault:pat) => {
         loop {
             match $request.await {
-                Err($fault) => sleep(Duration::from_secs(5)).await,
+                Err($fault) => tokio::time::sleep(std::time::Duration::from_secs(5)).await,
                 response => break response,
             }
         }
     };
 }
+pub(crate) use repeat;
 
 impl Operator {
     pub(crate) fn key(&self) -> String {
@@ -60,6 +61,8 @@ impl Operator {
             (Verb::Send(_) | Verb::Signal, _) => {}
             (Verb::Cancel, _) => self.cancel(client).await,
             (Verb::Redrive, _) => _ = self.redrive(client).await,
+            (Verb::Repair(edit), _) => self.repair(client, edit).await,
+            (Verb::Fork, _) => self.fork(client).await,
             (Verb::Upgrade, _) => _ = client.upgrade(&client.run_id(&self.key()), UpgradeMode::Move).await,
             (Verb::Inspect, _) => {
                 self.inspect(client).await;

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use crate::{
     app::{Execution, Kind, OUTSIDE},
     conversation::Conversation,
+    repairs::Repairs,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -78,6 +79,10 @@ pub(crate) enum Promise {
     UndoComesLast,
     /// Each call of a run, of its children and of its cleanup has the run's context.
     ContextFollows,
+    /// A repair that has taken effect has one record that says so, and any other has none.
+    TrueRecords,
+    /// A fork ends like its source, with its edits, and with call ids of its own.
+    ForkEnds,
 }
 
 /// A broken promise.
@@ -103,6 +108,7 @@ pub(crate) struct Known {
     /// The features that it has met while it was open.
     pub(crate) met: BTreeSet<&'static str>,
     pub(crate) conversation: Conversation,
+    pub(crate) repairs: Repairs,
     pub(crate) violations: Vec<Violation>,
 }
 
@@ -141,7 +147,9 @@ impl Known {
 
     /// Checks a run that has returned.
     pub(crate) fn check_result(&mut self, run: u32, kind: Kind, value: u32) {
-        let ((calls, expected), all) = (self.direct_call(kind, value), executions(run));
+        let value = value.wrapping_sub(self.repairs.bonus());
+        let ((mut calls, mut expected), mut all) = (self.direct_call(kind, value), executions(run));
+        self.repairs.adapt(kind, (&mut calls, &mut expected), &mut all);
         self.expect(value == expected, Promise::Value, || format!("it returned {value}, and not {expected}"));
         let mut ids = BTreeMap::<_, BTreeSet<_>>::new();
         all.iter()
