@@ -153,6 +153,10 @@ impl Core {
         if !is_needed {
             return Ok(Adopted::AsItIs);
         }
+        // Only the real redrive stops such a child first.
+        if self.is_trial() && Status::of(&child) == Status::Cancelling {
+            return Ok(Adopted::Redriven);
+        }
         let next = child.actor.of.redriven();
         // An earlier attempt may have got this far.
         if rows.run(&next).await?.is_none() {

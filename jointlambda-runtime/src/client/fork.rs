@@ -99,7 +99,7 @@ impl Core {
                 Term { context, ..runtime.term_from(rows.start_time(&id)) },
             );
             actor.tags.add(rows.tags(&[latest.actor.origin()]).await?.remove(0));
-            let edited = Editor { runtime, repair, actor: &actor, around: &[], failure: None }
+            let mut edited = Editor { runtime, repair, actor: &actor, around: &[], failure: None }
                 .apply(&mut left)
                 .map_err(RepairError::Refused)?;
             let entry = Entry {
@@ -109,12 +109,9 @@ impl Core {
             let is_given = |title: &String| {
                 entry.edits.iter().any(|edit| edit.kind == EditKind::Give && edit.name == *title)
             };
-            let repeats = self
-                .effects_from(source, &step)
-                .await?
-                .into_iter()
-                .filter(|title| !is_given(title))
-                .collect();
+            let (mut repeats, warnings) = self.effects_from(source, &step).await?;
+            repeats.retain(|title| !is_given(title));
+            edited.warnings.extend(warnings);
             if mode == RepairMode::Apply {
                 self.copy_messages(&latest, &actor).await?;
                 entry.append(runtime, &actor, 0).await?;
@@ -171,11 +168,11 @@ impl Core {
                 .map_err(RedriveError::from)?;
             let (reader, mut found) = (earlier.as_ref().map_or(runtime, |earlier| &earlier.runtime), None);
             let visit = |call: &Call| {
-                let step = Step::at(call.node, call.turns.clone());
-                // A call in a loop needs its iteration.
-                let is_it = step.is_named(reader, from) && (step.path.is_empty() || from.contains('['));
+                // The name of a function could mean another of its calls in each run of the key.
+                let title = Step::at(call.node, call.turns.clone()).title(reader);
+                let is_it = title.replace(' ', "") == from.replace(' ', "");
                 found = is_it.then(|| call.clone());
-                seen.push(step.title(reader));
+                seen.push(title);
                 !is_it
             };
             RepairVisitor::trunk(reader, run, visit).await?;
@@ -196,7 +193,7 @@ impl Core {
             };
         }
         refuse(format!(
-            "the run has reached no call {} outside of branches; those calls are {}",
+            "the run has reached no call {} outside of branches and `within`; those calls are {}",
             listed([from]),
             listed(seen)
         ))
@@ -213,8 +210,12 @@ impl Core {
             .map(|index| code.vars[index])
     }
 
-    /// The titles of the steps with effects that a run has reached from one on.
-    async fn effects_from(&self, run: &RunId, title: &str) -> Result<Vec<String>, RepairError> {
+    /// The titles of the steps with effects that a run has reached from one on, and warnings about them.
+    async fn effects_from(
+        &self,
+        run: &RunId,
+        title: &str,
+    ) -> Result<(Vec<String>, Option<String>), RepairError> {
         let (report, definition) =
             (self.report_alone(run, Versions::All, MAX_REPORTED, None).await?, self.runtime.definition);
         let has_effects =
@@ -227,7 +228,10 @@ impl Core {
         let first = steps.iter().position(|step| step.title() == title).unwrap_or(0);
         let mut titles = std::collections::HashSet::new();
         let each = steps[first..].iter().filter(has_effects).map(InstanceReport::title);
-        Ok(each.filter(|title| titles.insert(title.clone())).chain(more).collect())
+        let warning = steps[first..].iter().find(|step| step.chooses_key).map(|step| {
+            format!("`{}` starts a run under a key that the workflow chooses: the fork may fail there, unless an edit changes that key", step.title())
+        });
+        Ok((each.filter(|title| titles.insert(title.clone())).chain(more).collect(), warning))
     }
 
     /// Copies the messages of a run. The copy's topics are open, so it can read what the source has read later.

@@ -11,7 +11,10 @@ use super::{
     redrive_open::failed_branches,
 };
 use crate::{
-    codec::{self, splice::listed},
+    codec::{
+        self,
+        splice::{self, listed},
+    },
     commit::Decider,
     dispatch,
     edit::{
@@ -119,9 +122,10 @@ impl Core {
             if repair.edits.is_empty() {
                 return refuse("there is nothing to repair: set a value, give a result, or fail a call");
             }
-            // The run is read first. If the records came first, an attempt could take effect in between, and this one would edit
-            // the run that it has made.
+            // The place of the run is read first. If the records came first, an attempt could take effect in between, and this one
+            // would edit what follows it.
             let run = self.find_run(run).await?;
+            let open_call = self.open_call(&run, repair).await;
             let entries = repairs::all(&self.runtime, &run.actor).await?;
             if let Some(entry) = self.applied(&entries, repair).await? {
                 if mode == RepairMode::Apply {
@@ -133,7 +137,7 @@ impl Core {
                 self.check_own(&run)?;
             }
             let request = Request { run: &run, repair, mode, recorded: entries.len() };
-            let (entry, edited) = match self.open_call(&request).await? {
+            let (entry, edited) = match open_call? {
                 Some((instance, call)) => self.commit_edited(&request, instance, call).await?,
                 None => self.continue_edited(&request).await?,
             };
@@ -166,8 +170,16 @@ impl Core {
 
     /// Does what an attempt may have left undone after it took effect.
     async fn finish(&self, run: &Run, entry: &Entry) -> Result<(), RepairError> {
-        if entry.child.as_ref().is_some_and(|(_, ancestor)| *ancestor == run.actor.of) {
-            self.redrive(&run.actor.run).await?;
+        if let (Some(_), DecidingRow::Run(child)) = (&entry.child, &entry.decided_in) {
+            // A redriven child is parked until its parent waits for it.
+            let is_parked =
+                |child: Run| child.is_open() && child.check_at == Some(child.record.term.deadline);
+            if self.rows().run(child).await?.is_some_and(is_parked) {
+                match self.redrive(&run.actor.run).await {
+                    Ok(_) | Err(RedriveError::NotFailed(_)) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
         } else if run.is_open()
             && self.runtime.owns(run)
             && run.note.repaired.as_ref().is_some_and(|own| own.mark == entry.mark)
@@ -180,7 +192,8 @@ impl Core {
     /// The open call that a repair gives a result or fails, if it does.
     async fn open_call(
         &self,
-        &Request { run, repair, .. }: &Request<'_>,
+        run: &Run,
+        repair: &Repair,
     ) -> Result<Option<(Instance, Continuation)>, RepairError> {
         let (runtime, fails) = (&self.runtime, repair.edits.iter().any(|edit| edit.kind == EditKind::Fail));
         let Some(first) =
@@ -280,7 +293,7 @@ impl Core {
         let edited = trial.tried().unwrap_or_else(not_reached).map_err(RepairError::Refused)?;
         let mut entry =
             Entry::new(&self.runtime, repair, &edited, DecidingRow::Run(edited_run.actor.of.redriven()));
-        entry.child = child.as_ref().map(|child| (child.record.key.clone(), run.actor.of));
+        entry.child = child.as_ref().map(|child| child.record.key.clone());
         if request.mode == RepairMode::Apply {
             if let Some(child) = &child {
                 entry.append(&self.runtime, &child.actor, 0).await?;
@@ -335,6 +348,17 @@ struct Request<'a> {
     mode: RepairMode,
     /// How many records the run had.
     recorded: usize,
+}
+
+impl RepairError {
+    /// The same error without the keys of the run's maps.
+    #[doc(hidden)]
+    pub fn without_values(self) -> Self {
+        match self {
+            RepairError::Refused(why) => RepairError::Refused(splice::without_keys(&why).to_owned()),
+            other => other,
+        }
+    }
 }
 
 impl RunRepair {

@@ -80,7 +80,7 @@ impl RepairRecord {
             at,
             why,
             is_applied,
-            child: child.map(|(key, _)| key),
+            child,
             source: source.map(|(key, step)| ForkSource { key, step }),
             edits: edits.into_iter().map(edit).collect(),
         }
@@ -111,7 +111,7 @@ impl Core {
         let mut all = Vec::new();
         for mut entry in repairs::all(&self.runtime, &run.actor).await? {
             let is_applied = entry.is_applied(&self.runtime).await? == Some(true);
-            entry.child.take_if(|(key, _)| *key == run.record.key);
+            entry.child.take_if(|key| *key == run.record.key);
             all.push(RepairRecord::of(entry, is_applied));
         }
         Ok(all)

@@ -15,6 +15,8 @@ use super::{
 
 /// How many names an error lists.
 const MAX_LISTED: usize = 20;
+/// What follows this in an error may be the keys of a map, which are the run's data.
+const FIELDS: &str = "; the fields are ";
 
 /// The way to a part of a value: the names of fields, the keys of maps and the indexes of lists.
 #[derive(Debug, Default)]
@@ -81,6 +83,11 @@ pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String
         0 => first,
         more => format!("{first} and {more} more"),
     }
+}
+
+/// An error of [`Path::set`] without the keys that it lists.
+pub(crate) fn without_keys(why: &str) -> &str {
+    why.split_once(FIELDS).map_or(why, |(cause, _)| cause)
 }
 
 /// JSON writes all keys as texts, and only the type knows whether they are.
@@ -173,11 +180,7 @@ fn check_fields(given: &Value, encoded: &[u8], named: usize) -> Result<(), Strin
 }
 
 fn no_field(name: &str, all: &[(&[u8], &[u8])]) -> String {
-    format!(
-        "there is no field {}; the fields are {}",
-        listed([name]),
-        listed(all.iter().map(|(key, _)| key_of(key)))
-    )
+    format!("there is no field {}{FIELDS}{}", listed([name]), listed(all.iter().map(|(key, _)| key_of(key))))
 }
 
 /// The marks of `Some` before a value, and the value.

@@ -72,9 +72,11 @@ impl Pending {
         match &self.phase {
             Phase::Trial(tried) => *tried.lock().unwrap_or_else(PoisonError::into_inner) = Some(edited),
             Phase::Recorded(mark, edits) => {
-                note.repaired = Some(
-                    edited.ok().filter(|edited| edited.edits == *edits).ok_or(Obstacle::Busy)?.note(*mark),
-                );
+                // The values of a step never change. Their JSON may, if they have a hash map.
+                let place = |edit: &StoredEdit| (edit.kind, edit.name.clone(), edit.step.clone());
+                let is_recorded =
+                    |edited: &Edited| edited.edits.iter().map(place).eq(edits.iter().map(place));
+                note.repaired = Some(edited.ok().filter(is_recorded).ok_or(Obstacle::Busy)?.note(*mark));
             }
         }
         Ok(())

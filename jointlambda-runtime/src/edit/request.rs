@@ -146,6 +146,11 @@ impl Repair {
         if self.edits.len() > MAX_EDITS || names.any(|name| name.len() > MAX_NAME_BYTES) {
             return Err(format!("there can be {MAX_EDITS} edits, and names of up to {MAX_NAME_BYTES} bytes"));
         }
+        if self.edits.len() > 1 && self.edits.iter().any(|edit| edit.kind == EditKind::Fail) {
+            return Err(
+                "a call that fails keeps no edit: fail it first, and then repair the run again".to_owned()
+            );
+        }
         self.edits.iter().try_for_each(|edit| edit.value().map(drop))
     }
 

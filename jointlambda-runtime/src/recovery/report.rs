@@ -242,6 +242,9 @@ impl Visitor for Report<'_> {
         }
         reported.waits_for = frame.wait_for().map(WaitsFor::of);
         reported.is_fan_in = reported.waits_for.is_none();
+        reported.chooses_key = frame.wait_for().is_some_and(|wait| {
+            wait == WaitFor::Detached || wait.child().is_some_and(|child| child.has_chosen_key)
+        });
         reported.workflow = self.runtime.code.links.child_at(frame.join).ok().map(|site| site.name);
         reported.child_has_failed =
             reported.child.is_some() && arrived.iter().flatten().any(|end| end.stamp.is_err);
@@ -403,6 +406,7 @@ impl<'a> Report<'a> {
             definition: None,
             is_removed: false,
             is_fan_in: false,
+            chooses_key: false,
             link: 0,
             label: self.runtime.label_of(instance.node).map(str::to_owned),
             place: place.map(str::to_owned),

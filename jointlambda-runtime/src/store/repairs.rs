@@ -10,7 +10,7 @@ use crate::{
     commit::Decider,
     edit::{EditKind, Edited, Repair},
     error::Fault,
-    id::{Digest, Incarnation, RunId},
+    id::{Digest, RunId},
     runtime::{Runtime, actor::Actor},
     time::Timestamp,
     wire::envelope::EventId,
@@ -35,8 +35,8 @@ pub(crate) struct Entry {
     pub(crate) by: String,
     pub(crate) why: String,
     pub(crate) edits: Vec<StoredEdit>,
-    /// For a repair of a child: its key, and the ancestor that has to be redriven.
-    pub(crate) child: Option<(String, Incarnation)>,
+    /// For a repair of a child: its key.
+    pub(crate) child: Option<String>,
     /// For a fork: the key of its source, and the step.
     pub(crate) source: Option<(String, String)>,
 }
@@ -53,7 +53,7 @@ pub(crate) enum DecidingRow {
 }
 
 /// An edit with the JSON of its values. An `Err` has only the beginning of that.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct StoredEdit {
     pub(crate) kind: EditKind,
     pub(crate) name: String,

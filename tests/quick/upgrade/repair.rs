@@ -120,6 +120,18 @@ shop!(family {
     }
 });
 
+shop!(polls {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run() -> Result<String, String> {
+        let prices = std::collections::HashMap::<String, u32>::new();
+        sleep("1h").await;
+        for _ in 0..2 {
+            ship(address("")).await?;
+        }
+        Ok(prices.len().to_string())
+    }
+});
+
 fn fix() -> Repair {
     Repair::because("ticket 812").by("ada").set("ship::address.zip", "10115")
 }
@@ -219,6 +231,7 @@ fn a_refusal_changes_nothing_and_says_what_would_fit() {
             (new().give("ship", 5), "the result for `ship` does not fit"),
             (new().give_json("ship", r#"{"Okay": 5}"#), "`Ok` or `Err`"),
             (new().fail("ship"), "only an open call"),
+            (fix().fail("ship"), "keeps no edit"),
             (fix().child("courier"), "must name one child"),
             ((0..17).fold(new(), |repair, total| repair.set("total", total)), "16 edits"),
         ] {
@@ -357,4 +370,26 @@ fn a_child_is_repaired_through_its_parent_whether_that_has_ended_or_waits() {
             assert!(matches!(world.clients[0].redrive(&world.run).await, Err(RedriveError::NotFailed(_))));
         });
     }
+}
+
+#[test]
+fn a_hash_map_can_be_set_although_its_order_differs_each_time() {
+    World::run(&released!(polls), async |world| {
+        world.start(0, ()).await;
+        let prices =
+            std::collections::BTreeMap::from_iter((0..9).map(|cents| (format!("item {cents}"), cents)));
+        let client = &world.clients[0];
+        client
+            .repair(&world.run, &Repair::because("typo").set("prices", prices), RepairMode::Apply)
+            .await
+            .unwrap();
+        let refused = client
+            .repair(&world.run, &Repair::because("typo").set("prices.a.b", 1), RepairMode::DryRun)
+            .await
+            .unwrap_err();
+        assert!(
+            refused.to_string().contains("`item 8`")
+                && !refused.without_values().to_string().contains("item")
+        );
+    });
 }

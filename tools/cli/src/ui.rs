@@ -401,7 +401,8 @@ impl Runs for Desk {
         let repaired = async |client: &Client| {
             let run = client.run_id(key);
             Bulk::check_matches(client, &run, filter).await?;
-            client.repair(&run, &repair, mode).await.map_err(|error| chain(&error))
+            let done = client.repair(&run, &repair, mode).await;
+            done.map_err(|error| chain(&if self.shows_values { error } else { error.without_values() }))
         };
         let mut done = match mode {
             RepairMode::Apply => self.changing(repaired, |_| key.to_owned())?,

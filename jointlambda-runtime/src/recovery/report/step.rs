@@ -62,6 +62,9 @@ pub struct InstanceReport {
     /// Whether it is the fan-in of branches.
     #[serde(skip)]
     pub(crate) is_fan_in: bool,
+    /// Whether the workflow chooses the key of the run that it starts.
+    #[serde(skip)]
+    pub(crate) chooses_key: bool,
     /// How many moves and redrives came before it.
     #[serde(skip)]
     pub(crate) link: usize,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jointlambda::runs::{Repair, RepairError, RepairMode, ValuesOf};
 use jointlambda_runtime::untyped::AnyWorkflow;
 
-use super::{approval, family, fix, order, parcels, zips};
+use super::{approval, family, fix, order, parcels, polls, zips};
 use crate::upgrade::{
     faults::every_fault,
     released,
@@ -22,15 +22,19 @@ fn repeated(
     let once = async |world: &World| {
         _ = world.faults.client(world.frail[0].repair(&world.run, repair, RepairMode::Apply)).await;
     };
-    every_fault(releases, before, once, async |world| {
-        while let Err(error) = world.clients[0].repair(&world.run, repair, RepairMode::Apply).await {
-            assert!(matches!(error, RepairError::Busy | RepairError::Overtaken), "{error}");
-            world.after(MINUTE).await;
-        }
-        after(world).await;
-        let records = world.records(ValuesOf::Nothing).await;
-        assert_eq!(records.iter().filter(|record| record.is_applied).count(), 1, "{records:?}");
-    });
+    // A sweep may come before the repetition.
+    for pause in [Duration::ZERO, 3 * MINUTE] {
+        every_fault(releases, &before, &once, async |world| {
+            world.after(pause).await;
+            while let Err(error) = world.clients[0].repair(&world.run, repair, RepairMode::Apply).await {
+                assert!(matches!(error, RepairError::Busy | RepairError::Overtaken), "{error}");
+                world.after(MINUTE).await;
+            }
+            after(world).await;
+            let records = world.records(ValuesOf::Nothing).await;
+            assert_eq!(records.iter().filter(|record| record.is_applied).count(), 1, "{records:?}");
+        });
+    }
 }
 
 #[test]
@@ -97,4 +101,23 @@ fn of_two_repairs_one_wins_wholly_and_each_hears_the_truth() {
         assert_eq!(records.iter().filter(|record| record.is_applied).count(), 1);
     };
     every_fault(&released!(order), before, both, async |_| ());
+}
+
+#[test]
+fn two_copies_of_a_request_give_one_iteration_its_result() {
+    let given = Repair::because("by hand").give("ship", Ok::<_, ()>(7));
+    let before = async |world: &World| {
+        world.start(0, ()).await;
+        world.after(60 * MINUTE).await;
+    };
+    let both = async |world: &World| {
+        _ = tokio::join!(biased; world.faults.client(world.frail[0].repair(&world.run, &given, RepairMode::Apply)), async {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            world.clients[0].repair(&world.run, &given, RepairMode::Apply).await
+        });
+    };
+    every_fault(&released!(polls), before, both, async |world| {
+        let records = world.records(ValuesOf::Nothing).await;
+        assert_eq!(records.iter().filter(|record| record.is_applied).count(), 1, "{records:?}");
+    });
 }

@@ -29,6 +29,23 @@ shop!(tab {
     }
 });
 
+shop!(keyed {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run() -> Result<String, String> {
+        let total = 1_u32;
+        note("first").await;
+        sleep("1h").await;
+        note("second").await;
+        child::<Courier>(()).key("courier".to_owned()).await;
+        Ok(total.to_string())
+    }
+
+    #[workflow(child)]
+    pub(crate) async fn courier() {
+        note("deliver").await;
+    }
+});
+
 async fn fork(world: &World, release: usize, from: &str, repair: &Repair) -> Result<RunRepair, String> {
     let (client, before) = (&world.frail[release], world.faults.operations());
     let once =
@@ -119,5 +136,19 @@ fn a_fork_is_refused_where_it_could_not_continue() {
         assert_eq!(world.status().await, Status::Returned);
         fork(world, 0, "note", &repair).await.unwrap();
         assert_eq!(world.outcome_of("copy").await, "7 5 None");
+    });
+}
+
+#[test]
+fn a_fork_begins_at_the_step_with_that_name_and_warns_of_a_key_that_is_taken() {
+    World::run(&released!(keyed), async |world| {
+        world.start(0, ()).await;
+        world.repair(0, &Repair::because("typo").set("total", 2)).await.unwrap();
+        assert_eq!(world.outcome().await, "2");
+        let done = fork(world, 0, "note", &Repair::because("again")).await.unwrap();
+        assert!(
+            done.repeats.len() == 3 && done.warnings[0].contains("a key that the workflow chooses"),
+            "{done:?}"
+        );
     });
 }
