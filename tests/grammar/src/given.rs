@@ -56,7 +56,7 @@ pub fn called<T: Debug>(name: &str, arguments: T) -> T {
 
 /// The work of `double`.
 pub fn doubled(x: u64) -> u64 {
-    2 * called("double", x) % 1000
+    if crate::repairs::is_mocked() { crate::repairs::mock(x) } else { 2 * called("double", x) % 1000 }
 }
 
 /// The work of `add`.

@@ -3,6 +3,7 @@
 
 pub mod given;
 mod macros;
+mod repairs;
 mod run;
 mod shapes;
 

@@ -16,11 +16,14 @@ use jointlambda::{
     private::{Args, Code, Copies, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
 };
 use jointlambda_lock::{File, Input, Move, Recipe};
-use jointlambda_runtime::untyped::AnyWorkflow;
+use jointlambda_runtime::untyped::{AnyOutput, AnyWorkflow};
 use jointlambda_testing::{Attempt, Conditions};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 
-use crate::given::{Range, Ticket, take_calls};
+use crate::{
+    given::{Range, Ticket, take_calls},
+    repairs,
+};
 
 /// The inputs that each workflow runs on.
 const INPUTS: [u64; 4] = [0, 1, 4, 7];
@@ -211,7 +214,8 @@ fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), St
         let schedule = Schedule(faults.to_vec());
         compare(&schedule.to_string(), &schedule, &still)?;
     }
-    Ok(())
+    let shown = |output: AnyOutput| format!("{:?}", output.decode::<T>());
+    if input == INPUTS[2] { repairs::check(AnyWorkflow::of::<Current<T>>(), input, &shown) } else { Ok(()) }
 }
 
 /// The name of a run without faults.

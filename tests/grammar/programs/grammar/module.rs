@@ -81,8 +81,9 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
     }
     let (subroutines, mut body) = hoisted(body);
     items += &subroutines;
-    // One program in ten has a lock file.
-    let mut keys = Vec::from_iter(name.ends_with('3').then_some("lock = \"empty.lock\""));
+    // One program in ten has a lock file, or with `LOCK_FILES` each.
+    let has_lock = name.ends_with('3') || std::env::var_os("LOCK_FILES").is_some();
+    let mut keys = Vec::from_iter(has_lock.then_some("lock = \"empty.lock\""));
     let topics: &[&str] = match (body.contains("inbox"), body.contains("notes")) {
         (_, true) => &["inbox", "notes"],
         (true, false) => &["inbox"],
