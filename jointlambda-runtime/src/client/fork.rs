@@ -1,5 +1,7 @@
 //! Starts a new run from a call of another one, which stays as it is.
 
+use std::collections::HashSet;
+
 use futures_util::future::BoxFuture;
 
 use super::{
@@ -10,7 +12,11 @@ use crate::{
     codec::{self, shape, splice::listed},
     definition::StateIndex,
     dispatch::start::{self, RunSpec},
-    edit::{EditKind, Editor, Repair, steps::Step},
+    edit::{
+        EditKind, Editor, Repair,
+        records::{self, DecidingRow, Entry},
+        steps::Step,
+    },
     error::{Fault, StoreError},
     id::{Digest, RunId, check_key},
     lang::machine::{self, Input, Machine, SHAPES},
@@ -20,11 +26,7 @@ use crate::{
         walk::RepairVisitor,
     },
     runtime::actor::Actor,
-    store::{
-        repairs::{self, DecidingRow, Entry},
-        runs::Run,
-        topics,
-    },
+    store::{runs::Run, topics},
     upgrade::earlier::Earlier,
     wire::{
         context::Context,
@@ -147,7 +149,7 @@ impl Core {
         let mark =
             run.note.repaired.as_ref().filter(|_| run.record.input == input).map(|repaired| repaired.mark);
         let Some(entry) =
-            repairs::all(&self.runtime, &run.actor).await?.into_iter().find(|entry| Some(entry.mark) == mark)
+            records::all(&self.runtime, &run.actor).await?.into_iter().find(|entry| Some(entry.mark) == mark)
         else {
             return refuse(format!("the key {} names another run: use a new key", listed([&run.record.key])));
         };
@@ -160,19 +162,20 @@ impl Core {
     /// The call that `from` names, for this definition and with its values, and its title. If a redrive has repeated the call, the
     /// newest one counts.
     async fn call_to_fork(&self, latest: &Run, from: &str) -> Result<(Continuation, String), RepairError> {
-        let (runtime, mut seen) = (&self.runtime, Vec::new());
+        let (runtime, mut seen) = (&self.runtime, Vec::<Vec<String>>::new());
         for run in self.rows().history(&latest.actor.run).await?.iter().rev() {
             let earlier = (!runtime.owns(run))
                 .then(|| Earlier::of(runtime, &run.record))
                 .transpose()
                 .map_err(RedriveError::from)?;
             let (reader, mut found) = (earlier.as_ref().map_or(runtime, |earlier| &earlier.runtime), None);
+            seen.insert(0, Vec::new());
             let visit = |call: &Call| {
                 // The name of a function could mean another of its calls in each run of the key.
                 let title = Step::at(call.node, call.turns.clone()).title(reader);
                 let is_it = title.replace(' ', "") == from.replace(' ', "");
                 found = is_it.then(|| call.clone());
-                seen.push(title);
+                seen[0].push(title);
                 !is_it
             };
             RepairVisitor::trunk(reader, run, visit).await?;
@@ -192,6 +195,8 @@ impl Core {
                 None => Ok((left, title)),
             };
         }
+        let mut known = HashSet::new();
+        let seen = seen.into_iter().flatten().filter(|title| known.insert(title.clone()));
         refuse(format!(
             "the run has reached no call {} outside of branches and `within`; those calls are {}",
             listed([from]),
@@ -226,7 +231,7 @@ impl Core {
         let (more, steps) =
             (report.truncated.then(|| "and more".to_owned()), report.with_history().instances);
         let first = steps.iter().position(|step| step.title() == title).unwrap_or(0);
-        let mut titles = std::collections::HashSet::new();
+        let mut titles = HashSet::new();
         let each = steps[first..].iter().filter(has_effects).map(InstanceReport::title);
         let warning = steps[first..].iter().find(|step| step.chooses_key).map(|step| {
             format!("`{}` starts a run under a key that the workflow chooses: the fork may fail there, unless an edit changes that key", step.title())

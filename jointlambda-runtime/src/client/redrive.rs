@@ -130,7 +130,8 @@ impl Core {
             let again = Actor::client_or_sweep(next, Term { started_at, origin, ..term });
             let mut new = RunSpec::after(&self.runtime, &old).await?;
             if let Some(edit) = &self.edit {
-                edit.apply(&self.runtime, (&old, &again), &mut left, &mut new.note)?;
+                edit.apply(&self.runtime, (&old, &again), &mut left, &mut new.note)
+                    .map_err(|_| RedriveError::Busy)?;
                 if edit.is_trial() {
                     return Ok(again.run);
                 }

@@ -20,6 +20,7 @@ use crate::{
     edit::{
         self, EditKind, Edited, Editor, Repair,
         pending::Pending,
+        records::{self, DecidingRow, Entry},
         steps::{Step, one_call},
     },
     error::{Fault, chain},
@@ -31,7 +32,6 @@ use crate::{
     runtime::actor::Actor,
     store::{
         instance::{Instance, Ran},
-        repairs::{self, DecidingRow, Entry},
         runs::Run,
     },
     wire::envelope::{Continuation, Ended, path},
@@ -76,7 +76,7 @@ pub enum RepairError {
     Refused(String),
     /// The run is in a call, or is changing.
     #[error(
-        "the run is in a call, or has just changed: repeat this when it waits or has ended, or give or fail its call"
+        "the run or one of its branches is in a call, or it is moving: repeat this when all branches wait or have ended; only the run's own version can give or fail an open call"
     )]
     Busy,
     /// Something else has continued the run first: its function, a redrive, a move or another repair.
@@ -126,18 +126,19 @@ impl Core {
             // would edit what follows it.
             let run = self.find_run(run).await?;
             let open_call = self.open_call(&run, repair).await;
-            let entries = repairs::all(&self.runtime, &run.actor).await?;
+            let entries = records::all(&self.runtime, &run.actor).await?;
             if let Some(entry) = self.applied(&entries, repair).await? {
                 if mode == RepairMode::Apply {
                     self.finish(&run, &entry).await?;
                 }
                 return Ok(RunRepair::repeated(&run.record.key, entry));
             }
+            let open_call = open_call?;
             if !self.upgrades {
                 self.check_own(&run)?;
             }
             let request = Request { run: &run, repair, mode, recorded: entries.len() };
-            let (entry, edited) = match open_call? {
+            let (entry, edited) = match open_call {
                 Some((instance, call)) => self.commit_edited(&request, instance, call).await?,
                 None => self.continue_edited(&request).await?,
             };
@@ -147,7 +148,7 @@ impl Core {
                     Ok(RunRepair::new(&run.record.key, RepairRecord::of(entry, is_applied), edited))
                 }
                 Some(false) => {
-                    match self.applied(&repairs::all(&self.runtime, &run.actor).await?, repair).await? {
+                    match self.applied(&records::all(&self.runtime, &run.actor).await?, repair).await? {
                         Some(other) => Ok(RunRepair::repeated(&run.record.key, other)),
                         None => Err(RepairError::Overtaken),
                     }
@@ -383,9 +384,12 @@ impl From<RedriveError> for RepairError {
         match error {
             RedriveError::Busy => RepairError::Busy,
             RedriveError::Child { why, .. } if matches!(*why, RedriveError::Busy) => RepairError::Busy,
+            RedriveError::Child { why, .. } if matches!(*why, RedriveError::OtherDeployment(_)) => {
+                RepairError::Refused("a child of the run is of another version: repair the run with `--upgrade`".to_owned())
+            }
             RedriveError::Fault(fault) => RepairError::Fault(fault),
             RedriveError::NoSuchRun(run) => RepairError::NoSuchRun(run),
-            RedriveError::OwnErr => RepairError::Refused("the `Err` of the run came from the workflow's own code, so no step is left to edit: fork it from an earlier call".to_owned()),
+            RedriveError::OwnErr => RepairError::Refused("the `Err` of the run came from the workflow's own code or from a given result, so no step is left to edit: fork it from an earlier call".to_owned()),
             other => RepairError::Refused(chain(&other)),
         }
     }

@@ -6,12 +6,10 @@ use serde::Serialize;
 
 use super::{Core, EditKind};
 use crate::{
+    edit::records::{self, Entry, StoredEdit},
     error::Fault,
     recovery::report::Kept,
-    store::{
-        repairs::{self, Entry, StoredEdit},
-        runs::Run,
-    },
+    store::runs::Run,
     time::Timestamp,
 };
 
@@ -109,7 +107,7 @@ impl fmt::Display for EditRecord {
 impl Core {
     pub(super) async fn repairs_of(&self, run: &Run) -> Result<Vec<RepairRecord>, Fault> {
         let mut all = Vec::new();
-        for mut entry in repairs::all(&self.runtime, &run.actor).await? {
+        for mut entry in records::all(&self.runtime, &run.actor).await? {
             let is_applied = entry.is_applied(&self.runtime).await? == Some(true);
             entry.child.take_if(|key| *key == run.record.key);
             all.push(RepairRecord::of(entry, is_applied));

@@ -1,6 +1,7 @@
 //! Edits what is left of a run, in memory. `docs/internals/repair.md` says how an edit takes effect.
 
 pub(crate) mod pending;
+pub(crate) mod records;
 mod request;
 pub(crate) mod steps;
 
@@ -10,6 +11,7 @@ use bytes::Bytes;
 
 pub use self::request::{EditKind, Repair};
 use self::{
+    records::StoredEdit,
     request::Edit,
     steps::{Step, arguments, one_call, steps, titles, variables},
 };
@@ -23,7 +25,7 @@ use crate::{
     error::Failed,
     lang::{lock::Described, machine::Input},
     runtime::{Runtime, actor::Actor},
-    store::{instance::Instance, repairs::StoredEdit},
+    store::instance::Instance,
     wire::envelope::{Call, CloudSet, Continuation, Failure, Fork, Frame, Value},
 };
 
@@ -96,7 +98,7 @@ impl Editor<'_> {
             .ok_or(format!("{whole} is no name with a path, such as `order.items[2].price`"))?;
         let ((branch, slot), step) = self.find(name, left, warnings)?;
         let branch = branch.ok_or(format!(
-            "the other branches of the open call share {whole}: fail the call first, and then set it"
+            "{whole} is kept by the other branches or the `within` around the open call, so it cannot change now"
         ))?;
         let set = |old: &Bytes, recode: fn(&[u8]) -> _| {
             let new = path
@@ -183,6 +185,11 @@ impl Editor<'_> {
         let (place, step) = found.pop_first().ok_or_else(|| {
             format!("the run has no {} now; the names are {}", listed([name]), listed(&names))
         })?;
+        if self.repair.at.is_some() && place.0.as_ref().is_some_and(|holder| *holder != step.branch) {
+            warnings.push(format!(
+                "the branches share `{name}`, so it changes for all of them, and for the code after them"
+            ));
+        }
         let is_set = |label: &str| {
             self.repair.edits.iter().any(|edit| Path::split(&edit.name).is_some_and(|(own, _)| own == label))
         };

@@ -2,13 +2,12 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use super::{Edited, Editor, Repair};
+use super::{Edited, Editor, Repair, records::StoredEdit};
 use crate::{
     codec,
     id::Incarnation,
     runtime::{Runtime, actor::Actor},
-    store::{repairs::StoredEdit, runs::Run},
-    upgrade::Obstacle,
+    store::runs::Run,
     wire::{
         envelope::{Continuation, Ended, EventId},
         note::{Note, Repaired},
@@ -22,6 +21,9 @@ pub(crate) struct Pending {
     of: Incarnation,
     phase: Phase,
 }
+
+/// The run has changed since the trial, so that the record would be wrong.
+pub(crate) struct Changed;
 
 enum Phase {
     /// What the trial has found, once it has reached the run.
@@ -54,16 +56,13 @@ impl Pending {
     }
 
     /// Edits what the run of `actor` begins with, if that continues the repaired one, and marks its note.
-    ///
-    /// # Errors
-    /// [`Obstacle::Busy`] if the run has changed since the trial, so that the record would be wrong.
     pub(crate) fn apply(
         &self,
         runtime: &Runtime,
         (old, actor): (&Run, &Actor),
         left: &mut Continuation,
         note: &mut Note,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), Changed> {
         if !self.is_for(old) {
             return Ok(());
         }
@@ -76,7 +75,7 @@ impl Pending {
                 let place = |edit: &StoredEdit| (edit.kind, edit.name.clone(), edit.step.clone());
                 let is_recorded =
                     |edited: &Edited| edited.edits.iter().map(place).eq(edits.iter().map(place));
-                note.repaired = Some(edited.ok().filter(is_recorded).ok_or(Obstacle::Busy)?.note(*mark));
+                note.repaired = Some(edited.ok().filter(is_recorded).ok_or(Changed)?.note(*mark));
             }
         }
         Ok(())

@@ -16,7 +16,7 @@ use crate::{
     commit::{Decider, Settled, finish::Cleaner},
     definition::CloudIndex,
     dispatch::start::{self, RunSpec},
-    edit::pending::Pending,
+    edit::pending::{Changed, Pending},
     error::Fault,
     flow::bounds::check_calls,
     id::RowKey,
@@ -217,7 +217,12 @@ impl<'r> Mover<'r> {
             reopened.put_into(&mut left);
             if let Some(trial) = trial {
                 let actor = Actor::client_or_sweep(actor.run.clone(), record.term.clone());
-                return trial.apply(self.runtime, (self.run, &actor), &mut left, &mut Default::default());
+                return Ok(trial.apply(
+                    self.runtime,
+                    (self.run, &actor),
+                    &mut left,
+                    &mut Default::default(),
+                )?);
             }
             // The outcome of the run's last call is the end of the run. So that end is its fence, and has to come later.
             let is_last = |step: &Instance| {
@@ -370,6 +375,12 @@ async fn for_each<'a, S, T>(
 impl From<Fault> for Obstacle {
     fn from(fault: Fault) -> Self {
         Obstacle::Fault(fault)
+    }
+}
+
+impl From<Changed> for Obstacle {
+    fn from(_: Changed) -> Self {
+        Obstacle::Busy
     }
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct Note {
 /// The repair with whose edits a run has begun.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Repaired {
-    /// The mark of its [record](crate::store::repairs).
+    /// The mark of its record.
     #[serde(rename = "m")]
     pub(crate) mark: EventId,
     /// The branches whose call was given a result. The run before still has that call, and no redrive may make it.

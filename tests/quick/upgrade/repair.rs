@@ -205,7 +205,7 @@ fn an_ended_run_continues_with_a_new_argument_and_a_new_variable_once() {
             assert_eq!(effects(), ["charge", "ship to 10115", "mail"]);
 
             assert!(world.repair(0, &fix().set("total", 1_500).by("bob")).await.unwrap().is_repeated);
-            assert_eq!(world.records(ValuesOf::Run).await, [done.record.clone()]);
+            assert_eq!(world.records(ValuesOf::Run).await, std::slice::from_ref(&done.record));
             assert_eq!(world.records(ValuesOf::Nothing).await, [done.record.clone().without_values()]);
             assert_eq!(done.record.edits[1].before, Some(Kept::Value("1999".to_owned())));
             assert!(world.repair(0, &fix()).await.unwrap_err().contains("fork it"));

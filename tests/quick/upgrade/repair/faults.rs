@@ -24,7 +24,7 @@ fn repeated(
     };
     // A sweep may come before the repetition.
     for pause in [Duration::ZERO, 3 * MINUTE] {
-        every_fault(releases, &before, &once, async |world| {
+        every_fault(releases, &before, once, async |world| {
             world.after(pause).await;
             while let Err(error) = world.clients[0].repair(&world.run, repair, RepairMode::Apply).await {
                 assert!(matches!(error, RepairError::Busy | RepairError::Overtaken), "{error}");
