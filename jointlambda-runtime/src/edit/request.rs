@@ -154,7 +154,7 @@ impl Repair {
         self.edits.iter().try_for_each(|edit| edit.value().map(drop))
     }
 
-    /// Tells a repetition from another request, whoever makes it.
+    /// The idempotency key of the request. It leaves out the operator's name.
     pub(crate) fn id(&self) -> Digest {
         let edits = self
             .edits
