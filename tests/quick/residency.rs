@@ -1,6 +1,6 @@
 //! Holds the report of `graph --data` to the bytes that embedded clouds store, are sent, and read.
 
-mod recorder;
+mod lossy;
 mod workflows;
 
 use std::{
@@ -33,12 +33,12 @@ use jointlambda_testkit::{
     fault::Link,
     layer::{self, Received},
 };
-use jointlambda_trials::quorum::TICKETS;
-
-use self::{
+use jointlambda_trials::{
+    quorum::TICKETS,
     recorder::{Recorder, Seen},
-    workflows::*,
 };
+
+use self::{lossy::Lossy, workflows::*};
 
 const STORES: [&str; 3] = ["HOME", "B", "SPARE"];
 
@@ -280,8 +280,8 @@ impl Trial {
             Quorum::new("quorum", stores(&clouds.backends()), None).init().await.unwrap();
         }
         let backends = |from: Option<&str>, lost_percent| {
-            let recorder = |_| Recorder { seen: seen.clone(), from: from.map(str::to_owned), lost_percent };
-            let all = layer::over_all(clouds.backends(), recorder);
+            let recorder = |_| Recorder { seen: seen.clone(), from: from.map(str::to_owned) };
+            let all = layer::over_all(layer::over_all(clouds.backends(), recorder), |_| Lossy(lost_percent));
             if !self.has_quorum {
                 return all[..own].to_vec();
             }

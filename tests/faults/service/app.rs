@@ -102,7 +102,7 @@ async fn work(run: u32, function: &'static str, argument: u32, seconds: u64) -> 
 
 /// A line of a receipt. The first one of every other run is large enough to be stored apart.
 fn line(run: u32, number: usize) -> String {
-    format!("line {number} of the run {run}, ").repeat(if number == 0 && run % 2 == 1 { 800 } else { 20 })
+    format!("«receipt» {number} for {run}, ").repeat(if number == 0 && run % 2 == 1 { 800 } else { 20 })
 }
 
 fn is_whole(run: u32, receipt: &[String]) -> bool {
@@ -174,7 +174,7 @@ macro_rules! release {
             pub(super) async fn approval(id: u32) -> Result<u32, String> {
                 if super::IS_AUDITED { $($parent)* }
                 let bonus = 0_u32;
-                let document = "x".repeat(if id % 2 == 0 { 10 } else { 1_100 });
+                let document = "«document»".repeat(if id % 2 == 0 { 1 } else { 92 });
                 let (ticket, mut answer) = callback::<u32>();
                 ask(id, ticket).await;
                 let decision = select! { decision = &mut answer => decision, () = sleep("2m") => 0 };

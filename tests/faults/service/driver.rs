@@ -24,6 +24,7 @@ use crate::{
     limits::API,
     operator::Operator,
     oracle::{self, Known, Promise, Violation},
+    residency,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -50,6 +51,8 @@ struct Driver {
     epoch: (Instant, u64),
     /// When each disturbance came.
     disturbances: Vec<(Instant, &'static str)>,
+    /// What the report of `graph --data` had left out when the first store failed.
+    misplaced: Option<Vec<Violation>>,
 }
 
 pub(crate) fn simulate(History { setup, operations }: &History) -> Outcome {
@@ -59,7 +62,14 @@ pub(crate) fn simulate(History { setup, operations }: &History) -> Outcome {
         let hosts = Hosts::new(setup.clone(), releases).await;
         let epoch = (Instant::now(), hosts.clouds.backends()[0].table.now());
         hosts.start_worker(0);
-        let mut driver = Driver { hosts, newest: 0, runs: BTreeMap::new(), epoch, disturbances: Vec::new() };
+        let mut driver = Driver {
+            hosts,
+            newest: 0,
+            runs: BTreeMap::new(),
+            epoch,
+            disturbances: Vec::new(),
+            misplaced: None,
+        };
         for operation in operations {
             driver.apply(*operation).await;
         }
@@ -70,6 +80,9 @@ pub(crate) fn simulate(History { setup, operations }: &History) -> Outcome {
 impl Driver {
     async fn apply(&mut self, operation: Operation) {
         let (hosts, now) = (self.hosts.clone(), Instant::now());
+        if matches!(operation, Operation::Outage { .. } | Operation::LoseStore) {
+            self.misplaced.get_or_insert_with(|| residency::violations(&hosts));
+        }
         // A platform's functions do not go away.
         let oldest = hosts.running().into_iter().next().filter(|_| hosts.setup.store != Store::Platform);
         let disturbance = match (operation, oldest) {
@@ -210,6 +223,7 @@ impl Driver {
             outcome.violations.extend(violations.into_iter().map(named));
         }
         outcome.violations.extend(OUTSIDE.with_borrow(|outside| outside.api.violations()));
+        outcome.violations.extend(self.misplaced.unwrap_or_else(|| residency::violations(hosts)));
         outcome
     }
 }

@@ -24,6 +24,7 @@ use jointlambda_testkit::{
     fault::Operation,
     layer::{self, Layer, Received},
 };
+use jointlambda_trials::recorder::{Recorder, Seen};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -32,13 +33,14 @@ use tokio::{
 use crate::{
     app::{Kind, Release},
     history::{Setup, Store},
-    mutants::Mutated,
+    mutants::{Mutant, Mutated},
 };
 
 /// How long leases and the reports of workers outlast a silent process.
 const LEASE: Duration = Duration::from_secs(30);
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 pub(crate) const RETENTION: Duration = Duration::from_secs(8 * 24 * 3_600);
+pub(crate) const QUORUM: [&str; 3] = ["HOME", "SECOND", "SPARE"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Life {
@@ -70,6 +72,8 @@ pub(crate) struct Hosts {
     pub(crate) releases: &'static [Release],
     pub(crate) clouds: LocalClouds,
     pub(crate) network: Arc<Mutex<Network>>,
+    /// The sentinels that the stores of a quorum have got.
+    pub(crate) seen: Arc<Mutex<Seen>>,
     workers: Mutex<Vec<Arc<Worker>>>,
 }
 
@@ -109,15 +113,17 @@ impl Hosts {
         let queue_mode =
             if setup.store == Store::Platform { config.clouds[0].queue_mode } else { QueueMode::Database };
         let home = CloudConfig { functions: None, queue_mode, ..config.clouds[0].clone() };
-        let names = if setup.store == Store::Quorum { &["HOME", "SECOND", "SPARE"][..] } else { &["HOME"] };
+        let names = if setup.store == Store::Quorum { &QUORUM[..] } else { &["HOME"] };
         config.clouds =
             names.iter().map(|name| CloudConfig { name: (*name).to_owned(), ..home.clone() }).collect();
         let clouds = LocalClouds::new(config).unwrap();
         if let Ok(stores) = clouds.backends().try_into() {
             Quorum::new("quorum", stores, None).init().await.unwrap();
         }
-        let hosts =
-            Arc::new(Hosts { setup, releases, clouds, network: Arc::default(), workers: Mutex::default() });
+        let network =
+            Network { has_lost_a_store: setup.mutant == Some(Mutant::StoreIsLost), ..Network::default() };
+        let (network, seen, workers) = (Arc::new(Mutex::new(network)), Arc::default(), Mutex::default());
+        let hosts = Arc::new(Hosts { setup, releases, clouds, network, seen, workers });
         let weak = Arc::downgrade(&hosts);
         hosts.clouds.serve(
             0,
@@ -214,7 +220,11 @@ impl Hosts {
 
     fn backends(&self, life: Option<watch::Receiver<Life>>) -> Vec<Backend> {
         let link = |store| Link { store, life: life.clone(), network: self.network.clone() };
-        let linked = layer::over_all(self.clouds.backends_from(0), link);
+        let mut stores = self.clouds.backends_from(0);
+        if self.setup.store == Store::Quorum {
+            stores = layer::over_all(stores, |_| Recorder { seen: self.seen.clone(), from: None });
+        }
+        let linked = layer::over_all(stores, link);
         let sound = match linked.clone().try_into() {
             Ok(stores) => Quorum::new("quorum", stores, None).behind(&linked)[..1].to_vec(),
             Err(_) => linked,

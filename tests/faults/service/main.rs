@@ -14,6 +14,7 @@ mod operator;
 mod oracle;
 mod python;
 mod repairs;
+mod residency;
 
 use std::{collections::BTreeMap, env, ops::Range};
 

@@ -83,6 +83,8 @@ pub(crate) enum Promise {
     TrueRecords,
     /// A fork ends like its source, with its edits, and with call ids of its own.
     ForkEnds,
+    /// Until a store fails, a variable is only where `graph --data` says that it is held.
+    TrueResidency,
 }
 
 /// A broken promise.

@@ -12,6 +12,7 @@ pub mod live;
 pub mod on_table;
 pub mod quorum;
 pub mod real;
+pub mod recorder;
 pub mod replay;
 pub mod schedules;
 pub mod small;

@@ -1,4 +1,4 @@
-//! Records which sentinels each cloud stores, is sent, or has in a function.
+//! Records which sentinels each cloud stores, is sent, or has in a function. A sentinel is a name between `«` and `»`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,26 +7,20 @@ use std::{
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    backend::{
-        Arrival, Arrived, Backend, Created, Invocation, Invoked, NewRow, Row, Sent, StoreError, Timestamp,
-    },
+    backend::{Arrival, Arrived, Backend, Created, Invocation, Invoked, NewRow, Row, Sent, Timestamp},
     id::{ObjectKey, RowKey},
 };
-use jointlambda_testkit::{
-    fault::Operation,
-    layer::{self, Event, Layer, Result},
-};
+use jointlambda_testkit::layer::{self, Event, Layer, Result};
 
 /// The clouds of each sentinel.
-pub(super) type Seen = BTreeMap<String, BTreeSet<String>>;
+pub type Seen = BTreeMap<String, BTreeSet<String>>;
 
 /// The link from a process to one cloud.
-pub(super) struct Recorder {
-    pub(super) seen: Arc<Mutex<Seen>>,
+pub struct Recorder {
+    /// What all links have recorded.
+    pub seen: Arc<Mutex<Seen>>,
     /// The cloud of the process, unless what it reads is left out.
-    pub(super) from: Option<String>,
-    /// How many of a hundred responses are lost.
-    pub(super) lost_percent: u8,
+    pub from: Option<String>,
 }
 
 impl Recorder {
@@ -49,28 +43,9 @@ impl Recorder {
 }
 
 impl Layer for Recorder {
-    async fn around<T: Send>(
-        &self,
-        _: Operation,
-        request: impl Future<Output = Result<T>> + Send,
-    ) -> Result<T> {
-        let response = request.await;
-        if fastrand::u8(..100) < self.lost_percent {
-            Err(StoreError::Unknown("lost".to_owned()))
-        } else {
-            response
-        }
-    }
-
     async fn send(&self, beneath: &Backend, event: Event) -> Invoked {
         self.note(&event.envelope, Some(beneath));
-        let invoked = event.send(beneath).await;
-        // The sender then fails over, so the event runs on two clouds.
-        if fastrand::u8(..100) < self.lost_percent {
-            Invoked::Unavailable("lost".to_owned())
-        } else {
-            invoked
-        }
+        event.send(beneath).await
     }
 
     async fn create(
