@@ -264,7 +264,7 @@ impl<'r> Sweeper<'r> {
             return Ok(());
         }
         let is_unmarked = matches!(run.state, RunState::Cancelling { is_marked: false });
-        let is_marked_now = (is_unmarked || self.is_orphan(&run).await)
+        let is_marked_now = (is_unmarked || orphans::is_orphan(self.runtime, &run).await)
             && self.rows.cancel_run(&run).await? == Cancel::Marked;
         // This comes first, so that a run that fails every time does not keep others from their turn.
         self.rows.record_check(&run, now, self.runtime.next_check(&record.term, now)).await?;
@@ -311,14 +311,6 @@ impl<'r> Sweeper<'r> {
             && let Err(fault) = Box::pin(SeriesRows { runtime: self.runtime, key }.advance(member)).await
         {
             tracing::warn!(fault = chain(&fault), "failed to renew a series");
-        }
-    }
-
-    async fn is_orphan(self, run: &Run) -> bool {
-        match run.record.relations.parent.as_ref().filter(|_| run.is_open()) {
-            // The parent's row may be on a shard that is down.
-            Some(parent) => Box::pin(orphans::is_unwanted(self.runtime, parent)).await.unwrap_or(false),
-            None => false,
         }
     }
 

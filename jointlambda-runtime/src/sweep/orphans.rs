@@ -15,8 +15,17 @@ use crate::{
     wire::{envelope::Ended, record::Parent, wait::Waiting},
 };
 
+/// Whether a run is an open child that its parent has no use for.
+pub(super) async fn is_orphan(runtime: &Runtime, run: &Run) -> bool {
+    match run.record.relations.parent.as_ref().filter(|_| run.is_open()) {
+        // The parent's row may be on a shard that is down.
+        Some(parent) => Box::pin(is_unwanted(runtime, parent)).await.unwrap_or(false),
+        None => false,
+    }
+}
+
 /// Whether a child's parent was cancelled, or its branch there has lost a race.
-pub(super) async fn is_unwanted(runtime: &Runtime, parent: &Parent) -> Result<bool, Fault> {
+async fn is_unwanted(runtime: &Runtime, parent: &Parent) -> Result<bool, Fault> {
     let rows = runtime.home_rows();
     let chain: Vec<_> = rows.chain(&parent.run, MAX_REDRIVES).try_collect().await?;
     let Some(latest) = chain.last() else { return Ok(false) };
