@@ -169,6 +169,14 @@ fn a_sweeper_reads_what_its_cloud_does_not_hold() {
     assert!(data::sweepers(waiting, &settings).contains("FIRST"));
 }
 
+#[test]
+fn the_text_names_a_fan_out_as_the_source_does_and_warns_of_senders() {
+    let text = |workflow| data::render(workflow, &Settings::default());
+    let [mapped, waiting] = [AnyWorkflow::of::<Mapped>(), AnyWorkflow::of::<Waiting>()].map(text);
+    assert!(mapped.contains("the result of fan_out "), "{mapped}");
+    assert_eq!([mapped, waiting].map(|text| text.contains("A run that sends a message")), [false, true]);
+}
+
 fn assert_exact(workflow: AnyWorkflow, settings: &Settings, seen: &Seen) {
     let report = data::report(workflow, settings);
     let wrong: Vec<_> = seen.iter().filter(|(name, clouds)| row(&report, name).on != **clouds).collect();

@@ -144,7 +144,7 @@ pub fn render(workflow: AnyWorkflow, settings: &Settings) -> String {
             format!("{cloud} ({})", Vec::from_iter(causes.iter().map(|cause| cause.describe().0)).join(", "))
         });
         let line = source_line.map(|line| line.to_string()).unwrap_or_default();
-        rows.push(vec![(*name).to_owned(), line, list(on), Vec::from_iter(also).join(", ")]);
+        rows.push(vec![title(name, definition), line, list(on), Vec::from_iter(also).join(", ")]);
     }
     let causes: BTreeSet<_> = values.iter().flat_map(|value| value.also.values().flatten()).collect();
     let legend = causes.iter().map(|cause| <[_; 2]>::from(cause.describe()).map(str::to_owned).to_vec());
@@ -158,6 +158,12 @@ pub fn render(workflow: AnyWorkflow, settings: &Settings) -> String {
     if workflow.has_context() {
         notes.push("The context is in every event of a run and of its children.".to_owned());
     }
+    if workflow.topics().next().is_some() {
+        notes.push(
+            "A run that sends a message to this workflow is such a client, on each of its own clouds."
+                .to_owned(),
+        );
+    }
     if (0..definition.nodes.len()).any(|node| definition.wait_of(node.into()) == Some(WaitKind::Send)) {
         notes.push(
             "A message to another workflow also goes where the report of that workflow says.".to_owned(),
@@ -169,6 +175,17 @@ pub fn render(workflow: AnyWorkflow, settings: &Settings) -> String {
     let parts = [table(&rows), table(&Vec::from_iter(legend)), notes];
     let parts = parts.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n") + "\n");
     Vec::from_iter(parts).join("\n")
+}
+
+/// The name of a value for people. As in `status`, a fan-out has the name that it has in the source.
+fn title(name: &str, definition: &Definition) -> String {
+    let mut fan_ins = definition.nodes.iter().filter(|node| definition.function_of(node).is_none());
+    match name.split_once(" of map") {
+        Some((what, number)) if fan_ins.any(|node| node.name.strip_prefix("map") == Some(number)) => {
+            format!("{what} of fan_out{number}")
+        }
+        _ => name.to_owned(),
+    }
 }
 
 impl Settings {
