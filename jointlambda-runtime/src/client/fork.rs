@@ -228,8 +228,8 @@ impl Core {
                 Some(node) if definition.function_of(node).is_some() => !node.pure,
                 _ => matches!(step.waits_for, Some(WaitsFor::Child | WaitsFor::Recipient)),
             };
-        let (more, steps) =
-            (report.truncated.then(|| "and more".to_owned()), report.with_history().instances);
+        let is_part = report.truncated || !report.unknown_versions.is_empty();
+        let (more, steps) = (is_part.then(|| "and more".to_owned()), report.with_history().instances);
         let first = steps.iter().position(|step| step.title() == title).unwrap_or(0);
         let mut titles = HashSet::new();
         let each = steps[first..].iter().filter(has_effects).map(InstanceReport::title);

@@ -56,6 +56,10 @@ pub struct RunReport {
     /// The same for its steps on other definitions of the lock file. [`with_history`](Self::with_history) merges the two.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_instances: Vec<InstanceReport>,
+    /// The versions that the run was on, and whose definitions this binary does not have, named as in
+    /// [`version_name`](Self::version_name). The report lacks their steps.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unknown_versions: BTreeSet<String>,
     /// Whether there are more instances.
     pub truncated: bool,
     /// The size of the run's first continuation with its values, in bytes.
@@ -153,9 +157,13 @@ impl Core {
                 self.check_own(latest)?;
             }
             let (mut instances, mut other_instances) = (Vec::new(), Vec::new());
-            let (mut truncated, mut unseen) = (false, Vec::new());
+            let (mut truncated, mut unseen, mut unknown_versions) = (false, Vec::new(), BTreeSet::new());
             for (link, run) in chain.iter().enumerate() {
-                let Some(reader) = self.runtime.reader_of(run) else { continue };
+                let Some(reader) = self.runtime.reader_of(run) else {
+                    unknown_versions
+                        .insert(Core::version_name(run.record.deployment, Core::definition_of(run)));
+                    continue;
+                };
                 let all = if self.runtime.owns(run) { &mut instances } else { &mut other_instances };
                 let room = most.saturating_sub(all.len()).max(1);
                 let FoundInstances { instances: mut found, is_cut, unseen: mut of_run } =
@@ -224,6 +232,7 @@ impl Core {
                 trace_id: record.term.context.trace(&parent.map_or(latest.actor.of, |parent| parent.root.0)),
                 instances,
                 other_instances,
+                unknown_versions,
                 truncated,
                 bytes: record.first.len(),
                 unseen,

@@ -284,7 +284,7 @@ async fn bring_to_its_value(operator: &mut Operator, newest: usize) {
         Status::Returned => {
             let result = client.any_result(&client.run_id(&operator.key())).await.expect("it has returned");
             operator.known.check_result(run, kind, result.decode::<Result<u32, String>>().unwrap().unwrap());
-            operator.inspect(&client).await;
+            operator.inspect(newest).await;
             operator.check_repairs(&client).await;
         }
         open if is_open(open) => {

@@ -188,6 +188,11 @@ impl Hosts {
         self.report();
     }
 
+    /// The latest release that has had a worker.
+    pub(crate) fn newest(&self) -> usize {
+        self.workers.lock().unwrap().iter().map(|worker| worker.release).max().unwrap_or(0)
+    }
+
     /// The workers that take events, the oldest first.
     pub(crate) fn running(&self) -> Vec<Arc<Worker>> {
         let mut all = self.workers.lock().unwrap().clone();

@@ -6,6 +6,7 @@ mod app;
 mod bank;
 mod conversation;
 mod driver;
+mod found;
 mod history;
 mod hosts;
 mod limits;

@@ -65,7 +65,7 @@ impl Operator {
             (Verb::Fork, _) => self.fork(client).await,
             (Verb::Upgrade, _) => _ = client.upgrade(&client.run_id(&self.key()), UpgradeMode::Move).await,
             (Verb::Inspect, _) => {
-                self.inspect(client).await;
+                self.inspect(release).await;
                 self.try_to_prune(release).await;
             }
         }
@@ -152,7 +152,8 @@ impl Operator {
             .expect(!is_stranded, Promise::PruneKeepsRuns, || format!("release {release} would be pruned"));
     }
 
-    pub(crate) async fn inspect(&mut self, client: &Client) {
+    pub(crate) async fn inspect(&mut self, release: usize) {
+        let client = self.client(release);
         let Ok(report) = client.inspect(&client.run_id(&self.key()), ValuesOf::Nothing).await else { return };
         let report = report.with_history();
         let (_, confirmed) = self.known.started.expect("it was started");
@@ -163,7 +164,8 @@ impl Operator {
             let books = |node: &str| node.starts_with("book") || node.starts_with("bill");
             let listed = report.instances.iter().filter(|step| books(&step.node) && step.state.is_done());
             let (listed, made) = (listed.count(), self.known.messages.len());
-            self.known.expect(listed == made, Promise::WholeHistory, || {
+            let is_excused = !report.unknown_versions.is_empty() && release < self.hosts.newest();
+            self.known.expect(listed == made || is_excused, Promise::WholeHistory, || {
                 format!("it lists {listed} of {made} calls")
             });
         }

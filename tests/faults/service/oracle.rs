@@ -53,7 +53,7 @@ pub(crate) enum Promise {
     TicksStart,
     /// Reports have the time at which the run was started.
     TrueStart,
-    /// The report of a run that has returned has every call.
+    /// The report of a run that has returned has every call. That of an earlier release may say which versions it lacks.
     WholeHistory,
     /// `build --prune` finds a run of a version as long as one is open.
     PruneKeepsRuns,

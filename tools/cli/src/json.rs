@@ -114,6 +114,8 @@ pub(super) struct Instances<'r> {
     instances: &'r [InstanceReport],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     other_instances: &'r [InstanceReport],
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    unknown_versions: &'r BTreeSet<String>,
     truncated: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     unseen: &'r [UnseenCloud],
@@ -185,6 +187,7 @@ impl<'r> Instances<'r> {
             version_name: &report.version_name,
             instances: &report.instances,
             other_instances: &report.other_instances,
+            unknown_versions: &report.unknown_versions,
             truncated,
             unseen: &report.unseen,
             is_of_another_version: report.is_of_another_version,

@@ -319,6 +319,11 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     );
     text.extend(report.cleanup.as_ref().map(|cleanup| tree::cleanup_line(cleanup) + "\n"));
     text.extend(report.cleans_up.as_ref().map(|run| format!("it cleans up after {run}\n")));
+    for version in &report.unknown_versions {
+        text.push_str(&format!(
+            "its steps on version {version} are left out: this binary does not have that definition\n"
+        ));
+    }
     for unseen in &report.unseen {
         let why = one_line(&unseen.why);
         text.push_str(&format!("{} cannot be read, and what is there is left out: {why}\n", unseen.cloud));

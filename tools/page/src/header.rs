@@ -52,8 +52,13 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
             @if report.has_no_worker { p.trouble { "No worker runs the version of this run." } }
             @if report.is_of_another_version && report.instances.is_empty() {
                 p.note { "The run belongs to another version of the workflow, whose page shows its steps." }
-            } @else if report.instances.iter().any(|step| step.definition.is_some()) {
-                p.note { "Steps of other versions are drawn where this version has them." }
+            } @else {
+                @if report.instances.iter().any(|step| step.definition.is_some()) {
+                    p.note { "Steps of other versions are drawn where this version has them." }
+                }
+                @for version in &report.unknown_versions {
+                    p.note { "Its steps on version " (version) " are left out: this binary does not have that definition." }
+                }
             }
             (progress(calls))
             @if !has_ended { (now(run, calls)) }

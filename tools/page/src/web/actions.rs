@@ -92,7 +92,7 @@ fn consequences(definition: &Definition, report: &RunReport, action: Action) -> 
         !state.is_done()
             && !matches!(state, InstanceState::Waiting { .. } | InstanceState::Late | InstanceState::Unseen)
     };
-    let is_part = report.truncated || !report.unseen.is_empty();
+    let is_part = report.truncated || !report.unseen.is_empty() || !report.unknown_versions.is_empty();
     let more = is_part.then(|| "The run has more calls than were counted here.".to_owned());
     let lines = match action {
         Action::Cancel if report.is_of_another_version => {
