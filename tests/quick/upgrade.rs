@@ -9,6 +9,7 @@ mod file;
 mod history;
 mod lifecycle;
 mod limits;
+mod orphans;
 mod program;
 mod refusals;
 mod repair;

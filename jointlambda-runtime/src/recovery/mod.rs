@@ -3,6 +3,7 @@
 pub(crate) mod branches;
 pub(crate) mod cleanup;
 pub(crate) mod expiry;
+pub(crate) mod orphans;
 pub(crate) mod redrive;
 pub(crate) mod repair;
 pub(crate) mod report;

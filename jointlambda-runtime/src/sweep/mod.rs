@@ -6,7 +6,6 @@
 
 mod export;
 mod moves;
-mod orphans;
 mod other_versions;
 mod waits;
 
@@ -24,6 +23,7 @@ use crate::{
     limits::renew_rules,
     recovery::{
         cleanup::CleanupStarter,
+        orphans,
         repair::{Repair, Resumed},
         traced::Exporter,
         walk::{LookTimes, Waits},
@@ -263,9 +263,10 @@ impl<'r> Sweeper<'r> {
             checked.ended.extend(self.check_ended(&run, key, now, until).await?);
             return Ok(());
         }
-        let is_unmarked = matches!(run.state, RunState::Cancelling { is_marked: false });
-        let is_marked_now = (is_unmarked || orphans::is_orphan(self.runtime, &run).await)
-            && self.rows.cancel_run(&run).await? == Cancel::Marked;
+        let is_marked_now = match run.state {
+            RunState::Cancelling { is_marked: false } => self.rows.cancel_run(&run).await? == Cancel::Marked,
+            _ => orphans::cancel(self.runtime, &run).await?,
+        };
         // This comes first, so that a run that fails every time does not keep others from their turn.
         self.rows.record_check(&run, now, self.runtime.next_check(&record.term, now)).await?;
         if is_marked_now || !run.is_open() {

@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, future::join_all, stream};
 use jointlambda_lock::Hash;
 use tokio::time::Instant;
 
-use super::{AT_ONCE, orphans::is_orphan};
+use super::AT_ONCE;
 use crate::{
     backend::{Band, Row},
     backoff::is_past,
@@ -18,7 +18,7 @@ use crate::{
     retry,
     runtime::{Runtime, actor::Actor},
     store::{
-        runs::{Cancel, Run},
+        runs::Run,
         timers::{Timer, Timers},
     },
     time::Timestamp,
@@ -213,12 +213,5 @@ pub(super) async fn try_to_move(runtime: &Runtime, run: &Run) -> Result<bool, Fa
 
 async fn move_if_due(runtime: &Runtime, run: &Run) -> Result<(), Obstacle> {
     let mover = Mover::of(runtime, run).await?;
-    if !mover.is_due().await? {
-        return Err(Obstacle::Busy);
-    }
-    // After a move, such a child would work until the first check of its new run.
-    if is_orphan(runtime, run).await && runtime.home_rows().cancel_run(run).await? == Cancel::Marked {
-        return Err(Obstacle::Busy);
-    }
-    mover.finish().await
+    if mover.is_due().await? { mover.finish().await } else { Err(Obstacle::Busy) }
 }

@@ -24,6 +24,7 @@ use crate::{
     limits::Limits,
     recovery::branches::Reopened,
     recovery::{
+        orphans,
         redrive::load_values,
         walk::{OpenSteps, Reach, RepairVisitor, Resting},
     },
@@ -195,7 +196,13 @@ impl<'r> Mover<'r> {
 
     /// Moves the run. Each step is a conditional write, so any number of processes may do this, or repeat it.
     pub(crate) fn finish(self) -> BoxFuture<'r, Result<(), Obstacle>> {
-        self.redrive(Reopened::default(), None)
+        Box::pin(async move {
+            // After a move, an orphan would work until the first check of its new run.
+            if orphans::cancel(self.runtime, self.run).await? {
+                return Err(Obstacle::Busy);
+            }
+            self.redrive(Reopened::default(), None).await
+        })
     }
 
     /// Moves the run, begins some of its ended branches again, and makes a repair's edits. If another process is faster, the run

@@ -1,7 +1,7 @@
 //! Lets a child ask its parent whether it is still wanted. The parent's workers may be gone, and another version may lack
 //! its definition. All rows that this reads are in the home table, and need no definition.
 
-use futures_util::TryStreamExt as _;
+use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use crate::{
     commit::{first_ok, join::arrivals_in},
@@ -10,27 +10,46 @@ use crate::{
     runtime::Runtime,
     store::{
         instance::JoinRows,
-        runs::{MAX_REDRIVES, Run, RunState},
+        runs::{Cancel, MAX_REDRIVES, Run, RunState},
     },
     wire::{envelope::Ended, record::Parent, wait::Waiting},
 };
 
-/// Whether a run is an open child that its parent has no use for.
-pub(super) async fn is_orphan(runtime: &Runtime, run: &Run) -> bool {
-    match run.record.relations.parent.as_ref().filter(|_| run.is_open()) {
+/// Marks a child as cancelled if its parent has no use for it, and before it each such ancestor. Returns whether it has.
+pub(crate) fn cancel<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<bool, Fault>> {
+    Box::pin(async move {
+        let Some(parent) = run.record.relations.parent.as_ref().filter(|_| may_have_work(runtime, run))
+        else {
+            return Ok(false);
+        };
         // The parent's row may be on a shard that is down.
-        Some(parent) => Box::pin(is_unwanted(runtime, parent)).await.unwrap_or(false),
-        None => false,
-    }
+        let is_unwanted = is_unwanted(runtime, parent).await.unwrap_or(false);
+        Ok(is_unwanted && runtime.home_rows().cancel_run(run).await? == Cancel::Marked)
+    })
 }
 
-/// Whether a child's parent was cancelled, or its branch there has lost a race.
+/// Whether a run, or a child that it has left by failing, may still be working.
+fn may_have_work(runtime: &Runtime, run: &Run) -> bool {
+    let term = &run.record.term;
+    // A redrive parks the children first, while their parent is still cancelled.
+    let is_parked =
+        term.origin.is_some() && run.check_at == Some(term.deadline) && runtime.now() < term.deadline;
+    let has_failed =
+        matches!(&run.state, RunState::Ended(end) if matches!(end.ending.ended, Ended::Failed(_)));
+    run.is_open() && !is_parked || has_failed
+}
+
+/// Whether a child's parent was cancelled, is an orphan itself, or its branch there has lost a race.
 async fn is_unwanted(runtime: &Runtime, parent: &Parent) -> Result<bool, Fault> {
     let rows = runtime.home_rows();
     let chain: Vec<_> = rows.chain(&parent.run, MAX_REDRIVES).try_collect().await?;
     let Some(latest) = chain.last() else { return Ok(false) };
-    if matches!(&latest.state, RunState::Ended(end) if end.is_cancelled || end.ending.ended == Ended::Cancelled)
-    {
+    let is_cancelled = match &latest.state {
+        RunState::Ended(end) => end.is_cancelled || end.ending.ended == Ended::Cancelled,
+        state => matches!(state, RunState::Cancelling { .. }),
+    };
+    // A parent that only waits is checked once a day.
+    if is_cancelled || cancel(runtime, latest).await? {
         return Ok(true);
     }
     // A move leaves the losers behind. A redrive may run a race again.

@@ -1,0 +1,105 @@
+//! The descendants of a run that was cancelled by a version without its definition. No walk has found them.
+
+use jointlambda::{
+    Status,
+    runs::{UpgradeMode, Upgraded},
+};
+use jointlambda_runtime::untyped::AnyWorkflow;
+
+use crate::upgrade::{
+    faults::every_fault,
+    version,
+    world::{MINUTE, World, effects, releases, settle},
+};
+
+macro_rules! family {
+    ($name:ident { $($first:tt)* }) => {
+        version!($name {
+            #[workflow]
+            pub(crate) async fn run() -> String {
+                $($first)*
+                child::<Middle>(()).await
+            }
+
+            #[workflow(child)]
+            pub(crate) async fn middle() -> String {
+                $($first)*
+                if catch(child::<Meter>(()).key("meter")).await.is_err() {
+                    note("caught").await;
+                }
+                String::new()
+            }
+
+            #[workflow(child, lock = "empty.lock")]
+            pub(crate) async fn meter() {
+                $($first)*
+                for _ in 0..1_000 {
+                    sleep("10m").await;
+                    note("measured").await;
+                }
+            }
+        });
+    };
+}
+
+family!(first {});
+family!(second { note("skipped").await; });
+
+/// Both versions of the root, and the second one of its grandchild.
+fn versions() -> [AnyWorkflow; 3] {
+    let [_, meter] = releases([AnyWorkflow::of::<first::Meter>(), AnyWorkflow::of::<second::Meter>()]);
+    [AnyWorkflow::of::<first::Run>(), AnyWorkflow::of::<second::Run>(), meter]
+}
+
+/// Cancels the root after the first checks, so that the child in the middle has none for a day.
+async fn cancel_only_the_root(world: &World) {
+    world.start(0, ()).await;
+    world.after(MINUTE * 2).await;
+    let stranger = world.clients[1].clone().events_lost_before(1);
+    assert_eq!(stranger.cancel(&world.run).await.unwrap(), Status::Cancelled);
+}
+
+#[test]
+fn a_grandchild_stops_and_no_run_between_them_catches_that() {
+    World::run(&versions(), async |world| {
+        cancel_only_the_root(world).await;
+        for _ in 0..20 {
+            world.after(MINUTE).await;
+        }
+        let meter = &world.clients[2];
+        assert_eq!(meter.status(&meter.run_id("meter")).await.unwrap(), Status::Cancelled);
+        assert!(!effects().contains(&"caught".to_owned()));
+    });
+}
+
+#[test]
+fn an_upgrade_cancels_such_a_run_instead_of_moving_it() {
+    World::run(&versions(), async |world| {
+        cancel_only_the_root(world).await;
+        let (meter, run) = (&world.clients[2], world.clients[2].run_id("meter"));
+        assert_eq!(meter.upgrade(&run, UpgradeMode::Move).await.unwrap().outcome, Upgraded::Busy);
+        settle().await;
+        world.after(MINUTE).await;
+        assert_eq!((meter.status(&run).await.unwrap(), effects()), (Status::Cancelled, Vec::new()));
+    });
+}
+
+#[test]
+fn a_run_is_no_orphan_while_a_redrive_has_not_reached_its_root() {
+    every_fault(
+        &versions(),
+        async |world| {
+            world.start(0, ()).await;
+            world.clients[0].cancel(&world.run).await.unwrap();
+            settle().await;
+        },
+        async |world| _ = world.faults.client(world.frail[0].redrive(&world.run)).await,
+        async |world| {
+            let (meter, run) = (&world.clients[2], world.clients[2].run_id("meter"));
+            meter.upgrade(&run, UpgradeMode::Move).await.unwrap();
+            world.clients[0].redrive(&world.run).await.unwrap();
+            world.after(MINUTE * 2).await;
+            assert_eq!(meter.status(&run).await.unwrap(), Status::Running);
+        },
+    );
+}
