@@ -379,7 +379,7 @@ async fn attempt<T: Send + 'static>(
         let started = started.map_err(|fault| fault.of_call(function.name))?;
         let started = hooked((function.name, &call), started, is_err);
         #[cfg(feature = "testing")]
-        let started = crate::lang::rig::with_io(started);
+        let started = crate::lang::real_io::with_io(started);
         let user = Box::pin(call.clone().scope(AssertUnwindSafe(started).catch_unwind()));
         let user =
             match select(pin!(abandonable::run(user, &busy, streak, deadline)), pin!(call.failed_to_start()))

@@ -158,6 +158,22 @@ pub(crate) trait Home: Send + Sync {
     fn writer(&self, opening: Opening) -> Box<dyn Writer>;
 }
 
+/// Makes a request to the store from within a function. In a test it takes virtual time, even if the function uses real I/O.
+pub(super) async fn from_function<T>(request: BoxFuture<'_, T>) -> T {
+    #[cfg(feature = "testing")]
+    let request = super::real_io::without_io(request);
+    request.await
+}
+
+/// Reads the clock of the workflow, or sets a timer on it. In a test with real I/O, functions have another one.
+pub(super) fn on_the_clock<T>(act: impl FnOnce() -> T) -> T {
+    #[cfg(feature = "testing")]
+    let clock = super::real_io::clock();
+    #[cfg(feature = "testing")]
+    let _entered = clock.as_ref().map(tokio::runtime::Handle::enter);
+    act()
+}
+
 /// What an attempt needs from its process, and whether it has got that.
 #[derive(Default)]
 struct Startup {
@@ -272,7 +288,7 @@ impl CurrentCall {
 
     /// How much time this attempt has left.
     pub fn remaining(&self) -> Duration {
-        self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()))
+        self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(on_the_clock(Instant::now)))
     }
 
     /// A value of the run's [context](crate::context()). A batch has none.
@@ -318,7 +334,7 @@ impl CurrentCall {
         let Some(home) = &self.about.home else {
             return direct::key().ok_or_else(|| Error::new("this call is of no single run"));
         };
-        home.run_key().await.map_err(|fault| Error::new(chain(&fault)))
+        from_function(home.run_key()).await.map_err(|fault| Error::new(chain(&fault)))
     }
 
     /// Waits until the outcome of this call no longer matters, because its run was cancelled, its branch has lost a
@@ -329,7 +345,7 @@ impl CurrentCall {
         for looks in 1.. {
             LOOKS.pause(looks).await;
             // An error of the store says nothing about the call.
-            if matches!(home.is_decided().await, Ok(true)) {
+            if matches!(from_function(home.is_decided()).await, Ok(true)) {
                 return;
             }
         }

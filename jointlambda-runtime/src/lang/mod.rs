@@ -27,6 +27,8 @@ pub mod plain;
 pub mod prerequisite;
 #[doc(hidden)]
 pub mod private;
+#[cfg(feature = "testing")]
+pub(crate) mod real_io;
 pub(crate) mod reply;
 #[cfg(feature = "testing")]
 pub(crate) mod rig;

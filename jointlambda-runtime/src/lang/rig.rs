@@ -4,10 +4,8 @@
 use std::{
     any::{Any, TypeId},
     cell::RefCell,
-    future::poll_fn,
     ops::ControlFlow,
     panic::{AssertUnwindSafe, catch_unwind},
-    pin::pin,
     rc::Rc,
     sync::Arc,
     time::{Duration, SystemTime},
@@ -21,14 +19,11 @@ use crate::{
     codec,
     error::Fault,
     error::message_of,
-    lang::{direct::Address, hooks::Subscription, send::NotSent},
+    lang::{direct::Address, hooks::Subscription, real_io::Hold, send::NotSent},
     wire::context::Context,
     wire::envelope::{Continuation, Failure, Value},
     wire::ticket::Ticket,
 };
-
-/// What a function holds while it runs.
-pub type Running = Option<Box<dyn Send + Sync>>;
 
 /// Replaces a function. It takes the tuple of the arguments.
 pub type Mock = Arc<dyn Fn(Box<dyn Any>) -> Box<dyn Any> + Send + Sync>;
@@ -38,8 +33,9 @@ pub type ChildMock = Arc<dyn Fn(Box<dyn Any + Send>) -> Result<Bytes, Fault> + S
 
 /// What is around functions in a test.
 pub trait Rig {
-    /// A function begins, with these encoded arguments. Breaks with its mock, if it has one.
-    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Running>;
+    /// A function begins, with these encoded arguments. Breaks with its mock, if it has one. Otherwise returns its timeout, if
+    /// it is one of the workflow.
+    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Option<Duration>>;
 
     /// The workflow has made a ticket.
     fn ticket(&self, ticket: &Ticket);
@@ -110,13 +106,14 @@ pub(crate) fn rig() -> Option<Rc<dyn Rig>> {
     RIG.with_borrow(Clone::clone)
 }
 
-/// The first statement of a function. Breaks if a mock runs in its place.
+/// The first statement of a function. Breaks if a mock runs in its place. The function keeps the hold while it runs.
 pub fn enter(
     function: &'static str,
     args: &dyn Fn() -> Result<Bytes, Fault>,
-) -> ControlFlow<Mocked, Running> {
+) -> ControlFlow<Mocked, Option<Arc<Hold>>> {
     let Some((rig, Ok(args))) = rig().map(|rig| (rig, args())) else { return ControlFlow::Continue(None) };
-    rig.enter(function, &args).map_break(|mock| Mocked { mock, args })
+    let timeout = rig.enter(function, &args).map_break(|mock| Mocked { mock, args })?;
+    ControlFlow::Continue(timeout.and_then(Hold::for_at_most))
 }
 
 /// A call of a function that has a mock.
@@ -172,20 +169,4 @@ pub(crate) fn mocked_send(topic: &str, key: &str, message: &Bytes) -> Option<Res
 
 pub(crate) fn now() -> Option<SystemTime> {
     rig()?.now()
-}
-
-/// The runtime with virtual time, if code may run in the context of another one.
-pub(crate) fn clock() -> Option<Handle> {
-    Some(rig()?.runtimes()?.1)
-}
-
-/// Polls user code on this thread, but lets its sockets, timers and tasks belong to the runtime with real I/O.
-pub async fn with_io<F: Future>(future: F) -> F::Output {
-    let io = rig().and_then(|rig| Some(rig.runtimes()?.0));
-    let mut future = pin!(future);
-    poll_fn(|context| {
-        let _entered = io.as_ref().map(Handle::enter);
-        future.as_mut().poll(context)
-    })
-    .await
 }

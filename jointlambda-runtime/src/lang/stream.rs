@@ -16,7 +16,11 @@ use tokio::sync::Notify;
 use crate::{
     backoff, codec,
     error::{Fault, chain},
-    lang::{answers::shape_of, current::CurrentCall, machine::Travel},
+    lang::{
+        answers::shape_of,
+        current::{CurrentCall, from_function},
+        machine::Travel,
+    },
     wire::value::ROW_INLINE_MAX,
 };
 
@@ -267,7 +271,7 @@ impl Session {
         Box::pin(async move {
             self.writer = self.call.as_ref().and_then(|call| call.writer(opening));
             let Some(writer) = &mut self.writer else { return Opened::After(None) };
-            let opened = writer.begin().await;
+            let opened = from_function(writer.begin()).await;
             self.has_value = matches!(opened, Ok(Opened::Ended(_)));
             self.or_stop(opened).await
         })
@@ -287,7 +291,7 @@ impl Session {
                     break Ok(None);
                 }
                 let pause = backoff::pause(writer.pause());
-                match writer.append(buffer.take()).await {
+                match from_function(writer.append(buffer.take())).await {
                     Ok(None) => {}
                     ended => break ended,
                 }
@@ -311,8 +315,8 @@ impl Session {
             );
             self.has_value = value.is_some();
             let ended = match (&mut self.writer, value) {
-                (Some(writer), Some(value)) => writer.end(chunks, value).await,
-                (Some(writer), None) => writer.append(chunks).await,
+                (Some(writer), Some(value)) => from_function(writer.end(chunks, value)).await,
+                (Some(writer), None) => from_function(writer.append(chunks)).await,
                 (None, _) => {
                     #[cfg(feature = "testing")]
                     if let Some((rig, run)) = super::rig::rig().zip(super::direct::address())

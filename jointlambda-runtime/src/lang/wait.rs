@@ -316,11 +316,7 @@ impl<A: IntoFuture<IntoFuture: Send, Output: Send> + Send + 'static> IntoFuture 
 
 /// Waits for a future for at most `time`, from now on. A test skips that time, even if its functions use real I/O.
 pub(crate) fn within<F: IntoFuture>(time: Duration, future: F) -> impl Future<Output = Option<F::Output>> {
-    #[cfg(feature = "testing")]
-    let clock = crate::lang::rig::clock();
-    #[cfg(feature = "testing")]
-    let _entered = clock.as_ref().map(tokio::runtime::Handle::enter);
-    tokio::time::timeout(time, future).map(Result::ok)
+    super::current::on_the_clock(|| tokio::time::timeout(time, future).map(Result::ok))
 }
 
 /// Waits for answers that come to this process.

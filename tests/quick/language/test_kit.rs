@@ -97,6 +97,42 @@ fn a_socket_needs_real_io() {
 }
 
 #[jointlambda::workflow_mod]
+mod relays {
+    use std::time::Duration;
+
+    use jointlambda::{Stream, call, prelude::*};
+
+    const AWS: Cloud = Cloud::aws("us-east-1");
+
+    #[stream]
+    const WORDS: Stream<String> = Stream::named("words");
+
+    #[workflow]
+    pub(crate) async fn relays() -> Result<()> {
+        sleep("1 day").await;
+        relay().await
+    }
+
+    #[function(timeout = "15m")]
+    async fn relay() -> Result<()> {
+        let remaining = call().remaining();
+        assert!(remaining <= Duration::from_secs(900) || remaining == Duration::MAX, "{remaining:?} remain");
+        let written = WORDS.write(async |out| {
+            out.emit(call().run_key().await?);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            Ok(())
+        });
+        written.await
+    }
+}
+
+/// In real time, each of the delays that the faults make would take minutes.
+#[test]
+fn with_real_io_a_function_still_reads_the_clock_and_the_store_in_virtual_time() {
+    Conditions::default().real_io().every_fault::<relays::Relays>((), |ended| ended.unwrap().unwrap());
+}
+
+#[jointlambda::workflow_mod]
 mod gathers {
     use jointlambda::prelude::*;
 

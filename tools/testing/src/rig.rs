@@ -6,7 +6,7 @@ use std::{
     collections::BTreeSet,
     ops::ControlFlow,
     rc::Rc,
-    sync::{Arc, LazyLock, mpsc},
+    sync::{Arc, LazyLock},
     time::{Duration, SystemTime},
 };
 
@@ -15,7 +15,7 @@ use futures_util::future::LocalBoxFuture;
 use jointlambda_runtime::{
     NotSent, Ticket,
     current::call,
-    testing::{Address, ChildMock, Context, Mock, Rig, Running, Subscription, use_rig, with_io},
+    testing::{Address, ChildMock, Context, Mock, Rig, Subscription, use_rig, with_io},
     untyped::AnyWorkflow,
 };
 use tokio::{
@@ -117,7 +117,7 @@ impl Around {
 }
 
 impl Rig for Around {
-    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Running> {
+    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Option<Duration>> {
         let function = function.trim_start_matches("r#");
         let def = self
             .family
@@ -135,12 +135,7 @@ impl Rig for Around {
         if let Some(mock) = self.mocks.functions.get(function) {
             return ControlFlow::Break(mock.clone());
         }
-        ControlFlow::Continue(self.clock.as_ref().map(|clock| {
-            // tokio skips no time while a blocking task runs.
-            let (running, ended) = mpsc::channel::<()>();
-            clock.spawn_blocking(move || ended.recv_timeout(Duration::from_millis(def.timeout_ms)));
-            Box::new(running) as _
-        }))
+        ControlFlow::Continue(Some(Duration::from_millis(def.timeout_ms)))
     }
 
     fn ticket(&self, ticket: &Ticket) {
