@@ -5,6 +5,7 @@ use std::{fs, panic::AssertUnwindSafe, path::Path};
 use futures_util::{FutureExt as _, future::try_join_all};
 use jointlambda::{Error, Python};
 use jointlambda_test_support::{eventually, in_time, program::is_running};
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -128,10 +129,10 @@ async fn a_dropped_call_is_interrupted_and_the_module_stays_loaded() {
     }
     assert_eq!(python.call("loop_and_seen", ()).await, Ok((event_loop, vec!["cleaned up".to_owned()])));
 
-    for function in ["endless", "endless_async"] {
+    for function in ["endless", "endless_async", "endless_large"] {
         let has_chunk = Notify::new();
         tokio::select! {
-            ended = python.stream::<u64, ()>(function, (), |_| has_chunk.notify_one()) => panic!("{ended:?}"),
+            ended = python.stream::<IgnoredAny, ()>(function, (), |_| has_chunk.notify_one()) => panic!("{ended:?}"),
             () = has_chunk.notified() => {}
         }
         assert_eq!(pid(python).await, first, "{function}");
@@ -147,6 +148,16 @@ async fn a_call_that_ignores_the_interrupt_is_killed() {
     abandon(python.call("gated", (folder.path(),)), &file).await;
     assert_ne!(pid(python).await, first);
     crate::binaries::all_end(&file).await;
+}
+
+#[tokio::test]
+async fn a_thread_of_a_dropped_call_does_not_run_beside_the_next_one() {
+    let python = module("steps");
+    let first = pid(python).await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("begun");
+    abandon(python.call("hang_in_thread", (&file,)), &file).await;
+    assert_ne!(pid(python).await, first);
 }
 
 #[tokio::test]

@@ -11,11 +11,13 @@ import signal
 import sys
 import traceback
 from collections.abc import AsyncIterator, Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 requests, replies, host = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(0), "wb"), os.getpid()
 # One loop serves all calls, so that the module can keep its clients.
-loop = asyncio.new_event_loop()
+loop, threads = asyncio.new_event_loop(), [ThreadPoolExecutor()]
+loop.set_default_executor(threads[0])
 # How to stop the current call. It is taken out when it is used, so that a repeated signal cannot disturb the cleanup.
 stop: list[Callable[[], object]] = []
 
@@ -40,10 +42,6 @@ def reply(kind: bytes, value: Any) -> None:
     replies.flush()
 
 
-def interrupt() -> None:
-    raise KeyboardInterrupt
-
-
 async def drain(chunks: AsyncIterator[Any]) -> None:
     async for chunk in chunks:
         reply(b"C", chunk)
@@ -56,7 +54,12 @@ def finish(result: Any) -> Any:
     if inspect.isawaitable(result):
         task = asyncio.ensure_future(result, loop=loop)
         stop[:] = [lambda: loop.call_soon_threadsafe(task.cancel)]
-        return loop.run_until_complete(task)
+        loop.run_until_complete(asyncio.wait([task]))
+        if not stop:  # No cancellation reaches `to_thread`, whose work must not overlap with the next call.
+            threads.append(ThreadPoolExecutor())
+            loop.set_default_executor(threads[1])
+            threads.pop(0).shutdown()
+        return task.result()
     while inspect.isgenerator(result):
         try:
             reply(b"C", next(result))
@@ -72,12 +75,13 @@ def serve(name: str, *folders: str) -> None:
         raise ImportError(f"rename the module `{min(taken)}`, because Python has one of that name")
     asyncio.set_event_loop(loop)
     module = importlib.import_module(name)
-    signal.signal(signal.SIGINT, lambda *_: stop and stop.pop()())
+    # Half a reply would garble the next one. The signal comes again.
+    signal.signal(signal.SIGINT, lambda _, at: stop and at and at.f_code is not reply.__code__ and stop.pop()())
     reply(b"R", None)
     for line in requests:
         try:
             try:
-                stop[:] = [interrupt]
+                stop[:] = [lambda: signal.default_int_handler(signal.SIGINT, None)]
                 function, arguments = json.loads(line)
                 asyncio.set_event_loop(loop)  # `asyncio.run` unsets it.
                 result = finish(getattr(module, function)(*arguments or ()))

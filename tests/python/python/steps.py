@@ -121,3 +121,11 @@ def gated(folder: str) -> list[str]:
         # This never releases the interpreter's lock.
         sum(itertools.repeat(1))
     return [name for name in os.environ if name.startswith("JOINTLAMBDA")]
+
+
+async def hang_in_thread(file: str) -> None:
+    await asyncio.to_thread(hang, file)
+
+
+def endless_large() -> Iterator[str]:
+    yield from itertools.repeat("x" * 1_000_000)
