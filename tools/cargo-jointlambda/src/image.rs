@@ -2,10 +2,10 @@
 
 use std::{fs, io, path::Path};
 
-use walkdir::{DirEntry, WalkDir};
+use walkdir::WalkDir;
 
 use crate::{
-    output::Files,
+    output::{Files, is_executable},
     package::sha256,
     platform::{GLIBC_OF_DEBIAN_12, Version},
     program::{Part, Program},
@@ -44,11 +44,11 @@ impl Context {
         let mut files = if parts.iter().any(is_needed) { python_files(root)? } else { Vec::new() };
         let has_python = !files.is_empty();
         let glibc = program.facts.as_ref().and_then(|facts| facts.glibc);
-        let needs = glibc.map_or("no glibc".to_owned(), |glibc| format!("glibc {glibc}"));
+        let needs = glibc.map_or("no glibc".to_owned(), |glibc| format!("glibc {glibc} or later"));
         let own_base = parts[0].settings.base_image.as_deref().map(checked).transpose()?;
 
         let mut lines = vec![
-            format!("{}# The program needs {needs} or later.", crate::server::note()),
+            format!("{}# The program needs {needs}.", crate::server::note()),
             format!("FROM {}", own_base.unwrap_or(base(glibc, has_python))),
         ];
         if own_base.is_none() && !has_python {
@@ -80,8 +80,9 @@ impl Context {
 
     /// A digest of all files. With it as the tag, each deployment keeps its own image, and Terraform sees each change.
     pub(crate) fn tag(&self) -> String {
-        let each =
-            self.files.iter().flat_map(|(path, content, _)| [sha256(path.as_bytes()), sha256(content)]);
+        let each = self.files.iter().flat_map(|(path, content, is_executable)| {
+            [sha256(format!("{is_executable} {path}").as_bytes()), sha256(content)]
+        });
         hex::encode(&sha256(&each.flatten().collect::<Vec<u8>>())[..8])
     }
 
@@ -115,7 +116,8 @@ fn names_files(requirements: &str) -> bool {
         requirements.lines().filter_map(|line| line.trim_start_matches('\u{feff}').split('#').next());
     lines.any(|line| {
         !line.contains("https://")
-            && (line.trim().starts_with(['-', '.']) || line.contains('/') || line.contains(".whl"))
+            && (line.trim().starts_with(['-', '.'])
+                || ["/", ".whl", ".tar", ".tgz", ".zip"].iter().any(|part| line.contains(part)))
     })
 }
 
@@ -140,13 +142,17 @@ fn python_files(root: &Path) -> Result<Vec<(String, Vec<u8>, bool)>, Trouble> {
     if !folder.is_dir() {
         return Ok(Vec::new());
     }
-    let is_local = |entry: &DirEntry| {
-        let name = entry.file_name().to_string_lossy();
-        name.starts_with('.') || name == "__pycache__" || entry.path().join("pyvenv.cfg").exists()
+    let is_local = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with('.') || name == "__pycache__" || path.join("pyvenv.cfg").exists()
     };
     let (mut files, mut bytes) = (Vec::new(), 0);
     let entries = WalkDir::new(&folder).follow_links(true).sort_by_file_name().into_iter();
-    for entry in entries.filter_entry(|entry| !is_local(entry)) {
+    // The filter never sees a link without a target, such as the lock of an editor.
+    let entries = entries.filter_entry(|entry| !is_local(entry.path()));
+    for entry in
+        entries.filter(|entry| !entry.as_ref().is_err_and(|error| error.path().is_some_and(is_local)))
+    {
         let entry = entry.map_err(|error| Trouble::new(format!("cannot read the Python files: {error}")))?;
         if !entry.file_type().is_file() {
             continue;
@@ -164,19 +170,13 @@ fn python_files(root: &Path) -> Result<Vec<(String, Vec<u8>, bool)>, Trouble> {
         let parts = entry.path().strip_prefix(root).expect("it is below the root").iter();
         let parts: Option<Vec<_>> = parts.map(|part| part.to_str()).collect();
         let path = parts.ok_or_else(|| unreadable(io::Error::other("its name is not UTF-8")))?.join("/");
-        files.push((path, fs::read(entry.path()).map_err(unreadable)?, is_executable(&metadata)));
+        files.push((
+            path,
+            fs::read(entry.path()).map_err(unreadable)?,
+            is_executable(&metadata).unwrap_or(false),
+        ));
     }
     Ok(files)
-}
-
-#[cfg(unix)]
-fn is_executable(metadata: &fs::Metadata) -> bool {
-    std::os::unix::fs::MetadataExt::mode(metadata) & 0o100 != 0
-}
-
-#[cfg(not(unix))]
-fn is_executable(_: &fs::Metadata) -> bool {
-    false
 }
 
 #[cfg(test)]
@@ -190,5 +190,13 @@ mod tests {
         assert_eq!(base(Some(Version(2, 39)), false), "debian:13-slim");
         assert_eq!(base(Some(Version(2, 39)), true), "python:3.13-slim-trixie");
         assert_eq!(base(Some(Version(2, 99)), false), "debian:testing-slim");
+    }
+
+    #[test]
+    fn requirements_that_name_files_are_told_from_those_that_do_not() {
+        for file in ["-r base.txt", "./own", "own-1.0-py3-none-any.whl", "own-1.0.tar.gz", "own.zip"] {
+            assert!(names_files(&format!("numpy\n{file}\n")), "{file}");
+        }
+        assert!(!names_files("numpy==2.1  # see docs/numpy.md\nown @ https://example.com/own.zip\n"));
     }
 }

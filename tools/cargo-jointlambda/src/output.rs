@@ -95,7 +95,7 @@ impl Files {
             let digest = hex::encode(sha256(content));
             let action = match found(out, path)? {
                 None => Action::Create,
-                Some(found) if found == *content => Action::Keep,
+                Some(found) if found == *content && self.has_its_mode(out, path) => Action::Keep,
                 Some(found) if overwrite || record.is_ours(path, &found) || content.starts_with(&found) => {
                     Action::Update
                 }
@@ -121,6 +121,11 @@ impl Files {
             }
         }
         Ok(changes)
+    }
+
+    fn has_its_mode(&self, out: &Path, path: &str) -> bool {
+        let found = fs::metadata(out.join(path)).ok().and_then(|metadata| is_executable(&metadata));
+        found.is_none_or(|is_executable| is_executable == self.programs.contains(path))
     }
 
     /// Makes `changes` in `out`. The record is written first, so the tool knows its own files even after a
@@ -218,10 +223,13 @@ fn unwritable(path: &Path, error: &io::Error) -> Trouble {
 fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Trouble> {
     let folder: PathBuf = path.parent().unwrap_or(Path::new(".")).into();
     let write = || -> io::Result<()> {
+        let missing: Vec<_> = folder.ancestors().take_while(|folder| !folder.exists()).collect();
         fs::create_dir_all(&folder)?;
+        // An image keeps the modes of its folders, and its process is not their owner.
+        missing.into_iter().try_for_each(|folder| set_mode(folder, 0o755))?;
         let mut file = tempfile::Builder::new().prefix(".jointlambda-").tempfile_in(&folder)?;
         file.write_all(content)?;
-        set_mode(file.as_file(), mode)?;
+        set_mode(file.path(), mode)?;
         file.persist(path)?;
         Ok(())
     };
@@ -230,14 +238,25 @@ fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Trouble> {
 
 /// Sets the permissions: a temporary file is only for its owner, but the output is for everyone.
 #[cfg(unix)]
-fn set_mode(file: &fs::File, mode: u32) -> io::Result<()> {
+fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
-    file.set_permissions(fs::Permissions::from_mode(mode))
+    fs::set_permissions(path, fs::Permissions::from_mode(mode))
 }
 
 #[cfg(not(unix))]
-fn set_mode(_: &fs::File, _: u32) -> io::Result<()> {
+fn set_mode(_: &Path, _: u32) -> io::Result<()> {
     Ok(())
+}
+
+/// `None` on a system whose files have no such mode.
+#[cfg(unix)]
+pub(crate) fn is_executable(metadata: &fs::Metadata) -> Option<bool> {
+    Some(std::os::unix::fs::MetadataExt::mode(metadata) & 0o100 != 0)
+}
+
+#[cfg(not(unix))]
+pub(crate) fn is_executable(_: &fs::Metadata) -> Option<bool> {
+    None
 }
 
 /// Removes the folders above `path` and below `out` that are now empty.

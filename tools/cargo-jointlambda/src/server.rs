@@ -204,10 +204,13 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
     }
     let is_alone = clouds.len() == 1;
     let each = clouds.into_iter().map(|(cloud, Part { described, settings })| {
-        let functions = parts
+        let (with_image, others): (Vec<_>, Vec<_>) = parts
             .iter()
             .flat_map(|part| part.described.functions_on(cloud))
-            .map(|function| function.memory_mb);
+            .partition(|function| function.image);
+        // Their models stay loaded between calls.
+        let loaded_mb: u32 = with_image.iter().map(|function| function.memory_mb).sum();
+        let others = others.iter().map(|function| function.memory_mb);
         let variable = |of: &CloudSettings| {
             Some(
                 database::variable_in(of.database()?)
@@ -227,7 +230,8 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
             arguments,
             address: variable(settings.cloud(cloud)).unwrap_or_default(),
             stores: settings.stores().iter().filter_map(variable).collect(),
-            memory_mb: functions.chain([described.sweeper.memory_mb, LEAST_MB]).max().unwrap_or(LEAST_MB),
+            memory_mb: loaded_mb
+                + others.chain([described.sweeper.memory_mb, LEAST_MB]).max().unwrap_or(LEAST_MB),
         }
     });
     each.collect()

@@ -46,7 +46,7 @@ impl Container {
             let folder = shown(&out.join(folder(program.provider.id(), described.short_deployment())));
             for (cloud, region) in described.clouds() {
                 if described.functions_on(cloud).any(|function| function.image) && regions.insert(region) {
-                    // Lambda refuses an image with attestations (openillumi.com/?p=43520).
+                    // Lambda refuses an image with attestations (the release notes of docker/bake-action 3.0.0).
                     commands.push(format!(
                         "docker buildx build --platform linux/{platform} --provenance=false --push -t REPOSITORY:{} {folder}  # in {region}",
                         self.tag

@@ -1,6 +1,10 @@
 //! Container images: the folder that each is built from, and the functions that use it. No image is built.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    path::Path,
+};
 
 use crate::{
     harness::{Project, files},
@@ -33,6 +37,7 @@ fn only_the_functions_with_the_key_get_an_image() {
     for local in [".env", "__pycache__/model.pyc", "env/pyvenv.cfg", "env/lib/large.py"] {
         project.write(&format!("python/{local}"), "");
     }
+    symlink("the lock of an editor", project.path("python/.#model.py")).unwrap();
     let next = project.build(&[])["next"].to_string();
     for (top, provider) in [("aws", "aws"), ("aliyun", "alicloud")] {
         check_all(&project.path(OUT).join(top), provider);
@@ -75,6 +80,18 @@ fn each_deployment_keeps_its_own_image_until_it_is_pruned() {
 }
 
 #[test]
+fn a_file_that_becomes_executable_makes_another_image() {
+    let project = Project::new().with_python();
+    project.build(&[]);
+    let first = image_of(&project, "01234567");
+    fs::set_permissions(project.path("python/model.py"), fs::Permissions::from_mode(0o700)).unwrap();
+    project.build(&[]);
+    let copy = fs::metadata(project.path(OUT).join("aws/01234567/image/python/model.py")).unwrap();
+    assert_eq!(copy.permissions().mode() & 0o777, 0o755);
+    assert_ne!(image_of(&project, "01234567"), first);
+}
+
+#[test]
 fn workers_get_the_python_files_beside_their_binary() {
     let project = Project::with_server().with_python();
     let settings = "image.base = 'example.com/torch:2'\nclouds.AWS.database = 'postgres://db/runs'\nclouds.ALI.same_as = 'AWS'";
@@ -85,6 +102,7 @@ fn workers_get_the_python_files_beside_their_binary() {
 
     let manifest = || fs::read_to_string(folder.join("kubernetes.yaml")).unwrap();
     let before = manifest();
+    assert!(before.contains("2560Mi"), "`cut` keeps its memory while `join` runs: {before}");
     project.write("python/requirements.txt", "-r base.txt\n");
     project.build(&[]);
     let text = check_dockerfile(&folder);
