@@ -3,7 +3,7 @@
 //! The figures are in `jointlambda_providers`. Every cloud of a function is checked against them, failover
 //! clouds included.
 
-use proc_macro2::Ident;
+use proc_macro2::{Ident, TokenTree};
 
 use jointlambda_providers::{Cpu, Provider, Row, span};
 
@@ -12,7 +12,7 @@ use crate::{
     diagnostics::Diagnostics,
     parse::example_of,
     resolve::{DEFAULT_MEMORY_MB, DEFAULT_TIMEOUT_MS, backoff_ms, needs},
-    source::{FnItem, Source},
+    source::{Declares, FnItem, Source},
     suggest,
     validate::{cloud_names, known_cloud},
     value::WithSpan,
@@ -40,6 +40,7 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
         at_most_once(args, diagnostics);
         pure(args, diagnostics);
         limit(args, diagnostics);
+        python(args, source, diagnostics);
     }
 }
 
@@ -386,6 +387,21 @@ fn limit(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
         &limit.word,
         format!("`limit` gives each call a permit of its own, but {other}\nhelp: keep one of the two"),
     );
+}
+
+/// Refuses a `const` where `python` needs a `static`. rustc would only report a borrow of a temporary.
+fn python(args: &FunctionArgs, source: &Source, diagnostics: &mut Diagnostics) {
+    let Some(name) = args.python.as_ref().and_then(syn::Path::get_ident) else { return };
+    for other in source.others() {
+        let is_const = |token| matches!(token, TokenTree::Ident(word) if word == "const");
+        if let Some(Declares::Constant(ident)) = &other.declares
+            && ident == name
+            && other.tokens.clone().into_iter().any(is_const)
+        {
+            let why = "is a `const`, so each call would start Python again";
+            diagnostics.error(ident, format!("`{name}` {why}\nhelp: write `static {name}`"));
+        }
+    }
 }
 
 /// Checks that an attempt fits into an execution, which ends after `timeout`.

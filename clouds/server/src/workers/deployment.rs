@@ -229,7 +229,7 @@ fn which(clouds: &[CloudSettings], named: Option<&str>) -> Result<usize, Mistake
         }
         _ => Mistake::new(
             "several clouds of the workflow are servers",
-            format!("say which one this is, of {}", names.join(", ")),
+            format!("say with `--cloud` which one this is, of {}", names.join(", ")),
         ),
     })
 }

@@ -66,7 +66,7 @@ pub enum StartError {
     Io(#[from] io::Error),
     /// This machine lacks what a function needs, such as its Python module.
     #[error(
-        "`{function}` cannot run here: {why}; if other workers run it, name the functions of these with `--only`"
+        "`{function}` cannot run here: {why}; if other workers run it, list the functions for this machine with `--only`"
     )]
     #[non_exhaustive]
     Missing {
