@@ -177,6 +177,17 @@ fn the_text_names_a_fan_out_as_the_source_does_and_warns_of_senders() {
     assert_eq!([mapped, waiting].map(|text| text.contains("A run that sends a message")), [false, true]);
 }
 
+#[test]
+fn the_waits_of_a_select_have_the_lines_of_their_arms() {
+    let report = data::report(AnyWorkflow::of::<Selecting>(), &Settings::default());
+    let line =
+        |start| report.iter().find(|value| value.name.starts_with(start)).unwrap().source_line.unwrap();
+    assert_eq!(
+        [line("the message at"), line("the signal at")],
+        [1, 2].map(|arm| line("the result of select") + arm)
+    );
+}
+
 fn assert_exact(workflow: AnyWorkflow, settings: &Settings, seen: &Seen) {
     let report = data::report(workflow, settings);
     let wrong: Vec<_> = seen.iter().filter(|(name, clouds)| row(&report, name).on != **clouds).collect();

@@ -136,6 +136,15 @@ jointlambda::workflow! {
     }
 
     #[workflow(home = HOME)]
+    pub(super) async fn selecting() -> String {
+        let (mut notes, (_, mut answer)) = (NOTES.open(), callback::<String>());
+        select! {
+            note = notes.next() => note,
+            signal = &mut answer => signal,
+        }
+    }
+
+    #[workflow(home = HOME)]
     pub(super) async fn retrying(_secret: String, _flag: bool) -> Result<()> {
         let kept = on_a(String::new(), "kept").await;
         retried(mark("the arguments of retried")).await?;

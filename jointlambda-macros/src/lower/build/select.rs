@@ -59,6 +59,8 @@ impl Builder<'_> {
                         let (node, message) =
                             this.wait_for(request, Wait::Message, "message", drawn_wait(future));
                         this.label_reader(node, cursor);
+                        // The request is a temporary, which has no line.
+                        this.out.nodes[node].span = future.span();
                         message
                     }
                     other => this.awaited(other),
@@ -67,6 +69,7 @@ impl Builder<'_> {
             });
             if let (Some(place), [Outline::Wait { node, on }]) = (lent(future), &mut body[..]) {
                 *on = compact(place);
+                self.out.nodes[*node].span = future.span();
                 self.out.labels.nodes.insert(*node, on.clone());
             }
             self.out.regions[region].awaits_ok = true;
