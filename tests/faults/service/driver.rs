@@ -80,7 +80,8 @@ pub(crate) fn simulate(History { setup, operations }: &History) -> Outcome {
 impl Driver {
     async fn apply(&mut self, operation: Operation) {
         let (hosts, now) = (self.hosts.clone(), Instant::now());
-        if matches!(operation, Operation::Outage { .. } | Operation::LoseStore) {
+        // To a frozen worker a store seems slow.
+        if matches!(operation, Operation::Outage { .. } | Operation::LoseStore | Operation::Freeze { .. }) {
             self.misplaced.get_or_insert_with(|| residency::violations(&hosts));
         }
         // A platform's functions do not go away.

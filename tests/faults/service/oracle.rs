@@ -83,7 +83,7 @@ pub(crate) enum Promise {
     TrueRecords,
     /// A fork ends like its source, with its edits, and with call ids of its own.
     ForkEnds,
-    /// Until a store fails, a variable is only where `graph --data` says that it is held.
+    /// Until a store fails or seems slow, a variable is only where `graph --data` says that it is held.
     TrueResidency,
 }
 

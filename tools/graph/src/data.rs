@@ -73,7 +73,9 @@ impl Cause {
             Cause::Plan => {
                 ("plan", "a plan moves a function to another of its choices, or a fan-in to any cloud")
             }
-            Cause::Quorum => ("quorum", "a store of the quorum fails, and the spare replaces it"),
+            Cause::Quorum => {
+                ("quorum", "a store of the quorum fails or seems slow, and the spare replaces it")
+            }
             Cause::Retry => ("retry", "a call waits for its next attempt in the home table"),
             Cause::Limit => {
                 ("limit", "a call waits for a permit in the home table, and another call sends it")
@@ -94,7 +96,7 @@ impl Cause {
                 ("run row", "a function reads the row of its run, to see whether it is still open")
             }
             Cause::Redrive => {
-                ("redrive", "a redrive, repair, fork or move copies the open steps into a new run row")
+                ("redrive", "a move to a new release, a redrive, a repair or a fork copies the open steps")
             }
         }
     }
