@@ -172,10 +172,7 @@ impl Core {
     /// Does what an attempt may have left undone after it took effect.
     async fn finish(&self, run: &Run, entry: &Entry) -> Result<(), RepairError> {
         if let (Some(_), DecidingRow::Run(child)) = (&entry.child, &entry.decided_in) {
-            // A redriven child is parked until its parent waits for it.
-            let is_parked =
-                |child: Run| child.is_open() && child.check_at == Some(child.record.term.deadline);
-            if self.rows().run(child).await?.is_some_and(is_parked) {
+            if self.rows().run(child).await?.is_some_and(|child| child.is_parked()) {
                 match self.redrive(&run.actor.run).await {
                     Ok(_) | Err(RedriveError::NotFailed(_)) => {}
                     Err(error) => return Err(error.into()),

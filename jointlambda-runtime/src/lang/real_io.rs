@@ -1,4 +1,4 @@
-//! Real I/O in a test with virtual time. Functions run in the context of a second runtime, and the clock stands still for them.
+//! Real I/O in a test with virtual time. Functions run in the context of a second runtime, and the clock is paused for them.
 
 use std::{
     cell::RefCell,

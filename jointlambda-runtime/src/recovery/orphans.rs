@@ -30,10 +30,8 @@ pub(crate) fn cancel<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Re
 
 /// Whether a run, or a child that it has left by failing, may still be working.
 fn may_have_work(runtime: &Runtime, run: &Run) -> bool {
-    let term = &run.record.term;
     // A redrive parks the children first, while their parent is still cancelled.
-    let is_parked =
-        term.origin.is_some() && run.check_at == Some(term.deadline) && runtime.now() < term.deadline;
+    let is_parked = run.is_parked() && runtime.now() < run.record.term.deadline;
     let has_failed =
         matches!(&run.state, RunState::Ended(end) if matches!(end.ending.ended, Ended::Failed(_)));
     run.is_open() && !is_parked || has_failed

@@ -15,7 +15,7 @@ use crate::upgrade::{
 macro_rules! family {
     ($name:ident { $($first:tt)* }) => {
         version!($name {
-            #[workflow]
+            #[workflow(deadline = "2h")]
             pub(crate) async fn run() -> String {
                 $($first)*
                 child::<Middle>(()).await
@@ -51,9 +51,14 @@ fn versions() -> [AnyWorkflow; 3] {
     [AnyWorkflow::of::<first::Run>(), AnyWorkflow::of::<second::Run>(), meter]
 }
 
-/// Cancels the root after the first checks, so that the child in the middle has none for a day.
+/// Cancels the root after the first checks, so that the child in the middle has none until its deadline.
 async fn cancel_only_the_root(world: &World) {
     world.start(0, ()).await;
+    // After a redrive, that child must not be taken for a parked one.
+    world.clients[0].cancel(&world.run).await.unwrap();
+    settle().await;
+    world.clients[0].redrive(&world.run).await.unwrap();
+    settle().await;
     world.after(MINUTE * 2).await;
     let stranger = world.clients[1].clone().events_lost_before(1);
     assert_eq!(stranger.cancel(&world.run).await.unwrap(), Status::Cancelled);

@@ -77,6 +77,14 @@ impl Run {
         self.state.is_open()
     }
 
+    /// Whether it is a redriven child that its parent does not wait for yet.
+    pub(crate) fn is_parked(&self) -> bool {
+        let term = &self.record.term;
+        // A sweep also postpones the check of a waiting run to its deadline.
+        let is_unchecked = self.checked_at.is_none() && self.check_at == Some(term.deadline);
+        self.is_open() && term.origin.is_some() && is_unchecked
+    }
+
     /// Whether it has ended, and no move continues it.
     pub(crate) fn has_ended(&self) -> bool {
         self.state.end().is_some() && !self.state.is_move()
