@@ -35,7 +35,7 @@ use crate::{
     limits::Permit,
     runtime::{LONGEST, Runtime, actor::Actor},
     store::{
-        attempts::Why,
+        attempts::{AttemptCounter, Why},
         payload::{Bases, Values},
     },
     wire::envelope::{Continuation, Frame, Value, Vars},
@@ -133,20 +133,18 @@ impl<'r> Executor<'r> {
     }
 
     /// Runs the user function, and retries it as its `retry(…)` says, while there is time. Before each retry
-    /// it checks with `decided` whether another copy has decided the call, or the run was cancelled. `failed`
-    /// records a failed attempt, and returns the number of failed attempts in all deliveries.
-    pub(crate) async fn call<D, F, G>(
+    /// it checks with `decided` whether another copy has decided the call, or the run was cancelled.
+    pub(crate) async fn call<D, F>(
         self,
         node: &NodeDef,
         args: &Bytes,
         delivery: Delivery,
         (about, earlier): (&About, Attempts),
         decided: impl Fn() -> F,
-        failed: impl Fn(u32, Why) -> G,
+        mut counter: AttemptCounter<'_>,
     ) -> Result<Answer<D>, Fault>
     where
         F: Future<Output = Result<Option<D>, Fault>>,
-        G: Future<Output = Result<u32, Fault>>,
     {
         let (index, function) = self.runtime.called_at(node)?;
         let start = match self.runtime.code.functions[usize::from(index)] {
@@ -240,8 +238,8 @@ impl<'r> Executor<'r> {
                             .unwrap_or_default(),
                     ),
                 };
-                let in_all = tokio::time::timeout_at(noted_by(end), Box::pin(failed(made, why))).await;
-                made = made.max(in_all.map_or(0, |in_all| in_all.unwrap_or(0)));
+                counter.add(made, why);
+                made = made.max(counter.store(noted_by(end)).await);
             }
             let is_last = made >= retry.attempts;
             let next = failed_at + named_pause.unwrap_or_else(|| backoff::of_function(retry).after(made));
@@ -256,6 +254,9 @@ impl<'r> Executor<'r> {
                 if let Ok(Ok(Some(decided))) = tokio::time::timeout_at(end, Box::pin(decided())).await {
                     return Ok(Answer::Decided(decided));
                 }
+                if self.permit.is_some() {
+                    counter.confirm(end).await;
+                }
                 if Instant::now() < end {
                     continue;
                 }
@@ -267,6 +268,7 @@ impl<'r> Executor<'r> {
                 (None, None) => unreachable!("an attempt gives an `Err` or a fault"),
             };
             if !is_last {
+                counter.confirm(end).await;
                 let wait = next.saturating_duration_since(Instant::now());
                 return Ok(Answer::Again(Again { wait, last, made, by: end + NOTED_AFTER_END }));
             }

@@ -30,7 +30,10 @@ use crate::{
     retry,
     runtime::Runtime,
     send::sender::Sender,
-    store::instance::{Instance, Ran},
+    store::{
+        attempts::AttemptCounter,
+        instance::{Instance, Ran},
+    },
     timing,
     wire::envelope::{Call, Envelope},
 };
@@ -362,10 +365,10 @@ impl<'r> Receiver<'r> {
                 call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone());
             let decided = || decider.settled_or_lost(instance);
             let rows = runtime.rows(function.on)?;
-            let failed = |number, why| rows.count_attempt(at, number, why);
+            let counter = AttemptCounter::of(rows, at);
             let delivery = Delivery { remaining: remaining(), ..delivery };
             let answer =
-                decider.executor.call(node, &args.bytes, delivery, (&about, earlier), decided, failed).await;
+                decider.executor.call(node, &args.bytes, delivery, (&about, earlier), decided, counter).await;
             timing::point!("returned", event = actor.event.0);
             if let Err(fault) = &answer {
                 // Only people read this, so it must not delay the response.

@@ -1,14 +1,18 @@
 //! The failed attempts of a call. One row counts those that `retry(…)` repeats, and another one has the faults that
 //! ended a delivery. Their slots say what went wrong, for people who inspect the run.
 
+use std::time::Duration;
+
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use jointlambda_providers::bounds::SLOTS;
 use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout_at};
 
 use super::{instance::Instance, rows::Rows};
 use crate::{
     backend::Arrival,
-    codec,
+    backoff, codec,
     error::{Fault, chain},
     id::Digest,
     random,
@@ -18,6 +22,8 @@ use crate::{
 /// How many attempts keep their error, and how many bytes of it.
 const MAX_KEPT: u32 = 32;
 const MAX_BYTES: usize = 1024;
+/// How long an execution stays for a table that has not confirmed an attempt. After that the attempt may not count.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Why an attempt failed.
 #[derive(Serialize, Deserialize)]
@@ -42,16 +48,52 @@ impl Why {
     }
 }
 
-impl Rows<'_> {
-    /// Counts a failed attempt. Returns how many there are in all deliveries.
-    pub(crate) async fn count_attempt(self, call: &Instance, number: u32, why: Why) -> Result<u32, Fault> {
-        let value =
-            if number <= MAX_KEPT { codec::pack_row(&(self.now(), number, why)) } else { Bytes::new() };
-        // A random slot: no other caller takes it, and a repeated request fills it only once.
-        let arrival = self.arrival(&call.actor.term, random::rng().u32(SLOTS..), Arrival::NEVER_FULL);
-        Ok(self.arrive(&call.row().attempts(), &Arrival { value, ..arrival }).await?.filled)
+/// Counts the failed attempts of a call. One that the table has not confirmed is sent again with the next request.
+pub(crate) struct AttemptCounter<'r> {
+    rows: Rows<'r>,
+    call: &'r Instance,
+    unconfirmed: Vec<Arrival>,
+}
+
+impl<'r> AttemptCounter<'r> {
+    pub(crate) fn of(rows: Rows<'r>, call: &'r Instance) -> Self {
+        AttemptCounter { rows, call, unconfirmed: Vec::new() }
     }
 
+    /// Adds the attempt with this number. Only [`store`](Self::store) tells the table.
+    pub(crate) fn add(&mut self, number: u32, why: Why) {
+        let AttemptCounter { rows, call, .. } = *self;
+        let value =
+            if number <= MAX_KEPT { codec::pack_row(&(rows.now(), number, why)) } else { Bytes::new() };
+        // A random slot: no other caller takes it, and a repeated request fills it only once.
+        let arrival = rows.arrival(&call.actor.term, random::rng().u32(SLOTS..), Arrival::NEVER_FULL);
+        self.unconfirmed.push(Arrival { value, ..arrival });
+    }
+
+    /// Stores the unconfirmed attempts. Returns how many there are in all deliveries, or 0 if the table has not said so in time.
+    pub(crate) fn store(&mut self, by: Instant) -> BoxFuture<'_, u32> {
+        Box::pin(async move {
+            let mut in_all = 0;
+            while let Some(arrival) = self.unconfirmed.last() {
+                let key = self.call.row().attempts();
+                let Ok(Ok(arrived)) = timeout_at(by, self.rows.arrive(&key, arrival)).await else { break };
+                in_all = arrived.filled;
+                self.unconfirmed.pop();
+            }
+            in_all
+        })
+    }
+
+    /// Tries again before another event may make the next attempt, since that event knows only the stored count. This leaves
+    /// at least half of the time until `end` for what follows.
+    pub(crate) async fn confirm(&mut self, end: Instant) {
+        let now = Instant::now();
+        let by = now + (end.saturating_duration_since(now) / 2).min(CONFIRMED_WITHIN);
+        backoff::retry_until(Some(by), self.store(by)).await;
+    }
+}
+
+impl Rows<'_> {
     /// Records the fault of a delivery. Sweeps may repeat one for days, so equal faults share a few slots.
     pub(crate) async fn record_fault(self, call: &Instance, fault: &Fault) -> Result<(), Fault> {
         let why = Why::fault(fault);

@@ -14,14 +14,15 @@ use jointlambda::{
 use jointlambda_local::{LocalClouds, QueueMode, embedded::config_of, virtual_time};
 use jointlambda_runtime::{
     Fault, Runtime,
-    backend::{SWEEPER, StoreError},
+    backend::{Arrival, Arrived, Backend, SWEEPER, StoreError},
     envelope::Envelope,
+    id::RowKey,
 };
-use jointlambda_testkit::layer::{self, Received};
+use jointlambda_testkit::layer::{self, Layer, Received};
 use jointlambda_trials::{limits::keeps_limits, on_table::with_table};
 use tokio::{
     sync::Notify,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 
 use self::workflows::*;
@@ -68,6 +69,11 @@ mod workflows {
     #[workflow]
     pub(crate) async fn patient(pauses: Vec<Option<u64>>) -> Result<usize, Option<u64>> {
         refuse(pauses).await
+    }
+
+    #[workflow]
+    pub(crate) async fn doomed(waits_for_limit: bool) -> Result<(), ()> {
+        if waits_for_limit { fail_on_meter().await } else { fail_with_pauses().await }
     }
 
     #[workflow]
@@ -134,6 +140,19 @@ mod workflows {
     async fn refuse(pauses: Vec<Option<u64>>) -> Result<usize, Option<u64>> {
         let attempt = begin();
         pauses.get(attempt - 1).map_or(Ok(attempt), |pause| Err(*pause))
+    }
+
+    /// The bucket has room for one attempt.
+    #[function(limit = METER.cost(10), timeout = "30s", retry(attempts = 3, backoff = "5s"))]
+    async fn fail_on_meter() -> Result<(), ()> {
+        begin();
+        Err(())
+    }
+
+    #[function(timeout = "30s", retry(attempts = 3, backoff = "1m"))]
+    async fn fail_with_pauses() -> Result<(), ()> {
+        begin();
+        Err(())
     }
 
     #[function(limit = METER.cost(cost))]
@@ -230,6 +249,51 @@ where
     (clouds, runtime, client)
 }
 
+/// Sweeps once a minute until `work` is done.
+async fn with_sweeps<T>(runtime: &Runtime, work: impl Future<Output = T>) -> T {
+    let sweeps = async {
+        loop {
+            sleep(60 * SECOND).await;
+            runtime.sweep(10).await.unwrap();
+        }
+    };
+    tokio::select! { done = work => done, never = sweeps => never }
+}
+
+/// Until a time, the table refuses to count failed attempts, or is slow at it.
+struct ReluctantToCount {
+    until: Instant,
+    refuses: bool,
+}
+
+impl Layer for ReluctantToCount {
+    async fn arrive(&self, beneath: &Backend, key: &RowKey, arrival: Arrival) -> layer::Result<Arrived> {
+        if key.as_str().ends_with("/a") && Instant::now() < self.until {
+            if self.refuses {
+                return Err(StoreError::Unavailable("it restarts".to_owned()));
+            }
+            sleep_until(self.until).await;
+        }
+        beneath.table.arrive(key, arrival).await
+    }
+}
+
+#[test]
+fn an_attempt_counts_after_a_wait_although_the_table_was_slow_or_down() {
+    for (waits_for_limit, refuses) in [(true, false), (true, true), (false, false), (false, true)] {
+        virtual_time(0, async {
+            let clouds = LocalClouds::new(config_of(Doomed::definition())).unwrap();
+            let until = Instant::now() + 3 * SECOND;
+            let backends = layer::over_all(clouds.backends(), |_| ReluctantToCount { until, refuses });
+            let runtime = Arc::new(Runtime::new::<Doomed>(backends, Options::default()));
+            clouds.serve(0, runtime.clone());
+            let client = Client::<Doomed>::new(clouds.backends(), Options::default());
+            assert_eq!(with_sweeps(&runtime, client.run("key", waits_for_limit)).await.unwrap(), Err(()));
+            assert_eq!(seconds().len(), 3, "waits for its limit: {waits_for_limit}, refuses: {refuses}");
+        });
+    }
+}
+
 #[test]
 fn a_function_that_ends_its_process_is_not_invited_for_ever() {
     virtual_time(0, async {
@@ -268,13 +332,7 @@ fn a_sweep_replaces_a_lost_wake_before_it_would_send_the_call_again() {
             }
             async move { if is_lost { Ok(()) } else { event.pass_to(runtime).await } }
         });
-        let sweeps = async {
-            loop {
-                sleep(60 * SECOND).await;
-                runtime.sweep(10).await.unwrap();
-            }
-        };
-        tokio::select! { ended = client.run("key", vec![3_600, 10]) => ended.unwrap(), () = sweeps => {} }
+        with_sweeps(&runtime, client.run("key", vec![3_600, 10])).await.unwrap();
         assert!(matches!(seconds()[..], [0, 3_600..4_300]));
     });
 }

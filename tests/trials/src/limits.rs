@@ -283,7 +283,9 @@ async fn each_attempt_pays_its_cost(client: &Client<Jobs>) {
     key.change(LimitChange::Set(LimitNumbers::default().rate(20, Duration::from_secs(1)))).await;
     key.all_return(&later).await;
     assert_eq!(in_time(client.result(&failing)).await.expect("it ends"), Err(0));
-    assert_eq!(key.seen(|seen| seen.begun.len()), 6);
+    let mut begun = key.seen(|seen| seen.begun.clone());
+    begun.sort_unstable();
+    assert_eq!(begun, [0, 0, 0, 1, 2, 3]);
 }
 
 async fn an_error_pauses_the_key(client: &Client<Jobs>) {
