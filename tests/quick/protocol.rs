@@ -17,5 +17,6 @@ mod purging;
 mod repeated_events;
 mod rotation;
 mod rows;
+mod slow_tables;
 mod waking;
 mod warming;

@@ -45,7 +45,7 @@ use crate::{
 const NOTED_WITHIN: Duration = Duration::from_secs(1);
 /// How much time after the function's own the process has to record a failed attempt, and to schedule the
 /// next one. The rest of the delivery's time is for the answer to the platform.
-const NOTED_AFTER_END: Duration = Duration::from_millis(100);
+pub(super) const NOTED_AFTER_END: Duration = Duration::from_millis(100);
 
 /// What the glue after a call may read: the frames around the call, and its variables.
 #[derive(Default)]

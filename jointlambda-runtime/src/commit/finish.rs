@@ -2,8 +2,9 @@
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::{Storage, deployed::RUN_FAILED};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
+use super::execute::NOTED_AFTER_END;
 use crate::{
     backend::Measured,
     error::Fault,
@@ -84,9 +85,19 @@ impl<'r> Cleaner<'r> {
     pub(crate) async fn unless_ended(self, actor: &Actor, done: Result<(), Fault>) -> Result<(), Fault> {
         let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
         match done {
-            Err(_) if matches!(self.is_over(actor, stored).await, Ok(true)) => Ok(()),
+            Err(_) if self.is_over_in_time(actor, stored).await => Ok(()),
             Ok(()) if !stored.is_empty() => self.is_over(actor, stored).await.map(drop),
             done => done,
+        }
+    }
+
+    /// Like [`is_over`](Self::is_over), but `false` if the table does not respond before the platform needs the event's error.
+    /// A late error would count as an outage, and a function that times out would never fail its run.
+    async fn is_over_in_time(self, actor: &Actor, objects: CloudSet) -> bool {
+        let is_over = self.is_over(actor, objects);
+        match actor.ends {
+            Some(ends) => matches!(timeout_at(ends + NOTED_AFTER_END, is_over).await, Ok(Ok(true))),
+            None => matches!(is_over.await, Ok(true)),
         }
     }
 
