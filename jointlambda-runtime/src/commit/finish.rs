@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use super::execute::NOTED_AFTER_END;
 use crate::{
     backend::Measured,
-    error::Fault,
+    error::{Cause, Fault},
     id::{ObjectsOf, RowKey},
     runtime::{Runtime, actor::Actor},
     send::sweepers::SweeperOf,
@@ -85,17 +85,17 @@ impl<'r> Cleaner<'r> {
     pub(crate) async fn unless_ended(self, actor: &Actor, done: Result<(), Fault>) -> Result<(), Fault> {
         let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
         match done {
-            Err(_) if self.is_over_in_time(actor, stored).await => Ok(()),
+            Err(ref fault) if self.is_over_after(fault, actor, stored).await => Ok(()),
             Ok(()) if !stored.is_empty() => self.is_over(actor, stored).await.map(drop),
             done => done,
         }
     }
 
-    /// Like [`is_over`](Self::is_over), but `false` if the table does not respond before the platform needs the event's error.
-    /// A late error would count as an outage, and a function that times out would never fail its run.
-    async fn is_over_in_time(self, actor: &Actor, objects: CloudSet) -> bool {
+    /// Whether the run of a failed event is known to be over. The platform must get the fault of a function in time, or it
+    /// counts as an outage, and a function that times out never fails its run. Any other fault can wait for the table.
+    async fn is_over_after(self, fault: &Fault, actor: &Actor, objects: CloudSet) -> bool {
         let is_over = self.is_over(actor, objects);
-        match actor.ends {
+        match actor.ends.filter(|_| fault.cause() == Cause::Function) {
             Some(ends) => matches!(timeout_at(ends + NOTED_AFTER_END, is_over).await, Ok(Ok(true))),
             None => matches!(is_over.await, Ok(true)),
         }
