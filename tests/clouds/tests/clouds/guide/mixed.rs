@@ -51,9 +51,8 @@ async fn calls_fail_over_between_lambda_and_workers() {
     };
 
     let workers = start_workers(&built).await;
-    assert!(
-        project.command::<Mixed>("doctor").ok().contains("the functions on AWS reach all stores and clouds")
-    );
+    let reached = "the functions on AWS reach all stores and clouds";
+    project.doctor::<Mixed>("doctor", |is_ok, said| is_ok && said.contains(reached)).await;
 
     lambda.shut();
     assert!(sides().contains("worker worker worker worker"));

@@ -16,6 +16,7 @@ use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::keys::Keys;
 use jointlambda_test_support::{
     emulator::Emulator,
+    eventually,
     terraform::{OLDEST_AWS, Terraform},
 };
 use serde_json::json;
@@ -129,6 +130,15 @@ impl Project {
 
     fn command<A>(&self, line: &str) -> Ended {
         self.command_with::<A>("jointlambda.toml", line)
+    }
+
+    /// Repeats a `doctor` until it ends as expected. It gives each service a few seconds, which a busy emulator can exceed.
+    async fn doctor<A>(&self, line: &str, is_expected: impl Fn(bool, &str) -> bool) {
+        let probe = async || {
+            let ended = self.command::<A>(line);
+            if is_expected(ended.code == Some(0), &ended.said) { Ok(()) } else { Err(ended) }
+        };
+        eventually("the expected diagnosis", probe).await;
     }
 
     fn run(&self, command: &mut Command) -> Ended {

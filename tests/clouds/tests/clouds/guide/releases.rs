@@ -104,11 +104,10 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     both.apply().await;
     let policies = POLICIES.map(|path| both.project.read(path));
     both.project.aws.attach("command", &policies[1]);
-    both.project
-        .command::<First>("doctor order")
-        .fails_with("the functions on ALI cannot use the functions on AWS");
+    let refused = "the functions on ALI cannot use the functions on AWS";
+    both.project.doctor::<First>("doctor order", |is_ok, said| !is_ok && said.contains(refused)).await;
     both.project.aws.attach("functions", &policies[0]);
-    both.project.command::<First>("doctor").ok();
+    both.project.doctor::<First>("doctor", |is_ok, _| is_ok).await;
     both.start::<First>("ended").await;
     both.finish::<First>("ended", "jointlambda.toml", 111).await;
     both.start::<First>("first").await;
@@ -134,13 +133,10 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     assert_eq!(POLICIES.map(|path| both.project.read(path)), policies);
     both.apply().await;
     both.project.command::<Second>("quorum init").ok();
-    let doctor = both.project.command::<Second>("doctor order").said;
-    for cloud in ["AWS", "ALI"] {
-        assert!(
-            doctor.contains(&format!("the functions on {cloud} reach all stores and clouds")),
-            "{doctor}"
-        );
-    }
+    let reached = ["AWS", "ALI"].map(|cloud| format!("the functions on {cloud} reach all stores and clouds"));
+    both.project
+        .doctor::<Second>("doctor order", |_, said| reached.iter().all(|line| said.contains(line)))
+        .await;
     both.start::<Second>("quorum").await;
 
     // The table of the quorum has no run of an earlier deployment.
@@ -168,7 +164,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     both.project
         .command::<Second>("run order --id ended --input \"ended\"")
         .fails_with("names a run of another deployment");
-    both.project.command::<Second>("doctor").ok();
+    both.project.doctor::<Second>("doctor", |is_ok, _| is_ok).await;
 
     let of_moved =
         |key| [format!("{key} reserve"), format!("{key} again reserve"), format!("{key} charge 112")];

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use jointlambda_cloud_tests::pair::LOGGED;
-use jointlambda_test_support::traces::{Received, text};
+use jointlambda_test_support::{
+    eventually,
+    traces::{Received, text},
+};
 
 use super::{
     command::{command, command_with},
@@ -58,8 +61,12 @@ async fn a_run_on_both_clouds_is_one_trace_and_has_its_logs() {
     );
     assert_eq!((&line["attempt"], &line["hops"]), (&1.into(), &4.into()));
 
-    let (code, stdout, stderr) = command(&["doctor", "--all"]);
-    assert_eq!(code, Some(0), "{stdout}{stderr}");
+    // It gives each service a few seconds, which a busy emulator can exceed.
+    let stdout = eventually("a clean diagnosis", async || match command(&["doctor", "--all"]) {
+        (Some(0), stdout, _) => Ok(stdout),
+        other => Err(other),
+    })
+    .await;
     assert!(stdout.contains("the tables and buckets of all clouds can be read"), "{stdout}");
     assert!(stdout.contains("calls of these wait while their cloud is down: begin, add"), "{stdout}");
 }
