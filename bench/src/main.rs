@@ -1,12 +1,9 @@
 //! Measures whole runs on the embedded clouds: time, memory and table operations.
 
 mod budget;
-mod central;
 mod cost;
-mod orchestrator;
 mod outage;
 mod paper;
-mod shapes;
 mod waits;
 mod ways;
 mod wide;
@@ -62,8 +59,6 @@ enum Section {
     Budget,
     /// Maps of up to 100,000 branches, in virtual time.
     Wide,
-    /// A comparison with a central orchestrator, in virtual time.
-    Central,
     /// What a million runs of the examples cost, with jointlambda, the paper's protocol and the providers'
     /// orchestrators.
     Cost,
@@ -140,7 +135,6 @@ fn main() {
             return waits::table();
         }
         Section::Wide => return wide::table(),
-        Section::Central => return central::table(),
         Section::Cost => return cost::table(),
         Section::Ways => return ways::table(),
         Section::Outage => return outage::show(&args.svg),

@@ -1,10 +1,9 @@
 //! Replays a workflow with a central orchestrator: the same calls, times and sizes of values, on the same
 //! embedded clouds.
 //!
-//! It has the design of `crate::orchestrator`, which knows two fixed shapes because it also runs as separate
-//! programs. Each call sends its result to the orchestrator. The orchestrator writes it to the table, and invokes
-//! what follows. Values that are too large for a row are stored as objects. As in jointlambda, they also travel
-//! in events if they fit there.
+//! Each call sends its result to the orchestrator. The orchestrator writes it to the table, and invokes what
+//! follows. Values that are too large for a row are stored as objects. As in jointlambda, events also carry them
+//! if they fit there.
 
 use std::{
     sync::{Arc, Mutex},
@@ -26,8 +25,12 @@ use jointlambda_runtime::{
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::orchestrator::{AT_ONCE, KEPT_MS, ORCHESTRATOR};
-
+/// The orchestrator's function.
+const ORCHESTRATOR: &str = "orchestrator";
+/// The most requests that the orchestrator has in flight. jointlambda has the same limit.
+const AT_ONCE: usize = 64;
+/// How long the rows of a run are kept.
+const KEPT_MS: u64 = 24 * 3_600 * 1_000;
 /// The cloud of the orchestrator and its table.
 const HOME: usize = 0;
 /// The memory of the orchestrator in MB: the least that Lambda offers.
