@@ -14,7 +14,6 @@ pub mod id;
 #[doc(hidden)]
 pub mod random;
 mod time;
-pub mod timing;
 
 mod codec;
 

@@ -16,7 +16,6 @@ use crate::{
         rows::Rows,
         runs::{OnEnd, Run, RunState, Stage},
     },
-    timing,
     wire::envelope::{CloudSet, Ended, Ending, Failure, Task},
 };
 
@@ -109,7 +108,6 @@ impl<'r> Cleaner<'r> {
     /// Ends the run like [`end`](Self::end), with an end that was decided before.
     pub(crate) fn end_as(self, actor: &'r Actor, arrived: Ending) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            timing::point!("committing", event = actor.event.0);
             // A run keeps its timer until it is exported, its parent knows, and its cleanup has started. A late copy with a value
             // must not take the timer from a run that has ended otherwise.
             let (is_exported, links) = (self.runtime.options.is_exported, &self.runtime.code.links);
@@ -122,9 +120,7 @@ impl<'r> Cleaner<'r> {
                 self.rows.check_by(&run, self.rows.soon()).await?;
             }
             let then = if is_exported || is_related { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
-            let answer = self.rows.end_run(actor, &arrived, then).await;
-            timing::point!("committed", event = actor.event.0);
-            let answer = answer?;
+            let answer = self.rows.end_run(actor, &arrived, then).await?;
             if is_related && let Some(run) = self.readable(actor).await? {
                 self.notify_parent(&run).await?;
                 // The walk of a cleanup arrives here again.

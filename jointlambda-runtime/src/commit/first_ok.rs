@@ -18,7 +18,6 @@ use crate::{
     error::{Fault, StoreError},
     runtime::actor::Actor,
     store::instance::{Full, Instance, JoinRows},
-    timing,
     wire::envelope::{Ended, Ending, FanIn, Frame},
 };
 use futures_util::future::BoxFuture;
@@ -85,10 +84,7 @@ impl<'r> Decider<'r> {
             let (ok, value) = (is_ok(&frame.fan_in, &arrived), codec::pack_row(&arrived));
             let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
             let arrival = Arrival { ok, first: Some(first), value, ..arrival };
-            timing::point!("committing", event = actor.event.0);
-            let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await;
-            timing::point!("committed", event = actor.event.0);
-            let answer = answer?;
+            let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await?;
             match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
                 Verdict::Waits | Verdict::Late => return Ok(None),
                 Verdict::Due | Verdict::Repeated => {}

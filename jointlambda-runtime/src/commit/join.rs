@@ -32,7 +32,6 @@ use crate::{
         instance::{Full, Instance, JoinRows, join_home},
         payload::Bases,
     },
-    timing,
     wire::{
         envelope::{CloudSet, Continuation, Ended, Ending, Frame, Stamp},
         row::Committed,
@@ -184,10 +183,7 @@ impl<'r> Decider<'r> {
                 let counts = level == 0 && frame.fan_in.limit().is_some();
                 let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
                 let arrival = Arrival { ok: counts, mode, ..arrival };
-                timing::point!("committing", event = actor.event.0);
-                let answer = self.fill_row(home, &key, &arrival, &slots).await;
-                timing::point!("committed", event = actor.event.0);
-                let mut answer = answer?;
+                let mut answer = self.fill_row(home, &key, &arrival, &slots).await?;
                 if counts {
                     if !answer.fresh && answer.row.is_none() {
                         answer.row = self.runtime.rows(home)?.get(&key).await?;

@@ -39,7 +39,6 @@ use crate::{
         instance::{Home, Instance, JoinRows, Ran},
         payload::Values,
     },
-    timing,
     wire::{
         envelope::{CloudSet, Continuation, Ended, Ending, Envelope, Stamp, StoredIn, Task, Value},
         row::Committed,
@@ -430,14 +429,11 @@ impl<'r> Decider<'r> {
         with: &[Invocation],
     ) -> Result<(Option<Row>, Sent), Fault> {
         let actor = &instance.actor;
-        timing::point!("committing", event = actor.event.0);
         let rows = self.runtime.rows(home.cloud)?;
-        let created = match self.transaction {
+        match self.transaction {
             Some(open) => rows.commit_in(open, &home.key, actor, body).await.map(|row| (row, Sent::No)),
             None => rows.commit(&home.key, &actor.term, body, with).await,
-        };
-        timing::point!("committed", event = actor.event.0);
-        created
+        }
     }
 
     /// Whether a copy continues from an outcome that it finds decided.

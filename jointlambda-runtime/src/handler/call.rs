@@ -34,7 +34,6 @@ use crate::{
         attempts::AttemptCounter,
         instance::{Instance, Ran},
     },
-    timing,
     wire::envelope::{Call, Envelope},
 };
 
@@ -230,11 +229,6 @@ impl<'r> Receiver<'r> {
     ) -> BoxFuture<'r, Result<Found, Fault>> {
         Box::pin(async move {
             let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
-            let read = async {
-                let settled = read.await;
-                timing::point!("read", event = instance.actor.event.0);
-                settled
-            };
             if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? {
                 return Ok(Found::Past);
             }
@@ -268,7 +262,7 @@ impl<'r> Receiver<'r> {
                     Err(_still_runs) => {}
                 }
             }
-            match select(pin!(read), run).await {
+            match select(read, run).await {
                 Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
                 // This is the first answer of a table, so now the time is known.
                 Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),
@@ -360,7 +354,6 @@ impl<'r> Receiver<'r> {
             Ok::<_, Fault>(loaded)
         };
         let user = async {
-            timing::point!("begun", event = actor.event.0);
             let about =
                 call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone());
             let decided = || decider.settled_or_lost(instance);
@@ -369,7 +362,6 @@ impl<'r> Receiver<'r> {
             let delivery = Delivery { remaining: remaining(), ..delivery };
             let answer =
                 decider.executor.call(node, &args.bytes, delivery, (&about, earlier), decided, counter).await;
-            timing::point!("returned", event = actor.event.0);
             if let Err(fault) = &answer {
                 // Only people read this, so it must not delay the response.
                 _ = tokio::time::timeout_at(noted_by(end), Box::pin(rows.record_fault(at, fault))).await;

@@ -30,7 +30,7 @@ use crate::{
     },
     send::sender::{Outgoing, SendMode, Sender},
     store::instance::Instance,
-    timing, upgrade,
+    upgrade,
     waits::wake::Waker,
     wire::envelope::{CloudSet, Envelope, Task},
 };
@@ -94,11 +94,9 @@ impl Runtime {
         delivery: Delivery,
         route: Route,
     ) -> Result<(), Fault> {
-        timing::point!("entered");
         let Some(wire) = verified(self, function, &wire) else { return Ok(()) };
         let envelope = Envelope::decode(&wire, self.definition, self.deployment)?;
         check_address(self, &envelope, function)?;
-        timing::point!("decoded", event = envelope.event.0, function = function);
         if self.is_forged(&envelope.term).await {
             return Ok(());
         }
@@ -145,7 +143,6 @@ impl Runtime {
         }
         let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
         self.log_clocks_apart();
-        timing::point!("done", event = actor.event.0);
         done
     }
 

@@ -13,7 +13,6 @@ use crate::{
     runtime::{Runtime, actor::Actor},
     store::instance::Instance,
     time::Timestamp,
-    timing,
     wire::envelope::{Call, CloudSet, Envelope, EventId, Frame, Task},
 };
 
@@ -90,8 +89,7 @@ impl<'r> Sender<'r> {
     pub(crate) fn invoke(self, one: &'r Outgoing) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let keys = &self.runtime.options.keys;
-            let (mut wire, mut sends) =
-                (keys.seal(one.function.name, one.envelope.encode()), one.envelope.event);
+            let mut wire = keys.seal(one.function.name, one.envelope.encode());
             let mut is_first = true;
             let mut cause = String::new();
             let all = self.runtime.placements(one.function);
@@ -105,17 +103,14 @@ impl<'r> Sender<'r> {
                 for index in placements {
                     let cloud = self.runtime.cloud(index)?;
                     if !std::mem::take(&mut is_first) {
-                        sends = EventId::sent_at(self.runtime.now());
-                        wire = Envelope::renamed(&wire, sends);
+                        wire = Envelope::renamed(&wire, EventId::sent_at(self.runtime.now()));
                     }
                     let function = one.function.name;
-                    timing::point!("invoking", sends = sends.0, function = function);
                     let asked = Instant::now();
                     let invoked = match one.envelope.rank() {
                         Some(rank) => cloud.functions.invoke_behind(function, wire.clone(), rank).await,
                         None => cloud.functions.invoke(function, wire.clone()).await,
                     };
-                    timing::point!("invoked", sends = sends.0, function = function);
                     match invoked {
                         Invoked::Unavailable(_) | Invoked::Unknown(_) => {
                             self.runtime.circuit_breaker.failed(index, asked.elapsed());

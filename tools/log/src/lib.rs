@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn a_level_without_a_name_is_for_our_crates_and_the_workflows() {
         let all = wanted("TRACE");
-        for ours in ["jointlambda::timing", "jointlambda_aws::serve", "lambda", "lambda::payments"] {
+        for ours in ["jointlambda::sweep", "jointlambda_aws::serve", "lambda", "lambda::payments"] {
             assert!(all.has(ours, Level::TRACE), "{ours}");
         }
         // The rule needs no list of crates.
