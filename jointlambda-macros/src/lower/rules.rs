@@ -168,7 +168,7 @@ impl VisitMut for Checker<'_> {
                 expr,
                 "an `async` closure is inlined where it is called, so it is no value\nhelp: call it and `.await` it here, or give it to another subroutine",
             ),
-            Expr::MethodCall(_) if let Some((call, _)) = topics::sent(expr) && !self.model.topics.is_empty() => {
+            Expr::MethodCall(_) if let Some((call, _)) = topics::sent(expr) && topics::declared(self.model, &call.receiver).is_some() => {
                 let at = call.method.clone();
                 self.error(&at, "the message is not sent unless this is awaited in place\nhelp: write `.await` after it, in the workflow function or a subroutine");
             }

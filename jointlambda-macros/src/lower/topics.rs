@@ -59,6 +59,12 @@ pub(super) fn sent(awaited: &Expr) -> Option<(&ExprMethodCall, &Type)> {
     (call.method == "send" && call.args.len() == 2 && is_constant).then_some((call, workflow))
 }
 
+/// The `#[topic]` of the module that an expression names.
+pub(super) fn declared<'e>(model: &Model, expr: &'e Expr) -> Option<&'e Ident> {
+    let Expr::Path(path) = unwrapped(expr) else { return None };
+    Some(&path.path.segments.last()?.ident).filter(|name| model.topics.contains(name))
+}
+
 /// The variables of a `let` that get a cursor, each with the constant of its topic: in `let name = TOPIC.open()`, or in a
 /// tuple of such.
 pub(super) fn cursors<'e>(pat: &'e Pat, value: &'e Expr) -> Vec<(&'e Ident, &'e Expr)> {
@@ -94,8 +100,7 @@ struct Finder<'a> {
 
 impl Finder<'_> {
     fn topic<'e>(&self, expr: &'e Expr) -> Option<&'e Ident> {
-        let Expr::Path(path) = unwrapped(expr) else { return None };
-        Some(&path.path.segments.last()?.ident).filter(|name| self.model.topics.contains(name))
+        declared(self.model, expr)
     }
 
     fn open(&mut self, topic: &Ident, call: &ExprMethodCall) {
