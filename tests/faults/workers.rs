@@ -208,8 +208,10 @@ fn calls_fail_over_from_a_server_whose_workers_are_gone() {
     for stopped_after in [None, Some(0), Some(1), Some(3)] {
         virtual_time(0, async {
             let mut config = Embedded::<mixed::Mixed>::config();
-            (config.clouds[0].queue_mode, config.clouds[0].concurrency) = (QueueMode::Database, 1);
-            let (clouds, options) = (LocalClouds::new(config).unwrap(), unfused::options());
+            config.clouds[0].concurrency = 1;
+            let modes = [QueueMode::Database, QueueMode::Platform];
+            let clouds = LocalClouds::with_queues(config, &|cloud| modes[cloud]).unwrap();
+            let options = unfused::options();
             deploy::<mixed::Mixed>(&clouds, &options, |backends| backends);
             let client = Client::<mixed::Mixed>::new(clouds.backends_for_client(), options.clone());
             let on_aws = Runtime::new::<mixed::Mixed>(clouds.backends_from(1), options).on(1_usize);

@@ -6,6 +6,7 @@ mod documents;
 mod language;
 mod protocol;
 mod release_930fd55;
+mod release_a99bd8b;
 mod residency;
 mod runs;
 mod structure;

@@ -29,9 +29,7 @@ pub const DEFAULT_OBJECT_LIFETIME: Duration = Duration::from_secs(19 * 24 * 3600
 /// };
 /// assert_eq!(config.clouds.len(), 2);
 /// ```
-///
-/// Fields may be added to this struct and to those in it. They are not `#[non_exhaustive]`, because that would
-/// forbid the `..` above. So end each literal with `..`.
+// Users write literals of this struct and of those in it, so a new field would break their programs.
 #[derive(Clone, Debug, Default)]
 pub struct Config {
     /// The clouds; their order gives their indices.
@@ -93,9 +91,6 @@ pub struct CloudConfig {
     pub concurrency: usize,
     /// How many accepted events may wait or run before the cloud throttles.
     pub queue_length: usize,
-    /// Whether the queue behaves like a platform's, or like that of PostgreSQL workers.
-    #[doc(hidden)]
-    pub queue_mode: QueueMode,
     /// How long an idle instance stays warm.
     pub keep_warm: Duration,
     /// How often a failed event is delivered again; `None` takes the provider's number.
@@ -120,7 +115,7 @@ pub struct CloudConfig {
     pub distances: Distances,
 }
 
-/// How the queue of a cloud behaves.
+/// How the queue of a cloud behaves: see [`LocalClouds::with_queues`](super::LocalClouds::with_queues).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum QueueMode {
@@ -159,7 +154,6 @@ impl CloudConfig {
             region: "local".to_owned(),
             concurrency: DEFAULT_CONCURRENCY,
             queue_length: DEFAULT_QUEUE_LENGTH,
-            queue_mode: QueueMode::default(),
             keep_warm: DEFAULT_KEEP_WARM,
             row_writes_per_s: None,
             object_lifetime: DEFAULT_OBJECT_LIFETIME,

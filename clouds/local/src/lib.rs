@@ -139,6 +139,14 @@ impl LocalClouds {
     /// # Errors
     /// `config` contradicts itself, or the store cannot be opened.
     pub fn new(config: Config) -> Result<Self, OpenError> {
+        Self::with_queues(config, &|_| QueueMode::Platform)
+    }
+
+    /// Like [`new`](Self::new). `mode` says how the queue of the cloud with an index behaves.
+    ///
+    /// # Errors
+    /// As for [`new`](Self::new).
+    pub fn with_queues(config: Config, mode: &dyn Fn(usize) -> QueueMode) -> Result<Self, OpenError> {
         check(&config)?;
         let clock = config.epoch_ms.map_or_else(Clock::of_day, Clock::starting_at);
         let recorder = Recorder::new(config.timeline_spans);
@@ -157,7 +165,7 @@ impl LocalClouds {
             };
             let profile = cloud.profile.unwrap_or(config.profile);
             let seed = config.seed.wrapping_add(index as u64);
-            list.push(local_cloud(cloud, store, profile, seed));
+            list.push(local_cloud(cloud, mode(list.len()), store, profile, seed));
         }
         let directory = match config.storage {
             Storage::Disk(directory) => Some(directory),
@@ -463,7 +471,13 @@ fn check(config: &Config) -> Result<(), OpenError> {
     Ok(())
 }
 
-fn local_cloud(config: CloudConfig, store: Store, profile: Profile, seed: u64) -> LocalCloud {
+fn local_cloud(
+    config: CloudConfig,
+    mode: QueueMode,
+    store: Store,
+    profile: Profile,
+    seed: u64,
+) -> LocalCloud {
     LocalCloud {
         name: config.name.into(),
         provider: config.provider,
@@ -477,7 +491,7 @@ fn local_cloud(config: CloudConfig, store: Store, profile: Profile, seed: u64) -
         expiry_lag_ms: config.expiry_lag.as_millis() as u64,
         functions: Catalogue::new(config.functions),
         queue: Queue::new(config.concurrency),
-        database: (config.queue_mode == QueueMode::Database).then(Database::default),
+        database: (mode == QueueMode::Database).then(Database::default),
         store,
         watch: Watch::new(),
         write_rates: WriteRates::new(),

@@ -111,12 +111,12 @@ impl Hosts {
     pub(crate) async fn new(setup: Setup, releases: &'static [Release]) -> Arc<Self> {
         let mut config = Config { epoch_ms: Some(1_800_000_000_000), ..config_of(releases[0][0].definition) };
         let queue_mode =
-            if setup.store == Store::Platform { config.clouds[0].queue_mode } else { QueueMode::Database };
-        let home = CloudConfig { functions: None, queue_mode, ..config.clouds[0].clone() };
+            if setup.store == Store::Platform { QueueMode::Platform } else { QueueMode::Database };
+        let home = CloudConfig { functions: None, ..config.clouds[0].clone() };
         let names = if setup.store == Store::Quorum { &QUORUM[..] } else { &["HOME"] };
         config.clouds =
             names.iter().map(|name| CloudConfig { name: (*name).to_owned(), ..home.clone() }).collect();
-        let clouds = LocalClouds::new(config).unwrap();
+        let clouds = LocalClouds::with_queues(config, &|_| queue_mode).unwrap();
         if let Ok(stores) = clouds.backends().try_into() {
             Quorum::new("quorum", stores, None).init().await.unwrap();
         }

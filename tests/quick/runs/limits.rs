@@ -341,8 +341,8 @@ fn a_sweep_replaces_a_lost_wake_before_it_would_send_the_call_again() {
 fn a_reservation_ends_with_the_workers_of_its_version() {
     virtual_time(0, async {
         let mut config = config_of(Family::definition());
-        (config.clouds[0].queue_mode, config.clouds[0].functions) = (QueueMode::Database, None);
-        let clouds = LocalClouds::new(config).unwrap();
+        config.clouds[0].functions = None;
+        let clouds = LocalClouds::with_queues(config, &|_| QueueMode::Database).unwrap();
         let gone = Runtime::new::<Crashing>(clouds.backends(), Options::default());
         let (stays, deployment) =
             (Runtime::new::<Single>(clouds.backends(), Options::default()), gone.deployment());

@@ -48,11 +48,16 @@ pub fn on_workers(concurrency: usize, trials: impl FnOnce()) {
     WORKERS.set(None);
 }
 
-/// Gives the clouds the queues that this trial asks for.
-pub(crate) fn with_queues(mut config: Config) -> Config {
+/// The queues that this trial asks for.
+pub(crate) fn queue_mode() -> QueueMode {
+    if WORKERS.get().is_some() { QueueMode::Database } else { QueueMode::Platform }
+}
+
+/// Gives the clouds the concurrency that this trial asks for.
+pub(crate) fn with_concurrency(mut config: Config) -> Config {
     if let Some(concurrency) = WORKERS.get() {
         for cloud in &mut config.clouds {
-            (cloud.queue_mode, cloud.concurrency) = (QueueMode::Database, concurrency);
+            cloud.concurrency = concurrency;
         }
     }
     config

@@ -10,7 +10,7 @@ use std::{
 };
 
 use jointlambda::{Fusion, RunError, Travel, Workflow};
-use jointlambda_local::{Config, Holdings, virtual_time};
+use jointlambda_local::{Config, Holdings, QueueMode, virtual_time};
 use jointlambda_runtime::{
     envelope::Failure,
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
@@ -20,7 +20,7 @@ use jointlambda_testkit::fault::{Faults, Operation, Schedule};
 
 use crate::{
     deliveries::{Deliveries, active},
-    deployments::with_queues,
+    deployments::{queue_mode, with_concurrency},
     unfused,
 };
 
@@ -53,7 +53,11 @@ pub struct Sound {
 
 impl Parts for Sound {
     fn config(&self, config: Config) -> Config {
-        with_queues(config)
+        with_concurrency(config)
+    }
+
+    fn queue_mode(&self) -> QueueMode {
+        queue_mode()
     }
 
     fn sweeps(&self) -> bool {

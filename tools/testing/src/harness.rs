@@ -17,7 +17,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use jointlambda_local::{
-    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile,
+    Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, QueueMode,
     embedded::{add_children, config_of},
 };
 use jointlambda_runtime::{
@@ -62,6 +62,11 @@ pub trait Parts {
     /// Changes the configuration of the embedded clouds.
     fn config(&self, config: Config) -> Config {
         config
+    }
+
+    /// How the queues of the clouds behave.
+    fn queue_mode(&self) -> QueueMode {
+        QueueMode::Platform
     }
 
     /// The services of the clouds, for every user. Scheduled faults happen before a request reaches them.
@@ -219,11 +224,8 @@ impl<W: Workflow> Harness<W> {
         options: Options,
         change: impl FnOnce(&mut Config),
     ) -> Result<Self, String> {
-        let workflow = AnyWorkflow::of::<W>();
-        let mut config = config(workflow, parts);
-        change(&mut config);
         let Harness { faults, clouds, options, client, stopper, observer, sweeper, handlers, driver } =
-            Harness::deploy(workflow, parts, faults, options, config)?;
+            Harness::configured(AnyWorkflow::of::<W>(), parts, faults, options, change)?;
         let (client, stopper, observer) =
             (Arc::new(client.cast()), Arc::new(stopper.cast()), observer.cast());
         Ok(Harness { faults, clouds, options, client, stopper, observer, sweeper, handlers, driver })
@@ -265,6 +267,19 @@ impl Harness {
         Harness::deploy(workflow, parts, Faults::new(schedule), options, config(workflow, parts))
     }
 
+    /// Like [`Harness::of_any`], with these `faults`. `change` may adapt the clouds' configuration.
+    pub fn configured(
+        workflow: AnyWorkflow,
+        parts: &dyn Parts,
+        faults: Arc<Faults>,
+        options: Options,
+        change: impl FnOnce(&mut Config),
+    ) -> Result<Self, String> {
+        let mut config = config(workflow, parts);
+        change(&mut config);
+        Harness::deploy(workflow, parts, faults, options, config)
+    }
+
     fn deploy(
         workflow: AnyWorkflow,
         parts: &dyn Parts,
@@ -274,7 +289,8 @@ impl Harness {
     ) -> Result<Self, String> {
         let placed = parts.placed(workflow.definition);
         let options = parts.options(options).fusion(parts.fusion()).placed(placed);
-        let clouds = LocalClouds::new(parts.config(config)).map_err(|error| error.to_string())?;
+        let clouds = LocalClouds::with_queues(parts.config(config), &|_| parts.queue_mode())
+            .map_err(|error| error.to_string())?;
         parts.begins(&faults);
         let from = |cloud| faults.wrap(parts.services(clouds.backends_from(cloud)));
         let mut handlers = Vec::new();
@@ -312,6 +328,11 @@ impl Harness {
     /// Like [`Harness::start`]. `input` makes the input anew for each try.
     pub async fn start_any(&self, key: &str, input: &dyn Fn() -> AnyInput) -> Result<RunId, String> {
         self.driver.start(key, iter::repeat_with(input).take(CLIENT_TRIES).collect()).await
+    }
+
+    /// Like [`Harness::end_of`].
+    pub async fn any_end_of(&self, run: &RunId) -> Result<Result<AnyOutput, RunError>, String> {
+        Ok(self.driver.ends_of(slice::from_ref(run)).await?.remove(0))
     }
 
     /// Like [`Harness::ends_of`].

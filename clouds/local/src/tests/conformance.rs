@@ -97,13 +97,10 @@ fn duplicates_keep_the_contract_too() {
 /// A cloud with a queue like PostgreSQL's, seen through a layer. The first process that gets `lose`'s event dies.
 pub(super) fn on_workers(layer: impl Layer) -> Subject {
     let functions = Some(FUNCTIONS.map(FunctionConfig::new).to_vec());
-    let cloud = CloudConfig {
-        queue_mode: QueueMode::Database,
-        functions,
-        ..CloudConfig::new("HOME", Provider::SERVER)
-    };
+    let cloud = CloudConfig { functions, ..CloudConfig::new("HOME", Provider::SERVER) };
     let config = Config { profile: Profile::TOKYO, ..Config::of([cloud]) };
-    let clouds = Arc::new(LocalClouds::new(config).expect("the clouds open"));
+    let clouds =
+        Arc::new(LocalClouds::with_queues(config, &|_| QueueMode::Database).expect("the clouds open"));
     clouds.start_workers(DEPLOYMENT);
     let (backend, doomed) = (clouds.backends().remove(0), Arc::new(Mutex::new(None)));
     let (functions, marked) = (backend.functions.clone(), doomed.clone());
