@@ -1,17 +1,20 @@
-"""What the checks of all releases share: the build, processes, PostgreSQL, and the comparison with `expected.jsonl`.
+"""What the checks of all releases share: binaries, processes, HTTP, PostgreSQL, and the comparison with `expected.jsonl`.
 
     check RELEASE            compare; the last line has the counts, and the exit code is 1 on a difference
     check RELEASE --freeze   write RELEASE/stores and RELEASE/expected.jsonl from this checkout, for a new release
 
-It honours CARGO_TARGET_DIR. POSTGRES_BIN is the folder of initdb.
+It uses the binaries of `./test --build compat`, and honours CARGO_TARGET_DIR. POSTGRES_BIN is the folder of initdb.
 """
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import fcntl
 import glob
+import http.client
 import json
+import lzma
 import os
 import random
 import re
@@ -26,13 +29,23 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 T = TypeVar("T")
+Item = TypeVar("Item")
 Json = Any
 
 CHECKOUT = Path(__file__).resolve().parents[2]
+TARGET = CHECKOUT / os.environ.get("CARGO_TARGET_DIR", "target")
 PATIENCE = 300  # seconds
-LEFT_OUT = "JOINTLAMBDA_", "PG", "TOUR_", "FREEZER_", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
+LEFT_OUT = "JOINTLAMBDA_", "PG", "TOUR_", "FREEZER_", "FREEZEBOX_", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(LEFT_OUT)}
 ENV |= {"JOINTLAMBDA_KEYS": "0" * 64, "NO_COLOR": "1", "AWS_EC2_METADATA_DISABLED": "true"}  # a made-up secret
+OF_THE_HOUR = "activity", "has_no_worker"  # these keys depend on when the check runs
+
+# An event is dead-lettered after a day. The rows of a schedule or a series have a day in their keys, and expire a week after it.
+# Keys change in two steps, because PostgreSQL checks each row at once, and the new key of one row may be the old key of another.
+TO_TODAY = r"""update {schema}.events set due_at = now();
+update {schema}.rows set expires_at = expires_at + {days} * 86400000::int8,
+    key = regexp_replace(key, '/s/\d+\.', '/s/+' || substring(key from '/s/(\d+)\.')::int + {days} || '.') where key ~ '/s/\d+\.';
+update {schema}.rows set key = replace(key, '/s/+', '/s/') where key like '%/s/+%';"""
 
 # The outputs of this check by their names, and the error messages that came with them.
 seen: dict[str, Json] = {}
@@ -52,21 +65,27 @@ def must(*command: object, **more: Any) -> bytes:
     return done.stdout
 
 
-def call_for_json(*command: object, env: dict[str, str] = ENV) -> Json:
+def call_for_json(*command: object, parse: Callable[[bytes], Json] = json.loads, **more: Any) -> Json:
     """The exit code of a command with its document, or with its error message if it prints none."""
-    done = call(*command, env=env)
+    done = call(*command, **more)
     try:
-        return {"exit": done.returncode, "json": json.loads(done.stdout)}
+        return {"exit": done.returncode, "json": parse(done.stdout)}
     except ValueError:
         return {"exit": done.returncode, "json": {}, "stderr": done.stderr.decode().strip()[:300]}
 
 
+def parse_lines(output: bytes) -> list[Json]:
+    return [json.loads(line) for line in output.splitlines()]
+
+
 @contextlib.contextmanager
-def running(*commands: Sequence[object], env: dict[str, str] = ENV) -> Iterator[Callable[[], bool]]:
+def running(
+    *commands: Sequence[object], env: dict[str, str] = ENV, cwd: Path | None = None, output: Path | None = None
+) -> Iterator[Callable[[], bool]]:
     """Runs processes until the end of a block. Yields a function that raises an error if one of them has ended."""
-    with tempfile.NamedTemporaryFile() as log:
+    with output.open("wb") if output else tempfile.NamedTemporaryFile() as log:
         streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
-        children = [subprocess.Popen([str(word) for word in command], env=env, **streams) for command in commands]
+        children = [subprocess.Popen([str(word) for word in command], env=env, cwd=cwd, **streams) for command in commands]
 
         def are_alive() -> bool:
             if any(child.poll() is not None for child in children):
@@ -90,6 +109,17 @@ def until(what: str, get: Callable[[], T | None]) -> T:
     return got
 
 
+def together(work: Callable[[Item], T], items: Sequence[Item]) -> list[T]:
+    """Does the work for all items to its end, and then raises the first error."""
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return [future.result() for future in [pool.submit(work, item) for item in items]]
+
+
+def today() -> int:
+    """The number of days since 1970."""
+    return int(time.time() // 86400)
+
+
 def free_port() -> int:
     """A port on loopback, reserved until this process ends in the same way as by `free_address` of tests/support."""
     folder = Path(tempfile.gettempdir()) / f"jointlambda-ports-{os.environ.get('USER', '')}"
@@ -103,11 +133,42 @@ def free_port() -> int:
             return port
 
 
-def build(binaries: Sequence[str], temp: Path) -> None:
-    """Builds the package that has the name of the first binary, and copies the binaries into `temp`."""
-    must("cargo", "build", "--quiet", "--locked", "--profile=test", "-p", binaries[0], cwd=CHECKOUT, timeout=None)
-    for name in binaries:
-        shutil.copy(CHECKOUT / ENV.get("CARGO_TARGET_DIR", "target") / "debug" / name, temp)
+def request(port: int, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None) -> Json:
+    """The response of a server on loopback, or `None` if it is not ready. A body is sent as JSON, unless it is bytes."""
+    content = body if body is None or isinstance(body, bytes) else json.dumps(body)
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
+        try:
+            connection.request(method, path, content, {"content-type": "application/json"} | (headers or {}))
+            response = connection.getresponse()
+            text = response.read().decode()
+        except ConnectionError:
+            return None
+
+    if response.status == 503:
+        return None
+
+    kind = response.getheader("content-type", "").split(";")[0]
+    return {"code": response.status, "type": kind, "body": json.loads(text) if "json" in kind and text else text}
+
+
+def scrape_metrics(port: int) -> dict[str, Json]:
+    """The type of each metric, and the labels of its samples."""
+    # A slow scrape may lack some metrics.
+    text = "".join(until("metrics", lambda: request(port, "GET", "/metrics"))["body"] for _ in range(3))
+
+    found = {name: {"type": kind} for name, kind in re.findall(r"(?m)^# TYPE (jointlambda_\w+) (\w+)", text)}
+    for name, labels in re.findall(r"(?m)^(jointlambda_\w+)(\S*) ", text):
+        found.setdefault(name, {}).update({label: True for label in re.findall(r'(\w+)="', labels)})
+    return found
+
+
+def copy_binaries(names: Sequence[str], into: Path, suite: str = "compat") -> None:
+    """Copies the binaries that `./test` has built, so that another build cannot replace them during a check."""
+    for name in names:
+        binary = TARGET / "debug" / name
+        if not binary.is_file():
+            raise RuntimeError(f"{binary} is missing: run `./test {suite}`, which builds it")
+        shutil.copy(binary, into)
 
 
 class Postgres:
@@ -146,6 +207,11 @@ class Postgres:
     def sql(self, name: str, sql: str) -> list[str]:
         flags = "-XqAt", "-v", "ON_ERROR_STOP=1"
         return must(self.bin / "psql", *self.at, *flags, name, input=sql.encode()).decode().splitlines()
+
+    def restore(self, name: str, dump: Path, day: int, schema: str = "jl") -> None:
+        """Loads a compressed dump of that day, and dates what would have expired to today, before the checkout sees the tables."""
+        self.sql(name, lzma.decompress(dump.read_bytes()).decode())
+        self.sql(name, TO_TODAY.format(schema=schema, days=today() - day))
 
     def dump(self, name: str) -> bytes:
         sql = must(self.bin / "pg_dump", *self.at, "--no-owner", "--no-privileges", name)

@@ -110,7 +110,7 @@ def finish(place: Place) -> None:
 
 
 def check(temp: Path, is_freezing: bool) -> None:
-    harness.build(["tour", "tour-server", "tour-api"], temp)
+    harness.copy_binaries(["tour", "tour-server", "tour-api"], temp)
     disk, dump, settings = HERE / "stores/store.redb.xz", HERE / "stores/postgres.sql.gz", temp / "jointlambda.toml"
     (temp / "store").mkdir()
     with Postgres(temp, "tour") as postgres:

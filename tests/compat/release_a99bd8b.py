@@ -1,8 +1,6 @@
 """The check of the release a99bd8b: an application, on disk, in one database, on shards and in a quorum."""
 
-import concurrent.futures
 import contextlib
-import http.client
 import json
 import lzma
 import re
@@ -12,7 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import harness
-from harness import ENV, PATIENCE, Json, Postgres, T, call, must, running, seen, until
+from harness import ENV, OF_THE_HOUR, Json, Postgres, call, must, running, seen, together, until
 
 HERE = Path(__file__).resolve().parent / "a99bd8b"
 PROGRAM, STORES = HERE / "program", HERE / "stores"
@@ -25,13 +23,6 @@ DATABASES: dict[str, dict[str, int]] = {
     "shards": {"shard1": 1, "shard2": 2},
     "quorum": {"store1": 0, "store2": 1, "spare": 2},
 }
-# An event is given up after a day. The state of a schedule, whose key has the day of its last sweep, is forgotten after a week.
-# Keys change in two steps, because PostgreSQL checks each row at once, and the new key of one row may be the old key of another.
-TO_TODAY = r"""update {schema}.events set due_at = now();
-update {schema}.rows set expires_at = expires_at + {days} * 86400000::int8,
-    key = regexp_replace(key, '/s/\d+\.', '/s/+' || substring(key from '/s/(\d+)\.')::int + {days} || '.') where key ~ '/s/\d+\.';
-update {schema}.rows set key = replace(key, '/s/+', '/s/') where key like '%/s/+%';"""
-OF_THE_HOUR = "activity", "has_no_worker"  # these keys depend on when the check runs
 
 
 class Place:
@@ -79,18 +70,7 @@ class Place:
 
     def http(self, method: str, path: str, token: str = "", body: Json = None) -> Json:
         """The response, or `None` if the request should be repeated."""
-        headers = {"content-type": "application/json"} | ({"authorization": f"Bearer {token}"} if token else {})
-        with contextlib.closing(
-            http.client.HTTPConnection("127.0.0.1", self.metrics if path == "/metrics" else self.port, timeout=PATIENCE)
-        ) as connection:
-            try:
-                connection.request(method, path, None if body is None else json.dumps(body), headers)
-                response = connection.getresponse()
-                text = response.read().decode()
-            except ConnectionError:
-                return None
-        is_json = "json" in response.getheader("content-type", "")
-        return None if response.status == 503 else {"code": response.status, "body": json.loads(text) if is_json else text}
+        return harness.request(self.port, method, path, body, {"authorization": f"Bearer {token}"} if token else {})
 
 
 def store(place: Place) -> dict[str, str]:
@@ -202,10 +182,7 @@ def runs(place: Place) -> list[tuple[str, str]]:
 
 def load(place: Place, saved: Json) -> None:
     for server, database in place.databases:
-        server.sql(database, lzma.decompress((STORES / f"{database}.sql.xz").read_bytes()).decode())
-        server.sql(
-            database, TO_TODAY.format(schema="shop" if place.name == "shards" else "jl", days=int(time.time() // 86400) - saved["day"])
-        )
+        server.restore(database, STORES / f"{database}.sql.xz", saved["day"], "shop" if place.name == "shards" else "jl")
     for file in STORES.glob("*.redb.xz") if place.is_disk else []:
         folder = place.folder / file.name.split(".")[0]
         folder.mkdir(parents=True)
@@ -306,9 +283,9 @@ def finish(place: Place, saved: Json) -> None:
         if place.name == "postgres":
             note("ledger", place.databases[0][0].sql("single", "select * from ledger order by 1, 2"))
         if place.name in ("postgres", "quorum"):
-            note(
-                "metrics", metrics("".join(until("metrics", lambda: place.http("GET", "/metrics"))["body"] for _ in range(3)))
-            )  # a slow scrape may lack some
+            metrics = harness.scrape_metrics(place.metrics)
+            metrics.pop("jointlambda_quorum_failures_total", None)  # it has samples only after a failure
+            note("metrics", metrics)
     if not place.is_disk:
         note("backfill", place.json("schedule", "backfill", "yearly", "--since", "2025-12-31", "--until", "2026-01-01", "--again"))
         for action in ("take", "resume", "pause"):
@@ -348,15 +325,6 @@ def web(place: Place, tokens: dict[str, str]) -> None:
         note("openapi", "GET", "openapi.json")
 
 
-def metrics(text: str) -> Json:
-    """The type of each metric, and the labels of its samples."""
-    found = {name: {"type": kind} for name, kind in re.findall(r"(?m)^# TYPE (jointlambda_\w+) (\w+)", text)}
-    for name, labels in re.findall(r"(?m)^(jointlambda_\w+)(\S*) ", text):
-        found.setdefault(name, {}).update({label: True for label in re.findall(r'(\w+)="', labels)})
-    found.pop("jointlambda_quorum_failures_total", None)  # it has samples only after a failure
-    return found
-
-
 def without_store(place: Place) -> None:
     hashes = {
         workflow: json.loads(place.must("freezer", "definition", workflow, "--json"))["definition"]["hash"]
@@ -381,16 +349,10 @@ def promised(value: Json) -> Json:
     return kept
 
 
-def together(work: Callable[[Place], T], places: list[Place]) -> list[T]:
-    """Does the work for all places to its end, and then raises the first error."""
-    with concurrent.futures.ThreadPoolExecutor(len(places)) as pool:
-        return [future.result() for future in [pool.submit(work, place) for place in places]]
-
-
 def freeze(places: list[Place]) -> None:
     shutil.rmtree(STORES, ignore_errors=True)
     STORES.mkdir()
-    saved: Json = {"day": int(time.time() // 86400), "tickets": dict(zip(DATABASES, together(store, places)))}
+    saved: Json = {"day": harness.today(), "tickets": dict(zip(DATABASES, together(store, places)))}
     allowed = {"all": ["--allow", "start,status,result,send,cancel"], "web": ["--allow", "status", "--key", "web"]}
     saved["tokens"] = {name: places[0].must("freezer", "token", "cart", "--expires", "18000d", *words) for name, words in allowed.items()}
     (STORES / "saved.json").write_text(json.dumps(saved, indent=1) + "\n")
@@ -407,7 +369,7 @@ def check_place(place: Place) -> None:
 
 
 def check(temp: Path, is_freezing: bool) -> None:
-    harness.build(BINARIES, temp)
+    harness.copy_binaries(BINARIES, temp)
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]
         if is_freezing:

@@ -1,6 +1,7 @@
-"""A rollout from a99bd8b to this checkout, and a rollback: workers and clients of both serve the same runs.
+"""A rollout from a21105e to this checkout, and a rollback: workers and clients of both serve the same runs.
 
-It builds the release from the history of git, into target/a99bd8b. The last line has the counts.
+It builds the release from the history of git, and uses the checkout's binaries of `./test --build rollout`.
+The last line has the counts.
 """
 
 from __future__ import annotations
@@ -8,57 +9,33 @@ from __future__ import annotations
 import contextlib
 import itertools
 import json
-import shutil
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import harness
-from harness import CHECKOUT, ENV, Json, Postgres, call_for_json, must, running, until
-from release_a99bd8b import BINARIES, PROGRAM, Place, together
+import old_build
+import release_a99bd8b
+import release_a21105e
+from harness import PATIENCE, Json, Postgres, call_for_json, running, together, until
+from release_a99bd8b import Place
 
-RELEASE = "a99bd8b"
+RELEASE = "a21105e"
+PROGRAMS: dict[Path, Sequence[str]] = {
+    release_a99bd8b.PROGRAM: ["freezer", "freezer-server", "freezer-first", "freezer-first-server"],
+    release_a21105e.PROGRAM: ["freezebox", "freezebox-server"],
+}
 OLD, NEW = "old", "new"
+OTHER = {OLD: NEW, NEW: OLD}
 # The workers of each phase. They are killed at its end.
 PHASES = [OLD], [OLD, NEW], [NEW], [OLD, NEW], [OLD]
-MANIFEST = """[package]
-name = "freezer"
-version = "1.0.0"
-edition = "2024"
-
-[workspace]
-
-[dependencies]
-anyhow = "1"
-axum = { version = "0.8", default-features = false }
-jointlambda = { path = "../source", features = ["testing", "server", "cron", "sqlx", "schemars"] }
-serde = { version = "1", features = ["derive"] }
-serde_json = "1"
-sqlx = { version = "0.9", default-features = false, features = ["postgres", "runtime-tokio"] }
-tokio = { version = "1", features = ["macros", "rt-multi-thread", "time"] }
-
-[profile.dev]
-debug = 0
-incremental = false
-"""
-
-
-def build_release(into: Path) -> None:
-    folder = CHECKOUT / ENV.get("CARGO_TARGET_DIR", "target") / RELEASE
-    source, package = folder / "source", folder / "program"
-    source.mkdir(parents=True, exist_ok=True)
-    must("tar", "-x", cwd=source, input=must("git", "archive", RELEASE, cwd=CHECKOUT))
-    shutil.copytree(PROGRAM, package, dirs_exist_ok=True)
-    (package / "Cargo.toml").write_text(MANIFEST)
-    shutil.copy(source / "Cargo.lock", package)
-    must("cargo", "build", "--quiet", "--bins", "--target-dir", folder / "target", cwd=package, timeout=None)
-    for name in BINARIES:
-        shutil.copy(folder / "target" / "debug" / name, into)
+# The priorities of calls that wait for a permit, in the order in which their runs start.
+PRIORITIES = 0, 9, 5
 
 
 class Rollout:
-    """The runs of one kind of store, with the results that they must have."""
+    """The runs of `freezer` in one kind of store, with the results that they must have."""
 
     def __init__(self, place: Place) -> None:
         self.place = place
@@ -77,7 +54,7 @@ class Rollout:
 
     def twice(self, first: str, *words: object) -> None:
         """Makes a request, and repeats it from the other release."""
-        for release in sorted([OLD, NEW], key=lambda one: one != first):
+        for release in (first, OTHER[first]):
             self.must(release, *words)
 
     def workers(self, releases: list[str], binary: str = "freezer-server") -> contextlib.AbstractContextManager[Callable[[], bool]]:
@@ -99,7 +76,7 @@ class Rollout:
             return until("the ticket", ticket)
 
     def load(self, phase: int) -> None:
-        """Starts runs from both releases, and gives each cart an item. One cart is cancelled and redriven."""
+        """Starts runs from both releases, and gives each cart an item. The new carts are cancelled and redriven."""
         for release in (OLD, NEW):
             key = f"{release} {phase}"
             cart = json.dumps({"customer": key, "gifts": ["spoon" * 300]})
@@ -107,13 +84,17 @@ class Rollout:
             self.twice(release, "run", "month", "--id", key, "--input", json.dumps([key, ["a", "b"]]), "--detach")
             self.carts[key] = []
             self.months.append(key)
-            # The release cannot redrive a cancelled run with large values.
-            if release == NEW and OLD not in PHASES[phase]:
-                self.must(NEW, "cancel", "cart", key)
-                self.must(NEW, "redrive", "cart", "--status", "cancelled", "--prefix", key, "--yes")
+            self.cancel_and_redrive(release, key)
+
         for (key, items), release in zip(self.carts.items(), itertools.cycle([OLD, NEW, NEW])):
             items.append(f"item{phase}")
             self.twice(release, "send", "cart", key, "items", "--value", json.dumps({"add": items[-1]}), "--message-id", phase)
+
+    def cancel_and_redrive(self, release: str, key: str) -> None:
+        """Cancels a cart with one release, and redrives it with the other."""
+        self.must(release, "cancel", "cart", key)
+        until(f"the cancellation of {key}", lambda: self.ask(release, "status", "cart", key)["json"].get("status") == "cancelled")
+        self.must(OTHER[release], "redrive", "cart", "--status", "cancelled", "--prefix", key, "--yes")
 
     def expect(self, workflow: str, key: str, is_right: Callable[[Json], bool]) -> None:
         until(f"the end of {workflow} {key}", lambda: self.ask(NEW, "status", workflow, key)["json"].get("status") != "running")
@@ -138,14 +119,240 @@ class Rollout:
             self.place.must(f"{OLD}/freezer", "quorum", "init", "--settings", self.place.settings)
         ticket = self.start_plan()
         for phase, releases in enumerate(PHASES):
-            with self.workers(releases):
-                until("workers", lambda: self.ask(NEW, "upgrade", "plan", "none")["stderr"].count("no worker") == 0)
+            with self.workers(releases) as are_alive:
+                until("workers", lambda: are_alive() and self.ask(NEW, "upgrade", "plan", "none")["stderr"].count("no worker") == 0)
                 self.load(phase)
                 if releases == [NEW]:
                     self.must(NEW, "upgrade", "--wait")
                 if phase == len(PHASES) - 1:
                     self.finish(ticket)
+                are_alive()
         return self.checks
+
+
+class Handover:
+    """The series, limits, streams and cleanups of `freezebox` in one kind of store. One release leaves them open for the other.
+
+    Results name the stage of the workers that ran each call: `before` until the handover, and then the release that took over.
+    They also name the tenant of the context, which only the series has.
+    """
+
+    def __init__(self, name: str, temp: Path, servers: list[Postgres]) -> None:
+        self.name = name
+        self.temp = temp
+        self.replies: list[str] = []
+        self.series_runs: list[str] = []
+        self.checks: dict[str, bool] = {}
+
+        urls = [server.create("box") for server in servers]
+        settings = (release_a21105e.PROGRAM / "jointlambda.toml").read_text()
+        self.settings = temp / f"freezebox-{name}.toml"
+        self.settings.write_text(settings.replace('"$FREEZEBOX_DATABASE"', json.dumps(urls if len(urls) > 1 else urls[0])))
+
+    def run(self) -> dict[str, bool]:
+        self.hand_over("rollout", OLD, NEW)
+        self.hand_over("rollback", NEW, OLD)
+        return self.checks
+
+    def hand_over(self, key: str, leaving: str, coming: str) -> None:
+        """Replaces the workers of one release with those of the other. The keys of its runs begin with `key`."""
+        # Only one run of a store can pause in its cleanup. `check a21105e` hands that over in the other direction.
+        pauses_cleanup = coming == OLD
+
+        with self.workers(leaving, "before"):
+            self.extend_series(leaving, "before")
+            self.queue_reports(key, leaving)
+            self.start_poem(key, coming)
+            self.start_trips(key, leaving)
+            if pauses_cleanup:
+                self.pause_cleanup(leaving)
+
+            with self.workers(coming, "before"):
+                self.extend_series(coming, "before")
+                self.queue_poem(key, leaving)
+
+        self.must(leaving, "cancel", "trip", f"{key} due")
+        self.must(leaving, "cancel", "trip", f"{key} skipped", "--skip-cleanup")
+
+        with self.workers(coming, coming):
+            self.extend_series(leaving, coming)
+            self.check_series(key)
+            self.finish_reports(key, coming)
+            self.finish_poems(key, coming)
+            self.finish_trips(key, coming)
+            if pauses_cleanup:
+                self.finish_cleanup(coming)
+
+    def earn(self, release: str, number: int) -> Json:
+        """Sends the message with this number to the series, which adds that many points, and waits for the reply."""
+        start = "--series", "--input", 100, "--context", "tenant=acme"
+        message = "--value", number, "--message-id", number, "--wait", f"{PATIENCE}s"
+        return self.must(release, "send", "account", "ada", "earn", *start, *message)
+
+    def extend_series(self, release: str, stage: str) -> None:
+        number = len(self.replies) + 1
+        self.replies.append(f"{100 + sum(range(number + 1))} {stage} (announce for acme)")
+
+        sent = self.earn(release, number)
+        self.expect(f"the reply to message {number}", self.replies[-1], sent["reply"])
+
+        # A run has a successor after two messages. Until then, it would take a third without a reply.
+        if number % 2 == 0:
+            self.series_runs.append(sent["key"])
+            self.wait_for("account", "ada", "a successor", lambda run: run["key"].endswith(f".{number // 2}"))
+
+    def check_series(self, key: str) -> None:
+        """Checks that repeated messages get their first replies, and that the last run that has ended keeps its result and stream."""
+        for release in (OLD, NEW):
+            replies = [self.earn(release, index + 1)["reply"] for index in range(len(self.replies))]
+            self.expect(f"{key}: {release} repeats all messages", self.replies, replies)
+
+        points = [reply.split()[0] for reply in self.replies]
+        index = len(self.series_runs) - 1
+        first, second = points[2 * index : 2 * index + 2]
+        self.expect_result("account", self.series_runs[index], int(second))
+        self.expect_stream("account", self.series_runs[index], "words", [[first], [second]])
+
+    def queue_reports(self, key: str, release: str) -> None:
+        self.must(release, "limit", "set", "tenant", key, "--at-once", 1)
+        self.must(release, "limit", "pause", "tenant", key)
+
+        for priority, client in zip(PRIORITIES, itertools.cycle([OLD, NEW])):
+            self.start(client, "report", f"{key} {priority}", [{"tenant": key, "priority": priority}, None])
+        self.wait_for_queue(release, "tenant", key, permits=0, waiting=len(PRIORITIES))
+
+    def finish_reports(self, key: str, coming: str) -> None:
+        """Checks that the rule and the queue are intact, and that the calls then run by priority."""
+        queue = {"key": key, "running": 0, "waiting": len(PRIORITIES)}
+        limit = {"keys": [queue], "rules": [{"is_paused": True, "numbers": {"at_once": 1}}]}
+        for release in (OLD, NEW):
+            self.expect(f"{key}: {release} reads the limit", [limit], self.must(release, "limit", "list", "tenant", key)["limits"])
+
+        self.must(coming, "limit", "resume", "tenant", key)
+        turns = {}
+        for priority in PRIORITIES:
+            self.wait_for_end("report", f"{key} {priority}")
+            result = self.must(OTHER[coming], "result", "report", f"{key} {priority}")["result"]
+            self.expect(f"{key}: the worker of priority {priority}", coming, result.split(" (export")[0].split()[-1])
+            turns[priority] = int(result.split("turn ")[1].split(",")[0])
+        self.expect(f"{key}: the order of the permits", sorted(PRIORITIES, reverse=True), sorted(turns, key=turns.__getitem__))
+
+    def start_poem(self, key: str, release: str) -> None:
+        """Starts a call that hangs after two pages, with an unfinished text and the only permit of a limit."""
+        self.start(release, "poem", key, "tea")
+
+        output = self.temp / f"{self.name}-{key}-pages"
+        with running(self.command(release, "follow", "poem", key, "pages"), output=output) as is_alive:
+            until(f"two pages in {self.name}", lambda: is_alive() and '[1,"before"]' in output.read_text())
+
+    def queue_poem(self, key: str, release: str) -> None:
+        """Starts a second poem, and waits until the two contend for the permit."""
+        self.start(release, "poem", f"{key} next", "ice")
+        self.wait_for_queue(release, "model", permits=1, waiting=1)
+
+    def finish_poems(self, key: str, coming: str) -> None:
+        """Checks that the pages resume at their checkpoint, that the unfinished text is replaced, and that the permit comes back."""
+        self.expect_result("poem", key, 'An ode to tea before, from Some((1, "before")), Metre { feet: 5 }, ValueError: too long')
+        self.expect_stream("poem", key, "pages", [[[0, "before"], [1, "before"], [2, coming], [3, coming]]])
+        self.expect_stream("poem", key, "words", [["An ode to ", "tea", " ", "before"], [f"draft {coming}"]])
+        self.expect_stream("poem", f"{key} next", "words", [["An ode to ", "ice", " ", "before"], [f"draft {coming}"]])
+
+    def start_trips(self, key: str, release: str) -> None:
+        for fate in ("due", "skipped", "open", "unpaid"):
+            self.start(release, "trip", f"{key} {fate}", "Rome")
+            self.wait_for("trip", f"{key} {fate}", "the booking", waits_for_message)
+
+    def finish_trips(self, key: str, coming: str) -> None:
+        """Checks that each cleanup gets the compensations that the other release stored."""
+        self.must(coming, "cancel", "trip", f"{key} open")
+        self.must(OTHER[coming], "send", "trip", f"{key} unpaid", "paid", "--value", "false")
+
+        for run in (f"{key} due", f"{key} open"):
+            self.expect_result("untrip", self.cleanup_of(run), [f"trip {run}: cancelled", f'no Flight("Rome") {coming} (book for )'])
+        self.expect_unpaid(f"{key} unpaid", hotel_stage=coming, flight_stage=coming)
+
+        for release in (OLD, NEW):
+            cleanup = self.must(release, "status", "trip", f"{key} skipped")["cleanup"]
+            self.expect(f"{key}: {release} reads a skipped cleanup", "skipped", cleanup["state"])
+
+    def pause_cleanup(self, release: str) -> None:
+        self.start(release, "trip", "undoing", "Rome")
+        self.must(release, "send", "trip", "undoing", "paid", "--value", "false")
+        self.wait_for("untrip", self.cleanup_of("undoing"), "the first undo", waits_for_message)
+
+    def finish_cleanup(self, coming: str) -> None:
+        self.must(coming, "send", "untrip", self.cleanup_of("undoing"), "paid", "--value", "true")
+        self.expect_unpaid("undoing", hotel_stage="before", flight_stage=coming)
+
+    def expect_unpaid(self, key: str, hotel_stage: str, flight_stage: str) -> None:
+        lines = f"trip {key}: unpaid: Rome before", f"no Hotel {{ nights: 2 }} {hotel_stage}", f'no Flight("Rome") {flight_stage}'
+        self.expect_result("untrip", self.cleanup_of(key), [f"{line} (book for )" for line in lines])
+
+    def cleanup_of(self, key: str) -> str:
+        trip = self.wait_for("trip", key, "the cleanup", lambda run: run.get("cleanup", {}).get("state") == "started")
+        return str(trip["cleanup"]["key"])
+
+    @contextlib.contextmanager
+    def workers(self, release: str, stage: str) -> Iterator[None]:
+        port = harness.free_port()
+        command = self.temp / release / "freezebox-server", "--settings", self.settings, "--lease", "10s", "--listen", f"127.0.0.1:{port}"
+
+        with running(command, env=release_a21105e.environment(stage), cwd=release_a21105e.PROGRAM) as are_alive:
+            until("workers", lambda: are_alive() and harness.request(port, "GET", "/health"))
+            yield
+            are_alive()
+
+    def command(self, release: str, *words: object) -> list[object]:
+        return [self.temp / release / "freezebox", *words, "--json", "--target", "server", "--settings", self.settings]
+
+    def must(self, release: str, *words: object) -> Json:
+        return json.loads(harness.must(*self.command(release, *words)))
+
+    def start(self, release: str, workflow: str, key: str, value: Json) -> None:
+        """Starts a run, and repeats the request from the other release."""
+        for client in (release, OTHER[release]):
+            self.must(client, "run", workflow, "--id", key, "--input", json.dumps(value), "--detach")
+
+    def wait_for(self, workflow: str, key: str, what: str, is_reached: Callable[[Json], bool]) -> Json:
+        def report() -> Json:
+            run = call_for_json(*self.command(NEW, "status", workflow, key))["json"]
+            return "status" in run and is_reached(run) and run
+
+        return until(f"{what} of {workflow} `{key}` in {self.name}", report)
+
+    def wait_for_queue(self, release: str, *limit: str, permits: int, waiting: int) -> None:
+        def is_reached() -> bool:
+            keys = self.must(release, "limit", "list", *limit)["limits"][0]["keys"]
+            return [(key["running"], key["waiting"]) for key in keys] == [(permits, waiting)]
+
+        until(f"the queue of {limit} in {self.name}", is_reached)
+
+    def wait_for_end(self, workflow: str, key: str) -> None:
+        self.wait_for(workflow, key, "the end", lambda run: run["status"] != "running")
+
+    def expect(self, what: str, expected: Json, got: Json) -> None:
+        difference = harness.difference(expected, got)
+        self.checks[f"{self.name}: {what} {difference}"] = difference is None
+
+    def expect_result(self, workflow: str, key: str, result: Json) -> None:
+        self.wait_for_end(workflow, key)
+
+        for release in (OLD, NEW):
+            got = call_for_json(*self.command(release, "result", workflow, key))
+            self.expect(f"{release} reads {workflow} `{key}`", {"exit": 0, "json": {"result": result}}, got)
+
+    def expect_stream(self, workflow: str, key: str, stream: str, chunks: list[list[Json]]) -> None:
+        """Compares the chunks that a follower shows for each call, once the run has ended."""
+        for release in (OLD, NEW):
+            shown: dict[str, list[Json]] = {}
+            for part in harness.parse_lines(harness.must(*self.command(release, "follow", workflow, key, stream))):
+                earlier = [] if part["replaces"] else shown.get(part["call"], [])
+                shown[part["call"]] = earlier + part["chunks"]
+            self.expect(f"{release} follows {stream} of {workflow} `{key}`", chunks, [*shown.values()])
+
+
+def waits_for_message(run: Json) -> bool:
+    return any(step.get("waits_for") == "message" and harness.state_of(step) != "committed" for step in run["instances"])
 
 
 def main() -> None:
@@ -153,11 +360,16 @@ def main() -> None:
         temp = Path(name)
         for release in (OLD, NEW):
             (temp / release).mkdir()
-        build_release(temp / OLD)
-        harness.build(BINARIES, temp / NEW)
+        for binaries in PROGRAMS.values():
+            harness.copy_binaries(binaries, temp / NEW, "rollout")
+        old_build.build(RELEASE, PROGRAMS, temp / OLD)
+
+        # A quorum needs two clouds, and `freezebox` declares one.
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]
-        places = [Place(kind, temp, servers, "after") for kind in ("postgres", "shards", "quorum")]
-        checks = {name: holds for some in together(lambda place: Rollout(place).run(), places) for name, holds in some.items()}
+        found = together(Handover.run, [Handover("postgres", temp, servers[:1]), Handover("shards", temp, servers[1:])])
+        found += together(Rollout.run, [Rollout(Place(kind, temp, servers, "after")) for kind in ("postgres", "shards", "quorum")])
+
+    checks = {name: holds for some in found for name, holds in some.items()}
     failed = [name for name, holds in checks.items() if not holds]
     print(*failed, f"{len(checks) - len(failed)} passed, {len(failed)} failed", sep="\n")
     sys.exit(bool(failed))
