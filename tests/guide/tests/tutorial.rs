@@ -1,5 +1,7 @@
 //! Follows pages of the guide: types each command of their `console` blocks into a shell, and waits for the lines below it.
 
+#[path = "tutorial/installed.rs"]
+mod installed;
 #[path = "tutorial/repair.rs"]
 mod repair;
 
@@ -24,35 +26,30 @@ const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");
 
 /// Runs the binaries of this package, which are compiled from the same blocks. Its unit tests are the tutorial's.
 const PREBUILT: &str = r#"
+[[ $1 == jointlambda ]] && exec "$BINARIES/cargo-jointlambda" "$@"
 [[ $1 == run ]] || exit 0
 binary=orders
 while (($#)) && [[ $1 != -- ]]; do [[ $1 == orders-server ]] && binary=$1; shift; done
 exec -a "$binary" "$BINARIES/guide-$binary" "${@:2}""#;
 
-/// Compiles the new package, with the versions that the workspace is tested with.
-const COMPILED: &str = r#"
-[[ -e Cargo.lock ]] || cp "$CHECKOUT/Cargo.lock" .
-CARGO_TARGET_DIR=$BINARIES/../outside CARGO_PROFILE_DEV_DEBUG=false exec "$CARGO" "$@""#;
-
 #[test]
 fn the_commands_of_the_tutorial_print_what_it_shows() {
-    follow(PREBUILT);
+    let tool = Path::new(env!("CARGO_BIN_EXE_guide-orders")).with_file_name("cargo-jointlambda");
+    assert!(tool.is_file(), "add `--test package`, which builds the tool");
+
+    let folder = tempfile::tempdir().expect("a directory");
+    let postgres = Postgres::start(Disk::Waits);
+    let mut shell = Shell::start(folder.path(), PREBUILT, &postgres.address());
+    follow_tutorial(&mut shell, folder.path());
 }
 
-#[test]
-fn a_new_package_follows_the_tutorial() {
-    follow(COMPILED);
-}
-
-/// `cargo` is the script that the shell runs for that command.
-fn follow(cargo: &str) {
-    let (folder, postgres) = (tempfile::tempdir().expect("a directory"), Postgres::start(Disk::Waits));
-    let mut shell = Shell::start(folder.path(), cargo, &postgres.address());
+/// Follows the tutorial in a shell whose directory is `folder`.
+fn follow_tutorial(shell: &mut Shell, folder: &Path) {
     let mut source = String::new();
     for block in TUTORIAL.split("```") {
         if let Some(code) = block.strip_prefix("rust\n") {
             source += code;
-            fs::write(folder.path().join("orders/src/lib.rs"), &source).expect("the package is there");
+            fs::write(folder.join("orders/src/lib.rs"), &source).expect("the package is there");
         }
         shell.follow(block);
     }
@@ -64,12 +61,11 @@ struct Shell {
 }
 
 impl Shell {
+    /// `cargo` is the script that the shell runs for that command.
     fn start(folder: &Path, cargo: &str, database: &str) -> Self {
         let binaries = Path::new(env!("CARGO_BIN_EXE_guide-orders")).parent().expect("it is in a folder");
-        assert!(binaries.join("cargo-jointlambda").is_file(), "add `--test package`, which builds the tool");
-        let tool = r#"[[ $1 == jointlambda ]] && exec "$BINARIES/cargo-jointlambda" "$@""#;
         let script = folder.join("cargo");
-        fs::write(&script, format!("#!/usr/bin/env bash\n{tool}{cargo}\n")).expect("it can be written");
+        fs::write(&script, format!("#!/usr/bin/env bash\n{cargo}\n")).expect("it can be written");
         fs::set_permissions(&script, Permissions::from_mode(0o755)).expect("it is ours");
 
         let mut bash = Command::new("bash");

@@ -75,10 +75,10 @@ pub(crate) struct NewArgs {
     /// Where the functions run: server, aws or aliyun; give it again for another cloud
     #[arg(long, value_name = "PROVIDER", default_value = "server", value_parser = provider, value_delimiter = ',')]
     pub(crate) on: Vec<Provider>,
-    /// Take jointlambda from this checkout; the one that this tool was compiled from, unless given
+    /// Take jointlambda from this checkout; from where this tool was installed, unless given
     #[arg(long, value_name = "DIR", conflicts_with = "git")]
     pub(crate) path: Option<PathBuf>,
-    /// Take jointlambda from this repository
+    /// Take jointlambda from this repository; credentials in the URL are left out
     #[arg(long, value_name = "URL")]
     pub(crate) git: Option<String>,
 }
@@ -107,7 +107,7 @@ pub(crate) struct VerifyArgs {
     /// The command of Terraform, such as `tofu`
     #[arg(long, value_name = "COMMAND", default_value = "terraform")]
     pub(crate) terraform: PathBuf,
-    /// Take jointlambda from this checkout; the one that this tool was compiled from, unless given
+    /// Take jointlambda from this checkout; from where this tool was installed, unless given
     #[arg(long, value_name = "DIR", help_heading = "Compilation")]
     pub(crate) path: Option<PathBuf>,
     /// Compile with `cargo build`, not with `cargo zigbuild`: on a Linux whose glibc is old enough

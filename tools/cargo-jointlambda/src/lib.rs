@@ -14,6 +14,7 @@ mod elf;
 mod image;
 mod new;
 mod notes;
+mod origin;
 mod output;
 mod package;
 mod platform;

@@ -1,15 +1,17 @@
 //! `new`: creates a package that runs, has a test, and builds for its providers.
 
-use std::{
-    fmt::Write as _,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fmt::Write as _, fs, path::Path};
 
 use jointlambda_text::shell_word;
 use toml::Value;
 
-use crate::{args::NewArgs, platform::Provider, print, settings, trouble::Trouble};
+use crate::{
+    args::NewArgs,
+    origin::{Origin, checkout},
+    platform::Provider,
+    print, settings,
+    trouble::Trouble,
+};
 
 const MANIFEST: &str = include_str!("new/manifest.template");
 const LIBRARY: &str = include_str!("new/lib.template");
@@ -28,7 +30,7 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Trouble> {
     args.on
         .iter()
         .for_each(|&provider| providers.extend((!providers.contains(&provider)).then_some(provider)));
-    let files = files(name, &providers, &source(args)?);
+    let files = files(name, &providers, &origin(args)?.manifest_keys());
     if directory.exists() && !fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none()) {
         return Err(
             Trouble::new(format!("{} exists already", directory.display())).hint("choose another name")
@@ -78,26 +80,15 @@ fn name_of(directory: &Path) -> Result<&str, Trouble> {
     Err(Trouble::new(format!("`{}` cannot be the name of a package", name.escape_debug())).hint(hint))
 }
 
-/// The key in the manifest that says where jointlambda comes from.
-fn source(args: &NewArgs) -> Result<String, Trouble> {
-    if let Some(url) = &args.git {
-        // cargo takes a repository on this machine only as a URL.
-        let local = Path::new(url).canonicalize().ok().map(|path| format!("file://{}", path.display()));
-        return Ok(format!("git = {}", Value::from(local.unwrap_or_else(|| url.clone()))));
-    }
-    let path = checkout(args.path.as_deref());
-    let path = path.map_err(|trouble| {
-        trouble.hint("say where jointlambda comes from, with `--path DIR` or `--git URL`")
-    })?;
-    Ok(format!("path = {}", Value::from(&*path.to_string_lossy())))
-}
-
-/// A checkout of jointlambda: the given one, or the one that this tool was compiled from.
-pub(crate) fn checkout(given: Option<&Path>) -> Result<PathBuf, Trouble> {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let path = given.unwrap_or(&own);
-    let found = path.canonicalize().ok().filter(|path| path.join("jointlambda-runtime/Cargo.toml").is_file());
-    found.ok_or_else(|| Trouble::new(format!("{} is no checkout of jointlambda", path.display())))
+/// Where the package takes jointlambda from.
+fn origin(args: &NewArgs) -> Result<Origin, Trouble> {
+    let origin = match (&args.git, &args.path) {
+        (Some(repository), _) => Ok(Origin::from_repository(repository)),
+        (None, Some(path)) => checkout(path).map(Origin::Checkout),
+        (None, None) => Origin::detect(),
+    };
+    origin
+        .map_err(|trouble| trouble.hint("say where jointlambda comes from, with `--path DIR` or `--git URL`"))
 }
 
 fn database(name: &str) -> String {

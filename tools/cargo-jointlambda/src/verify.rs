@@ -10,7 +10,7 @@ use std::{
 use crate::{
     args::VerifyArgs,
     compile::cargo,
-    new::checkout,
+    origin::{checkout, own_sources},
     platform::{Provider, platform_with},
     rebuild::install_zigbuild,
     trouble::Trouble,
@@ -21,8 +21,9 @@ const PACKAGE: &str = "jointlambda-verify";
 
 /// Runs the command.
 pub(crate) fn run(args: &VerifyArgs) -> Result<(), Trouble> {
+    let checkout = args.path.as_deref().map_or_else(own_sources, checkout);
     let checkout =
-        checkout(args.path.as_deref()).map_err(|trouble| trouble.hint("name one with `--path DIR`"))?;
+        checkout.map_err(|trouble| trouble.hint("name a checkout of jointlambda with `--path DIR`"))?;
     let manifest = checkout.join("tools/verify/Cargo.toml");
     let clouds = [(Provider::AWS, &args.aws), (Provider::ALIYUN, &args.aliyun)];
     let clouds: Vec<_> =

@@ -1,0 +1,106 @@
+//! Installs the tool by a git URL, and compiles the packages that it creates.
+//!
+//! This is one test, so that its packages share one build of their dependencies.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use jointlambda_test_support::postgres::{Disk, Postgres};
+
+use crate::{Shell, follow_tutorial};
+
+/// The real cargo. A package gets the versions that the workspace is tested with.
+const COMPILED: &str = r#"
+[[ -e Cargo.toml && ! -e Cargo.lock ]] && cp "$CHECKOUT/Cargo.lock" .
+exec "$CARGO" "$@""#;
+
+/// The tool and the packages get the same profile, so that they can share dependencies.
+const INSTALL: &str = r#"console
+$ export CARGO_HOME=$KEPT/home CARGO_TARGET_DIR=$KEPT/target PATH=$PWD/root/bin:$PATH CARGO_TERM_COLOR=never
+$ export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false CARGO_INCREMENTAL=0
+$ cargo install --debug --locked --root root --git "file://$KEPT/jointlambda.git" --branch copy cargo-jointlambda
+"#;
+
+/// The package works without an edit. Its command has `ui`, and its workers lack it.
+const UNEDITED: &str = r#"console
+$ cargo jointlambda new tea-shop && cd tea-shop
+$ grep -F "rev = \"$(git --git-dir "$KEPT/jointlambda.git" rev-parse HEAD)\"" Cargo.toml
+jointlambda = { git = "file://…/jointlambda.git", rev
+$ cargo run -- run
+… call=charge …
+shipped a teapot
+$ cargo build 2> messages && ! grep warning messages
+$ cargo run -- ui --help
+$ cargo test
+… 2 passed …
+$ cargo jointlambda build --profile dev --out deploy && test -f deploy/server/schema.sql
+$ cargo tree --edges normal --no-default-features --features server > crates && ! grep -E 'jointlambda-(cli|page)' crates
+$ cd ..
+"#;
+
+/// `verify` fetches its sources again. Then it stops at the missing Terraform, before it could reach a cloud.
+const VERIFY: &str = r#"console
+$ rm -rf "$KEPT/home/git"
+$ cargo jointlambda verify --aws us-east-1 --terraform ./missing 2>&1 | sed 's/^/verify: /'
+verify: error: `./missing version` does not work
+"#;
+
+#[test]
+fn a_new_package_of_a_tool_from_git_builds_with_an_empty_cache_and_follows_the_tutorial() {
+    // Cargo reuses a compiled dependency only if its sources have the same path as before.
+    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join("new");
+    commit_checkout(&kept.join("jointlambda.git"));
+
+    let folder = tempfile::tempdir().expect("a directory");
+    let postgres = Postgres::start(Disk::Waits);
+    let mut shell = Shell::start(folder.path(), COMPILED, &postgres.address());
+    shell.run(&format!("KEPT='{}'", kept.to_string_lossy().replace('\'', r"'\''")), Vec::new());
+
+    empty_cargo_home(&kept.join("home"));
+    shell.follow(INSTALL);
+
+    empty_cargo_home(&kept.join("home"));
+    shell.follow(UNEDITED);
+    follow_tutorial(&mut shell, folder.path());
+
+    shell.follow(VERIFY);
+}
+
+/// Leaves nothing in `home` but the user's configuration, which may name a mirror of the registry.
+fn empty_cargo_home(home: &Path) {
+    if home.exists() {
+        fs::remove_dir_all(home).expect("it can be removed");
+    }
+    fs::create_dir_all(home).expect("a directory");
+
+    let configuration = env::var_os("CARGO_HOME").map(|own| PathBuf::from(own).join("config.toml"));
+    if let Some(configuration) = configuration.filter(|path| path.is_file()) {
+        fs::copy(configuration, home.join("config.toml")).expect("a copy");
+    }
+}
+
+/// Commits the checkout as it is into a repository of its own. The same files give the same commit, so cargo compiles
+/// them once.
+fn commit_checkout(repository: &Path) {
+    _ = fs::remove_dir_all(repository);
+    run(Command::new("git").args(["init", "--quiet", "--bare", "--initial-branch", "copy"]).arg(repository));
+
+    for args in [&["add", "--all"][..], &["commit", "--quiet", "--no-gpg-sign", "--message", "A copy"]] {
+        let mut git = Command::new("git");
+        for who in ["AUTHOR", "COMMITTER"] {
+            let fixed = [("NAME", "test"), ("EMAIL", "test@localhost"), ("DATE", "2026-01-01T00:00:00Z")];
+            git.envs(fixed.map(|(key, value)| (format!("GIT_{who}_{key}"), value)));
+        }
+
+        git.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).arg("--git-dir").arg(repository);
+        run(git.args(["--work-tree", "."]).args(args));
+    }
+}
+
+fn run(command: &mut Command) {
+    let done = command.output().expect("it starts");
+    assert!(done.status.success(), "{command:?}: {}", String::from_utf8_lossy(&done.stderr));
+}
