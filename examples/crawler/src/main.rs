@@ -1,5 +1,0 @@
-//! Runs the crawler.
-
-use crawler::{Crawler, CrawlerFlags};
-
-jointlambda::main!(Crawler, CrawlerFlags);
