@@ -18,9 +18,12 @@ const COMPILED: &str = r#"
 exec "$CARGO" "$@""#;
 
 /// The tool and the packages get the same profile, so that they can share dependencies.
+///
+/// Only the builds of other people's crates are kept: `cargo install` would take ours from an earlier commit as fresh.
 const INSTALL: &str = r#"console
 $ export CARGO_HOME=$KEPT/home CARGO_TARGET_DIR=$KEPT/target PATH=$PWD/root/bin:$PATH CARGO_TERM_COLOR=never
 $ export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false CARGO_INCREMENTAL=0
+$ rm -rf "$KEPT"/target/debug/{.fingerprint,deps}/*{jointlambda,aliyun}*
 $ cargo install --debug --locked --root root --git "file://$KEPT/jointlambda.git" --branch copy cargo-jointlambda
 "#;
 
@@ -82,8 +85,7 @@ fn empty_cargo_home(home: &Path) {
     }
 }
 
-/// Commits the checkout as it is into a repository of its own. The same files give the same commit, so cargo compiles
-/// them once.
+/// Commits the checkout as it is into a repository of its own.
 fn commit_checkout(repository: &Path) {
     _ = fs::remove_dir_all(repository);
     run(Command::new("git").args(["init", "--quiet", "--bare", "--initial-branch", "copy"]).arg(repository));
@@ -91,7 +93,7 @@ fn commit_checkout(repository: &Path) {
     for args in [&["add", "--all"][..], &["commit", "--quiet", "--no-gpg-sign", "--message", "A copy"]] {
         let mut git = Command::new("git");
         for who in ["AUTHOR", "COMMITTER"] {
-            let fixed = [("NAME", "test"), ("EMAIL", "test@localhost"), ("DATE", "2026-01-01T00:00:00Z")];
+            let fixed = [("NAME", "test"), ("EMAIL", "test@localhost")];
             git.envs(fixed.map(|(key, value)| (format!("GIT_{who}_{key}"), value)));
         }
 
