@@ -1,5 +1,7 @@
 //! Tests how an editor sees a workflow: asks rust-analyzer as editors do.
 
+#![expect(clippy::disallowed_methods, reason = "the test writes a project, and starts the editor")]
+
 use std::{
     collections::BTreeSet,
     fs,

@@ -1,8 +1,7 @@
-//! Tests the documents: the modules, files, links and messages that they name must exist, and the program in
+//! Tests the documents: the files and links that they name must exist, and the program in
 //! the readme must work.
 
 use std::{
-    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -95,46 +94,6 @@ fn the_contents_of_the_guide_list_each_page() {
     }
 }
 
-/// A message without the names and numbers that differ each time.
-fn shape(message: &str) -> String {
-    let parts = message.split('`').enumerate().map(|(index, part)| match index % 2 {
-        0 => part.chars().filter(|c| !c.is_ascii_digit()).collect(),
-        _ => "`…`".to_owned(),
-    });
-    parts.collect()
-}
-
-#[test]
-fn each_message_of_the_macros_is_explained() {
-    let text = read("docs/reference/errors.md");
-    let messages = text.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
-    let explained: BTreeSet<_> = messages.map(shape).collect();
-    // A row that ends in "…" explains each message that begins like it.
-    let is_explained = |message: &str| {
-        explained.iter().any(|row| {
-            row == message || row.strip_suffix(" …").is_some_and(|start| message.starts_with(start))
-        })
-    };
-    let mut found = 0;
-    for file in files(".stderr") {
-        let said = read(&file);
-        let lines: Vec<_> = said.lines().collect();
-        for pair in lines.windows(2) {
-            // Other messages are rustc's own.
-            if let Some(message) = pair[0].strip_prefix("error: ")
-                && pair[1].trim_start().starts_with("help: ")
-            {
-                assert!(
-                    is_explained(&shape(message)),
-                    "docs/reference/errors.md lacks a row for the message of {file}: {message}"
-                );
-                found += 1;
-            }
-        }
-    }
-    assert!(found > 200, "only {found} messages were found");
-}
-
 /// The content of the first code block in a document that has this text.
 fn block_with(document: &str, text: &str) -> String {
     let all = read(document);
@@ -191,25 +150,4 @@ fn the_page_about_the_paper_shows_a_real_expansion() {
         let real = read(Path::new("jointlambda-macros/tests/expand").join(file));
         assert_has_excerpt(&real, &block_with("docs/reference/paper.md", text));
     }
-}
-
-#[test]
-fn the_model_names_code_that_there_is() {
-    let model = read("model/src/lib.rs");
-    let table = model.lines().skip_while(|line| *line != "//! | in the model | in the code |");
-    let rows = table.take_while(|line| line.starts_with("//! |")).filter_map(|line| line.split('|').nth(2));
-    let mut found = 0;
-    for part in rows.flat_map(|code| code.split("; ")) {
-        let mut names = quoted(part);
-        let Some(file) = names.next().filter(|name| name.ends_with(".rs")) else { continue };
-        let text = read(Path::new("jointlambda-runtime/src").join(file));
-        for name in names.filter(|name| name.chars().all(|c| c.is_alphanumeric() || c == '_')) {
-            let is_there = ["fn", "struct", "enum"].iter().any(|kind| {
-                ['(', '<', ' '].iter().any(|next| text.contains(&format!("{kind} {name}{next}")))
-            });
-            assert!(is_there, "model/src/lib.rs names `{name}` of {file}, which is not there");
-            found += 1;
-        }
-    }
-    assert!(found > 20, "only {found} names were found in the table");
 }

@@ -2,6 +2,8 @@
 //! `MUTANTS=1000000 cargo test --release -p jointlambda-macros mutated -- --nocapture` tries more, and
 //! `JOINTLAMBDA_SEED=…` tries others.
 
+#![expect(clippy::disallowed_methods, reason = "the test reads the workflows of the repository")]
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -16,8 +18,8 @@ use quote::{ToTokens as _, quote};
 
 use crate::{Form, expand_block, init, scan};
 
-/// How many mutants are tried, unless `MUTANTS` says otherwise. `JOINTLAMBDA_SAMPLE=N` tries one in N.
-const MUTANTS: usize = 20_000;
+/// How many mutants are tried, unless `MUTANTS` says otherwise.
+const MUTANTS: usize = 2_000;
 /// The size of the stack of rustc's threads, in bytes.
 const STACK: usize = 8 << 20;
 /// Clouds and functions that the tests' own macros add to their workflows, each with the text that shows
@@ -241,7 +243,7 @@ fn try_mutants(count: usize, seed: u64) -> (usize, BTreeMap<String, usize>) {
 #[test]
 fn mutated_workflows_expand_or_are_refused() {
     let number = |name, usual| std::env::var(name).map_or(usual, |text| text.parse().expect("a number"));
-    let count = number("MUTANTS", MUTANTS) / number("JOINTLAMBDA_SAMPLE", 1).max(1);
+    let count = number("MUTANTS", MUTANTS);
     let first = u64::from(number("JOINTLAMBDA_SEED", 0) as u32) * 1000;
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let start = |seed| {

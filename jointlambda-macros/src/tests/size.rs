@@ -1,6 +1,8 @@
 //! Expands a workflow of 100 functions and 300 calls, and prints how long that takes:
 //! `cargo test --release -p jointlambda-macros expansion_time -- --nocapture`.
 
+#![expect(clippy::disallowed_methods, reason = "the test measures time")]
+
 use std::{fmt::Write, time::Instant};
 
 use proc_macro2::TokenStream;

@@ -163,6 +163,7 @@ pub(crate) async fn step(
     Html(part.into_string())
 }
 
+#[expect(clippy::disallowed_methods, reason = "the server tells the pages the time")]
 pub(crate) fn now() -> Timestamp {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }

@@ -2,6 +2,8 @@
 //!
 //! `cargo run --release -p jointlambda-plan --example plan_speed`
 
+#![expect(clippy::disallowed_methods, reason = "it measures time")]
+
 mod outlines;
 mod smart_grid;
 
