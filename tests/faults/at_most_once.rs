@@ -12,7 +12,7 @@ use jointlambda_local::virtual_time;
 use jointlambda_testing::harness::deploy;
 use jointlambda_testkit::fault::{Outages, Schedule, TableState};
 use jointlambda_trials::{
-    schedules::singles,
+    search::{Search, from_fn},
     trial::{attempt, sound},
     unfused,
 };
@@ -78,11 +78,9 @@ fn a_function_runs_at_most_once_under_every_single_fault() {
         assert!(trial.failures.is_empty(), "{schedule}: {:?}", trial.failures);
         trial
     };
-    let fault_free = attempt(&Schedule::default()).operations;
+    attempt(&Schedule::default());
     assert_eq!(CHARGED.get(), 1);
-    for schedule in singles(&fault_free, 0) {
-        attempt(&schedule);
-    }
+    Search::new(from_fn("sell", &attempt)).singles().unsampled().run();
 }
 
 mod burning {

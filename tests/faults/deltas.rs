@@ -2,8 +2,10 @@
 
 use jointlambda::{Embedded, Fusion, Options, Workflow};
 use jointlambda_local::{CloudUsage, virtual_time};
+use jointlambda_testing::harness::Parts;
 use jointlambda_trials::{
-    faulty::{Parts, Runs, Subject, random_of},
+    plain::Plain,
+    search::{Search, Share},
     unfused,
 };
 
@@ -188,8 +190,7 @@ impl Parts for Deltas {
 fn no_fault_loses_or_mixes_bytes() {
     for (fusion, calls) in [(Fusion::Off, 3), (Fusion::On, 12)] {
         let parts = || Box::new(Deltas(fusion)) as _;
-        let subject = Subject::of_parts(&parts, Runs::of::<journal::Everywhere>(vec![calls]));
-        subject.survive_about(400);
-        random_of(&subject, at_random() / 50, 8);
+        let search = Search::new(Plain::of::<journal::Everywhere>(calls)).on(&parts);
+        search.some_singles(Share::About(400)).random(at_random() / 50).run();
     }
 }

@@ -4,8 +4,9 @@ use std::fmt::Debug;
 
 use jointlambda::{Error, Workflow};
 use jointlambda_trials::{
-    faulty::{survive_single_faults, survive_some_single_faults},
-    schedules::stride,
+    plain::Plain,
+    sampling::stride,
+    search::{Search, Share},
 };
 
 fn survives<W: Workflow>(input: impl TryInto<W::Input, Error = Error>)
@@ -13,7 +14,7 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    survive_single_faults::<W>(input.try_into().unwrap());
+    Search::new(Plain::of::<W>(input.try_into().unwrap())).some_singles(Share::ByLength).run();
 }
 
 #[test]
@@ -25,7 +26,9 @@ fn the_iot_pipeline_survives_every_single_fault() {
 #[test]
 fn monte_carlo_survives_every_single_fault() {
     use monte_carlo::{MonteCarlo, Simulation};
-    survive_single_faults::<MonteCarlo>(Simulation { draws: 1_000, branches: 4, seed: 7 });
+    Search::new(Plain::of::<MonteCarlo>(Simulation { draws: 1_000, branches: 4, seed: 7 }))
+        .some_singles(Share::ByLength)
+        .run();
 }
 
 #[test]
@@ -38,7 +41,8 @@ fn question_answering_survives_every_single_fault() {
 fn video_analytics_survives_single_faults() {
     use video_analytics::{Clip, VideoAnalytics};
     // The workflow `mixed::video_like` has the same shape, and is tested with all faults.
-    survive_some_single_faults::<VideoAnalytics>(Clip { file: still_picture(4), chunks: 4 }, stride(5));
+    let clip = Clip { file: still_picture(4), chunks: 4 };
+    Search::new(Plain::of::<VideoAnalytics>(clip)).some_singles(Share::OneIn(stride(5))).run();
 }
 
 /// The first frame of the example's clip, repeated `frames` times. To analyse different frames would take

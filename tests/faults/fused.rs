@@ -2,28 +2,17 @@
 //! fused, and how a fused call fails. Also repeats some faults of all workflows, with fewer events between
 //! the calls.
 
-use std::{fmt::Debug, time::Duration};
+use std::time::Duration;
 
 use jointlambda::{Embedded, Options, RunError, Status, Workflow};
 use jointlambda_local::{Config, Profile, Usage, virtual_time};
-use jointlambda_trials::{
-    deployments::Fused,
-    faulty::{MakeParts, Runs, Subject, pairs_of, random_of},
-    unfused,
-};
+use jointlambda_testkit::fault::Action;
+use jointlambda_trials::{deployments::Fused, plain::Plain, search::Search, trial::MakeParts, unfused};
 use tokio::time::Instant;
 
 use crate::many_faults::at_random;
 
 const FUSED: MakeParts<'static> = &|| Box::new(Fused { sweeps: true });
-
-fn subject<W: Workflow>(input: W::Input) -> Subject<'static>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    Subject::of_parts(FUSED, Runs::of::<W>(vec![input]))
-}
 
 mod ten {
     use jointlambda::prelude::*;
@@ -259,27 +248,28 @@ pub(crate) mod line {
 
 #[test]
 fn a_line_survives_every_single_fault() {
-    let subject = subject::<line::Line>(2);
-    assert_eq!(subject.fused, 2 + 2 + 1);
-    subject.survive_about(usize::MAX);
+    let search = Search::new(Plain::of::<line::Line>(2)).on(FUSED);
+    assert_eq!(search.fault_free().fused, 2 + 2 + 1);
+    search.singles().run();
 }
 
 #[test]
 fn a_line_survives_pairs_of_faults() {
-    pairs_of(&subject::<ten::Ten>(1), 23);
-    pairs_of(&subject::<line::Line>(0), 41);
+    Search::new(Plain::of::<ten::Ten>(1)).on(FUSED).pairs(23).run();
+    Search::new(Plain::of::<line::Line>(0)).on(FUSED).pairs(41).run();
 }
 
 #[test]
 fn a_line_survives_many_faults_at_random() {
-    random_of(&subject::<line::Line>(1), at_random() / 5, 5);
+    Search::new(Plain::of::<line::Line>(1)).on(FUSED).random(at_random() / 5).run();
 }
 
 /// Without lost events, copies bring the run to its end, and no sweeper is needed.
 #[test]
 fn a_line_needs_no_sweeper() {
     let parts: MakeParts<'_> = &|| Box::new(Fused { sweeps: false });
-    Subject::of_parts(parts, Runs::of::<ten::Ten>(vec![1])).survive_all_but_drops();
+    let search = Search::new(Plain::of::<ten::Ten>(1)).on(parts);
+    search.only(|_, fault| fault.action != Action::Drop).singles().run();
 }
 
 mod long {

@@ -2,7 +2,8 @@
 //! is cancelled, or is redriven.
 
 use std::{
-    fmt,
+    ops::Range,
+    rc::Rc,
     sync::{
         Arc, Mutex, OnceLock,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -11,20 +12,21 @@ use std::{
 };
 
 use bytes::Bytes;
-use jointlambda::{Fusion, RunId, Workflow};
-use jointlambda_local::virtual_time;
+use jointlambda::{Fusion, RunId};
 use jointlambda_runtime::{
     Cause, Fault,
     backend::{Backend, Handler},
     envelope::Envelope,
 };
+use jointlambda_testing::harness::Parts;
 use jointlambda_testkit::{
-    fault::{Faults, Operation, Schedule},
+    fault::{Faults, Operation},
     layer::{self, Layer, Received, Route},
 };
-pub(crate) use jointlambda_trials::replay::{Died, GivenUp};
 use jointlambda_trials::{
-    faulty::{DELIVERIES, MakeParts, Parts, attempt, report, say, sound},
+    plain::Plain,
+    search::{Incident, Search, Stricken, Tally},
+    trial::{DELIVERIES, Trial},
     unfused,
 };
 use tokio::sync::Notify;
@@ -39,11 +41,75 @@ tokio::task_local! {
     static DYING: Arc<Notify>;
 }
 
-/// The platform of a single run.
-pub(crate) struct Platform {
-    wanted: GivenUp,
+/// How far the deliveries of the event came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Died {
+    /// No delivery did anything.
+    Before,
+    /// One delivery committed its step, and then crashed.
+    After,
+}
 
-    run: RunId,
+/// Wraps the runtime that receives events. A mutant changes it here.
+type Receives = fn(Arc<dyn Handler>) -> Arc<dyn Handler>;
+
+/// The platform gives up on an event of the first run, once a chosen operation has begun.
+#[derive(Clone, Copy)]
+struct GivenUp {
+    /// The number of the event, in the order of the first deliveries.
+    event: usize,
+    died: Died,
+    /// The cause that the platform reports.
+    cause: Cause,
+    receives: Receives,
+}
+
+/// The incidents in which the platform gives up on any one event, for this cause.
+pub(crate) fn any_event(cause: Cause) -> impl Fn(&Trial) -> Vec<Rc<dyn Incident>> {
+    any_event_of(|sound| sound, cause)
+}
+
+/// Like [`any_event`], with a changed runtime.
+pub(crate) fn any_event_of(receives: Receives, cause: Cause) -> impl Fn(&Trial) -> Vec<Rc<dyn Incident>> {
+    move |fault_free| {
+        let of_event =
+            |event| [Died::Before, Died::After].map(|died| GivenUp { event, died, cause, receives });
+        (0..=fault_free.count(Operation::Invoke)).flat_map(of_event).map(|one| Rc::new(one) as _).collect()
+    }
+}
+
+impl Incident for GivenUp {
+    fn name(&self) -> String {
+        format!("event{}:GivenUp{:?}For{:?}", self.event, self.died, self.cause)
+    }
+
+    fn points(&self, fault_free: &Trial) -> Range<u64> {
+        fault_free.from..fault_free.operations.len() as u64
+    }
+
+    fn at(&self, point: u64) -> Box<dyn Stricken> {
+        Box::new(GivesUp(Arc::new(Platform {
+            wanted: *self,
+            at: point,
+            run: OnceLock::new(),
+            faults: OnceLock::new(),
+            seen: Mutex::default(),
+            gave_up: AtomicBool::new(false),
+        })))
+    }
+
+    fn may_fail_runs(&self) -> bool {
+        self.cause == Cause::Call
+    }
+}
+
+/// The platform of a single trial.
+struct Platform {
+    wanted: GivenUp,
+    /// The operation that must have begun before it gives up.
+    at: u64,
+    /// The run of the first event.
+    run: OnceLock<RunId>,
     faults: OnceLock<Arc<Faults>>,
     /// The events of the run so far.
     seen: Mutex<Vec<Bytes>>,
@@ -52,32 +118,10 @@ pub(crate) struct Platform {
 }
 
 impl Platform {
-    /// The platform of the run of `W` with this key.
-    pub(crate) fn of<W: Workflow>(key: &str, wanted: GivenUp) -> Arc<Self> {
-        let definition = W::definition();
-        Arc::new(Platform {
-            wanted,
-            run: RunId::derive(definition.name, key),
-            faults: OnceLock::new(),
-            seen: Mutex::default(),
-            gave_up: AtomicBool::new(false),
-        })
-    }
-
-    /// How many events of the run were delivered.
-    pub(crate) fn events(&self) -> usize {
-        self.seen.lock().unwrap().len()
-    }
-
-    /// Whether the platform gave up at the chosen moment.
-    pub(crate) fn gave_up(&self) -> bool {
-        self.gave_up.load(Relaxed)
-    }
-
     /// `None` unless this is the chosen event. Otherwise, whether this is its first delivery.
     fn is_wanted(&self, wire: &Bytes) -> Option<bool> {
         let envelope = Envelope::peek(wire)?;
-        if envelope.run != self.run {
+        if envelope.run != *self.run.get_or_init(|| envelope.run.clone()) {
             return None;
         }
         let mut seen = self.seen.lock().unwrap();
@@ -92,33 +136,11 @@ impl Platform {
 }
 
 /// The platform, as a part of a deployment.
-pub(crate) struct GivesUp(pub(crate) Arc<Platform>);
+struct GivesUp(Arc<Platform>);
 
-/// The same, with a runtime that a mutant may change.
-struct GivesUpOn(GivesUp, Receives);
-
-/// Wraps the runtime that receives events. A mutant changes it here.
-pub(crate) type Receives = fn(Arc<dyn Handler>) -> Arc<dyn Handler>;
-
-impl Parts for GivesUpOn {
-    fn begins(&self, faults: &Arc<Faults>) {
-        self.0.begins(faults);
-    }
-
-    fn backends(&self, cloud: usize, sound: Vec<Backend>) -> Vec<Backend> {
-        self.0.backends(cloud, sound)
-    }
-
-    fn handler(&self, sound: Arc<dyn Handler>) -> Arc<dyn Handler> {
-        self.0.handler((self.1)(sound))
-    }
-
-    fn gives_up(&self) -> bool {
-        self.0.gives_up()
-    }
-
-    fn fusion(&self) -> Fusion {
-        self.0.fusion()
+impl Stricken for GivesUp {
+    fn has_happened(&self) -> bool {
+        self.0.gave_up.load(Relaxed)
     }
 }
 
@@ -133,7 +155,9 @@ impl Parts for GivesUp {
 
     fn handler(&self, sound: Arc<dyn Handler>) -> Arc<dyn Handler> {
         let platform = self.0.clone();
-        layer::before(sound, move |event, sound| platform.clone().deliver(event, sound))
+        layer::before((platform.wanted.receives)(sound), move |event, sound| {
+            platform.clone().deliver(event, sound)
+        })
     }
 
     fn gives_up(&self) -> bool {
@@ -169,7 +193,7 @@ impl Platform {
         let faults = faults.get().expect("the trial has begun");
         tokio::select! {
             biased;
-            () = faults.reached(wanted.at) => gave_up.store(true, Relaxed),
+            () = faults.reached(self.at) => gave_up.store(true, Relaxed),
             () = tokio::time::sleep(AT_LAST) => {}
         }
         given_up.pass_to(sound).await
@@ -201,85 +225,23 @@ impl Layer for Deciding {
     }
 }
 
-/// The results of runs for which a platform gave up on an event.
-#[derive(Default)]
-pub(crate) struct Tried {
-    /// The failures of the test.
-    pub(crate) failures: Vec<String>,
-    runs: usize,
-    /// How many runs failed.
-    failed: usize,
-}
-
-/// Runs `W` while its platform gives up on an event for `cause`. Tries each event, at each operation after
-/// it.
-pub(crate) fn give_up<W: Workflow>(receives: Receives, input: &W::Input, cause: Cause) -> Tried
-where
-    W::Input: Clone,
-    W::Output: PartialEq + fmt::Debug,
-{
-    let expected = virtual_time(0, W::plain(input.clone()));
-    let attempt = |parts: MakeParts<'_>| {
-        attempt::<W>(
-            parts,
-            std::slice::from_ref(input),
-            &|_, output| *output == expected,
-            &Schedule::default(),
-        )
-    };
-    let fault_free = attempt(&sound).unwrap_or_else(|why| panic!("{why}")).operations.len() as u64;
-    let mut tried = Tried::default();
-    for died in Died::ALL {
-        for event in 0.. {
-            let mut events = 0;
-            for at in 0..fault_free {
-                let given_up = GivenUp { event, died, cause, at };
-                let platform = Platform::of::<W>("key 0", given_up);
-                match attempt(&|| Box::new(GivesUpOn(GivesUp(platform.clone()), receives))) {
-                    Ok(trial) if trial.failures.is_empty() => {}
-                    Ok(trial) if cause == Cause::Surroundings => {
-                        tried.failures.push(format!("{given_up}: the run failed: {}", trial.failures[0]));
-                    }
-                    Ok(_) => tried.failed += 1,
-                    Err(why) => tried.failures.push(format!("{given_up}: {why}")),
-                }
-                tried.runs += 1;
-                events = events.max(platform.events());
-                if !platform.gave_up() {
-                    // Without this event, the run has fewer operations.
-                    break;
-                }
-            }
-            if event >= events {
-                break;
-            }
-        }
+/// The platform gives up on each event, at each operation. That fails runs if, and only if, the cause is the call.
+pub(crate) fn is_given_up(scenario: Plain<'_>, cause: Cause) {
+    if let Some(Tally { tried, failed, .. }) = Search::new(scenario).incidents(any_event(cause)).run() {
+        assert!(tried > 20 && (failed > 0) == (cause == Cause::Call), "{failed} of {tried} runs failed");
     }
-    tried
-}
-
-pub(crate) fn is_given_up<W: Workflow>(input: &W::Input, cause: Cause)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + fmt::Debug,
-{
-    let Tried { failures, runs, failed } = give_up::<W>(|sound| sound, input, cause);
-    let name = W::definition().name;
-    say(format_args!("`{name}`: {runs} runs given up for {cause:?}, {failed} of them failed"));
-    report::<W>(&failures);
-    assert!(runs > 20 && (failed > 0) == (cause == Cause::Call), "{failed} of {runs} runs failed");
 }
 
 #[test]
 fn what_a_platform_gives_up_for_its_surroundings_fails_no_run() {
-    is_given_up::<Chain>(&3, Cause::Surroundings);
-    is_given_up::<Fan>(&vec![2, 1, 5], Cause::Surroundings);
-    is_given_up::<Turns>(&1, Cause::Surroundings);
+    is_given_up(Plain::of::<Chain>(3), Cause::Surroundings);
+    is_given_up(Plain::of::<Fan>(vec![2, 1, 5]), Cause::Surroundings);
+    is_given_up(Plain::of::<Turns>(1), Cause::Surroundings);
 }
 
 #[test]
 fn what_a_platform_gives_up_for_the_call_fails_its_run_once_or_not_at_all() {
-    is_given_up::<Chain>(&3, Cause::Call);
-    is_given_up::<Fan>(&vec![2, 1, 5], Cause::Call);
-    is_given_up::<Turns>(&1, Cause::Call);
+    is_given_up(Plain::of::<Chain>(3), Cause::Call);
+    is_given_up(Plain::of::<Fan>(vec![2, 1, 5]), Cause::Call);
+    is_given_up(Plain::of::<Turns>(1), Cause::Call);
 }

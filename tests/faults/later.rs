@@ -8,7 +8,7 @@ use jointlambda_runtime::Runtime;
 use jointlambda_testing::harness::deploy;
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 use jointlambda_trials::{
-    schedules::singles,
+    search::{Fault, Search, from_fn},
     trial::{Trial, attempt, sound},
     unfused,
 };
@@ -117,9 +117,8 @@ where
 }
 
 /// Whether the fault freezes an attempt until its timeout. Such an attempt has failed, and counts.
-fn uses_up_an_attempt(fault_free: &[Operation], fault: &Schedule) -> bool {
-    let (number, action) = fault.0[0];
-    action == Action::HoldBefore && matches!(fault_free[number as usize], Operation::Begin | Operation::End)
+fn uses_up_an_attempt(fault: Fault) -> bool {
+    fault.action == Action::HoldBefore && matches!(fault.operation, Operation::Begin | Operation::End)
 }
 
 fn go_on_after_every_single_fault<W>()
@@ -127,11 +126,12 @@ where
     W: Workflow<Input = u64, Output = Result<u64>>,
 {
     for (up, ends) in [(3, Ok(3)), (9, Err(Error::new("it is down")))] {
-        let fault_free = order::<W>(up, &ends, &Schedule::default()).operations;
-        for schedule in singles(&fault_free, 0).iter().filter(|fault| !uses_up_an_attempt(&fault_free, fault))
-        {
-            order::<W>(up, &ends, schedule);
-        }
+        let order = |schedule: &Schedule| order::<W>(up, &ends, schedule);
+        Search::new(from_fn("order", &order))
+            .only(|_, fault| !uses_up_an_attempt(fault))
+            .singles()
+            .unsampled()
+            .run();
     }
 }
 
@@ -147,12 +147,10 @@ fn attempts_in_a_line_go_on_after_every_single_fault() {
 
 #[test]
 fn an_attempt_that_stands_still_is_one_of_the_three() {
-    let fault_free = order::<service::Order>(2, &Ok(2), &Schedule::default()).operations;
-    let faults = singles(&fault_free, 0);
-    let held: Vec<_> = faults.iter().filter(|fault| uses_up_an_attempt(&fault_free, fault)).collect();
-    assert_eq!(held.len(), 6, "two attempts and the next function begin and end");
-    for schedule in held {
-        order::<service::Order>(2, &Ok(2), schedule);
+    let order = |schedule: &Schedule| order::<service::Order>(2, &Ok(2), schedule);
+    let search = Search::new(from_fn("order", &order)).only(|_, fault| uses_up_an_attempt(fault));
+    if let Some(tally) = search.singles().unsampled().run() {
+        assert_eq!(tally.tried, 6, "two attempts and the next function begin and end");
     }
 }
 
@@ -297,13 +295,10 @@ fn what_is_too_large_for_a_row_is_kept_until_the_next_attempt_and_no_longer() {
         BEGUN.take();
         let accepts = |_: usize, output: &Result<u64>| *output == Ok(LENGTH as u64);
         let trial = attempt::<heavy::Deliver>(&sound, &["x".repeat(LENGTH)], &accepts, schedule);
-        trial.unwrap_or_else(|why| panic!("{schedule}: {why}")).operations
+        trial.unwrap_or_else(|why| panic!("{schedule}: {why}"))
     };
-    let fault_free = deliver(&Schedule::default());
     let of_objects = [Operation::Put, Operation::GetObject, Operation::DeleteRun];
-    for schedule in singles(&fault_free, 0) {
-        if of_objects.contains(&fault_free[schedule.0[0].0 as usize]) {
-            deliver(&schedule);
-        }
-    }
+    let search =
+        Search::new(from_fn("deliver", &deliver)).only(|_, fault| of_objects.contains(&fault.operation));
+    search.singles().unsampled().run();
 }

@@ -10,7 +10,7 @@ use jointlambda::{EmbeddedError, RunError, Status, Workflow, runs::InstanceState
 use jointlambda_local::virtual_time;
 use jointlambda_testkit::fault::Schedule;
 use jointlambda_trials::{
-    schedules::singles,
+    search::{Search, from_fn},
     trial::{attempt, sound},
     unfused,
 };
@@ -120,12 +120,9 @@ fn keeps_its_limit<W: Workflow<Input = u64, Output = u64>>() {
         assert!(trial.failures.is_empty(), "{schedule}: {:?}", trial.failures);
         let watch = WATCH.take();
         assert!(watch.most <= 2, "{schedule}: {} branches were under way at once", watch.most);
-        trial.operations
+        trial
     };
-    let fault_free = attempt(&Schedule::default());
-    for schedule in singles(&fault_free, 0) {
-        attempt(&schedule);
-    }
+    Search::new(from_fn(W::definition().name, &attempt)).singles().unsampled().run();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Pairs of faults, and many random faults, in small workflows with every construct.
 
-use jointlambda_trials::faulty::{survive_pairs, survive_random};
+use jointlambda_trials::{plain::Plain, search::Search};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// A different number for each execution. So two copies of a function never return the same, and neither does
@@ -96,36 +96,36 @@ pub(crate) mod turns {
 
 #[test]
 fn a_chain_survives_pairs_of_faults() {
-    survive_pairs::<chain::Chain>(3, 1);
+    Search::new(Plain::of::<chain::Chain>(3)).pairs(1).run();
 }
 
 #[test]
 fn a_map_survives_pairs_of_faults() {
-    survive_pairs::<fan::Fan>(vec![2, 1, 5], 1);
+    Search::new(Plain::of::<fan::Fan>(vec![2, 1, 5])).pairs(1).run();
 }
 
 #[test]
 fn a_loop_of_joins_survives_pairs_of_faults() {
-    survive_pairs::<turns::Turns>(1, 1);
+    Search::new(Plain::of::<turns::Turns>(1)).pairs(1).run();
 }
 
 #[test]
 fn a_chain_survives_many_faults_at_random() {
-    survive_random::<chain::Chain>(3, at_random(), 1);
+    Search::new(Plain::of::<chain::Chain>(3)).random(at_random()).run();
 }
 
 #[test]
 fn a_map_survives_many_faults_at_random() {
-    survive_random::<fan::Fan>(vec![2, 1, 5], at_random(), 2);
+    Search::new(Plain::of::<fan::Fan>(vec![2, 1, 5])).random(at_random()).run();
 }
 
 #[test]
 fn a_loop_of_joins_survives_many_faults_at_random() {
-    survive_random::<turns::Turns>(2, at_random(), 3);
+    Search::new(Plain::of::<turns::Turns>(2)).random(at_random()).run();
 }
 
 /// How many random schedules each workflow gets: `JOINTLAMBDA_SCHEDULES`, or by default enough for over
 /// 100,000 in all tests together.
 pub(crate) fn at_random() -> usize {
-    jointlambda_trials::schedules::random_count(10_000)
+    jointlambda_trials::sampling::random_count(10_000)
 }

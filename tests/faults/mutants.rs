@@ -30,8 +30,16 @@ use jointlambda_runtime::{
     envelope::{Envelope, Task},
     id::{Incarnation, RowKey},
 };
-use jointlambda_testkit::layer::{self, Event, Layer, Received};
-use jointlambda_trials::faulty::{Parts, Sound, first_failure};
+use jointlambda_testing::harness::Parts;
+use jointlambda_testkit::{
+    fault::Action,
+    layer::{self, Event, Layer, Received},
+};
+use jointlambda_trials::{
+    plain::Plain,
+    search::{Case, Search, Share},
+    trial::{MakeParts, Sound, Trial},
+};
 use tokio::sync::Notify;
 
 use crate::many_faults::{chain::Chain, fan::Fan};
@@ -347,23 +355,43 @@ mod empty {
     }
 }
 
-/// The failure that a mutant causes on `input`. Each trial has a new state.
-fn killed_by<W: Workflow>(rule: Rule, input: W::Input) -> Option<String>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + std::fmt::Debug,
-{
+/// The first failure that a mutant causes: without faults, with one, or with one beside a late event.
+pub(crate) fn first_failure(
+    scenario: Plain<'_>,
+    baseline: MakeParts<'_>,
+    mutant: MakeParts<'_>,
+) -> Option<String> {
+    fn late_event(case: &Case, trial: &Trial) -> Vec<Case> {
+        let late = Action::Delay(Duration::from_millis(40));
+        trial.faults().filter(|fault| fault.action == late).map(|fault| case.with(fault)).collect()
+    }
+
+    fn other_fault(case: &Case, trial: &Trial) -> Vec<Case> {
+        trial
+            .faults()
+            .filter(|fault| fault.number != case.schedule.0[0].0)
+            .map(|fault| case.with(fault))
+            .collect()
+    }
+
+    let search =
+        Search::new(scenario).on(baseline).singles().steps(&[late_event, other_fault], Share::OneIn(1));
+    search.first_failure(mutant)
+}
+
+/// The failure that breaking a rule causes. Each trial has a new state.
+fn killed_by(rule: Rule, scenario: Plain<'_>) -> Option<String> {
     let mutant = || Mutant { rule, seen: Arc::default() };
     // For mutants without a sweeper, the baseline has none either. So its absence alone is no failure.
     let sweeps = rule == Rule::NoSweeper || mutant().sweeps();
-    first_failure::<W>(&|| Box::new(mutant()), &|| Box::new(Sound { sweeps }), input)
+    first_failure(scenario, &|| Box::new(Sound { sweeps }), &|| Box::new(mutant()))
 }
 
 #[test]
 fn every_mutant_is_killed() {
-    let chain = |rule| (rule, killed_by::<Chain>(rule, 3));
-    let fan = |rule| (rule, killed_by::<Fan>(rule, vec![2, 3, 5]));
-    let pick = |rule, list| (rule, killed_by::<pick::Pick>(rule, list));
+    let chain = |rule| (rule, killed_by(rule, Plain::of::<Chain>(3)));
+    let fan = |rule| (rule, killed_by(rule, Plain::of::<Fan>(vec![2, 3, 5])));
+    let pick = |rule, list| (rule, killed_by(rule, Plain::of::<pick::Pick>(list)));
     let results = [
         chain(Rule::DispatchBeforeCommit),
         chain(Rule::TrustTheDuplicate),
@@ -376,7 +404,7 @@ fn every_mutant_is_killed() {
         chain(Rule::NoSweeper),
         pick(Rule::PickNotDecided, vec![1, 2, 3]),
         pick(Rule::OkCountedAgain, vec![1, 2]),
-        (Rule::EmptyMapNotFired, killed_by::<empty::Empty>(Rule::EmptyMapNotFired, 0)),
+        (Rule::EmptyMapNotFired, killed_by(Rule::EmptyMapNotFired, Plain::of::<empty::Empty>(0))),
     ];
     for (rule, why) in &results {
         println!("{rule:?}: {}", why.as_deref().unwrap_or("NOT KILLED"));

@@ -1,22 +1,21 @@
 //! Calls that share a process, one after another or in a chunk. Their runs are cancelled, fail and are
 //! redriven, or the platform gives up on an event.
 
-use std::time::Duration;
-
 use jointlambda_runtime::Cause;
 use jointlambda_trials::{
-    faulty::{survive_pairs, survive_random},
-    schedules::stride,
+    plain::Plain,
+    sampling::stride,
+    search::{Search, Share},
     unfused::with_fusion,
 };
 
 use crate::{
-    cancelling::{is_cancelled_anywhere, is_cancelled_while_its_platform_gives_up},
+    cancelling::{Cancel, is_cancelled_while_its_platform_gives_up},
     fused::line::Line,
     given_up::is_given_up,
     many_faults::{at_random, chain::Chain},
     redriving::{
-        goes_on_whatever_happens, goes_on_while_its_platform_gives_up,
+        Redrive, continues_while_its_platform_gives_up,
         shapes::{branches::Branches, chunk::Chunk, errs::Errs, row::Row},
     },
 };
@@ -60,50 +59,47 @@ use chunked::Chunked;
 #[test]
 fn a_run_is_cancelled_anywhere() {
     with_fusion(|| {
-        is_cancelled_anywhere::<Chain>(3, 1);
-        is_cancelled_anywhere::<Line>(1, stride(5));
+        Search::new(Cancel::new::<Chain>(3)).singles().run();
+        Search::new(Cancel::new::<Line>(1)).some_singles(Share::OneIn(stride(5))).run();
     });
-    is_cancelled_anywhere::<Chunked>(3, stride(2));
+    Search::new(Cancel::new::<Chunked>(3)).some_singles(Share::OneIn(stride(2))).run();
 }
 
 #[test]
 fn a_run_is_cancelled_while_its_platform_gives_up() {
-    with_fusion(|| is_cancelled_while_its_platform_gives_up::<Chain>(3));
-    is_cancelled_while_its_platform_gives_up::<Chunked>(3);
+    with_fusion(|| is_cancelled_while_its_platform_gives_up(Cancel::new::<Chain>(3)));
+    is_cancelled_while_its_platform_gives_up(Cancel::new::<Chunked>(3));
 }
 
 #[test]
 fn what_a_platform_gives_up_fails_a_run_once_or_not_at_all() {
     for cause in [Cause::Call, Cause::Surroundings] {
-        with_fusion(|| is_given_up::<Line>(&1, cause));
-        is_given_up::<Chunked>(&3, cause);
+        with_fusion(|| is_given_up(Plain::of::<Line>(1), cause));
+        is_given_up(Plain::of::<Chunked>(3), cause);
     }
 }
 
 #[test]
 fn a_redriven_run_goes_on_from_what_was_committed() {
     with_fusion(|| {
-        for after_ms in [0, 100] {
-            let after = Duration::from_millis(after_ms);
-            goes_on_whatever_happens::<Row>(3, after, 1);
-            goes_on_whatever_happens::<Errs>(2, after, 1);
-            goes_on_whatever_happens::<Branches>((3, 2), after, 1);
+        for scenario in [Redrive::new::<Row>(3), Redrive::new::<Errs>(2), Redrive::new::<Branches>((3, 2))] {
+            Search::new(scenario.after_ms([0, 100])).singles().run();
         }
     });
-    for after_ms in [0, 100, 450] {
-        goes_on_whatever_happens::<Chunk>(4, Duration::from_millis(after_ms), 1);
-    }
+    Search::new(Redrive::new::<Chunk>(4).after_ms([0, 100, 450])).singles().run();
 }
 
 #[test]
 fn a_platform_that_gives_up_on_what_was_left_changes_nothing() {
-    let moments = || (0..600).step_by(100).map(Duration::from_millis);
-    with_fusion(|| goes_on_while_its_platform_gives_up::<Branches>((2, 1), moments()));
-    goes_on_while_its_platform_gives_up::<Chunk>(4, moments());
+    let moments = || (0..600).step_by(100);
+    with_fusion(|| {
+        continues_while_its_platform_gives_up(Redrive::new::<Branches>((2, 1)).after_ms(moments()))
+    });
+    continues_while_its_platform_gives_up(Redrive::new::<Chunk>(4).after_ms(moments()));
 }
 
 #[test]
 fn chunks_survive_pairs_of_faults_and_many_at_random() {
-    survive_pairs::<Chunked>(3, stride(11));
-    survive_random::<Chunked>(4, at_random() / 10, 21);
+    Search::new(Plain::of::<Chunked>(3)).pairs(stride(11)).run();
+    Search::new(Plain::of::<Chunked>(4)).random(at_random() / 10).run();
 }

@@ -3,6 +3,7 @@
 
 use std::{
     borrow::Cow,
+    rc::Rc,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -10,19 +11,22 @@ use std::{
     time::Duration,
 };
 
-use jointlambda::Workflow;
-use jointlambda_local::virtual_time;
 use jointlambda_runtime::backend::{Backend, Invoked, StoreError};
+use jointlambda_testing::harness::Parts;
 use jointlambda_testkit::{
-    fault::{Operation, Schedule},
+    fault::Operation,
     layer::{self, Event, Layer},
 };
-use jointlambda_trials::faulty::{Parts, report, say, under};
+use jointlambda_trials::{
+    plain::Plain,
+    search::{Incident, Search, Stricken},
+    trial::Runs,
+};
 use tokio::time::Instant;
 
 use crate::{
     cancelling::shapes::race::Race,
-    keys_used_again::frozen::{self, GONE, Reuse},
+    keys_used_again::frozen::{GONE, Reuse, Twice},
     many_faults::{chain::Chain, fan::Fan, turns::Turns},
     redriving::shapes,
     redundancy::{saw_two, three::Three},
@@ -40,6 +44,10 @@ struct Span {
 impl Span {
     fn new(from: u64, lasts: Option<Duration>) -> Self {
         Span { from, lasts, requests: Arc::default(), since: Arc::default() }
+    }
+
+    fn describe(&self) -> String {
+        self.lasts.map_or("ForGood".to_owned(), |lasts| format!("For{lasts:?}"))
     }
 
     /// Whether the outage has begun.
@@ -62,6 +70,22 @@ impl Span {
 struct Outage {
     cloud: usize,
     span: Span,
+}
+
+impl Incident for Outage {
+    fn name(&self) -> String {
+        format!("functions{}:Down{}", self.cloud, self.span.describe())
+    }
+
+    fn at(&self, point: u64) -> Box<dyn Stricken> {
+        Box::new(Outage { span: Span::new(point, self.span.lasts), ..self.clone() })
+    }
+}
+
+impl Stricken for Outage {
+    fn has_happened(&self) -> bool {
+        self.span.has_begun()
+    }
 }
 
 impl Parts for Outage {
@@ -90,36 +114,10 @@ impl Layer for Down {
 }
 
 /// Tries an outage of each of `clouds` from every invocation on.
-pub(crate) fn survives<W: Workflow>(input: W::Input, clouds: &[usize], lasts: Option<Duration>)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + std::fmt::Debug,
-{
-    let expected = virtual_time(0, W::plain(input.clone()));
-    survives_where::<W>(input, clouds, lasts, |output| *output == expected);
-}
-
-/// Like [`survives`], for a run that may end in several ways.
-fn survives_where<W: Workflow>(
-    input: W::Input,
-    clouds: &[usize],
-    lasts: Option<Duration>,
-    accepts: impl Fn(&W::Output) -> bool,
-) where
-    W::Input: Clone,
-    W::Output: PartialEq + std::fmt::Debug,
-{
-    for &cloud in clouds {
-        for from in 0.. {
-            let outage = Outage { cloud, span: Span::new(from, lasts) };
-            if let Err(why) = under::<W>(&|| Box::new(outage.clone()), input.clone(), &accepts) {
-                panic!("cloud {cloud} down from invocation {from} on, for {lasts:?}: {why}");
-            }
-            if !outage.span.has_begun() {
-                assert!(from > 0, "functions invoke");
-                break;
-            }
-        }
+pub(crate) fn survives(scenario: Plain<'_>, clouds: &[usize], lasts: Option<Duration>) {
+    let outage = |&cloud: &usize| Rc::new(Outage { cloud, span: Span::new(0, lasts) }) as _;
+    if let Some(tally) = Search::new(scenario).incidents(|_| clouds.iter().map(outage).collect()).run() {
+        assert!(tally.tried >= clouds.len(), "functions invoke");
     }
 }
 
@@ -128,10 +126,16 @@ fn survives_where<W: Workflow>(
 #[derive(Clone)]
 struct TablesDown {
     clouds: &'static [usize],
-    /// Whether the tables refuse clients too.
-    clients: bool,
+    victims: Victims,
     refusal: StoreError,
     span: Span,
+}
+
+/// Who is refused by the tables.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Victims {
+    Functions,
+    ClientsToo,
 }
 
 impl TablesDown {
@@ -141,9 +145,25 @@ impl TablesDown {
     }
 }
 
+impl Incident for TablesDown {
+    fn name(&self) -> String {
+        format!("tables{:?}:{:?}{}", self.clouds, self.refusal, self.span.describe()).replace(' ', "")
+    }
+
+    fn at(&self, point: u64) -> Box<dyn Stricken> {
+        Box::new(TablesDown { span: Span::new(point, self.span.lasts), ..self.clone() })
+    }
+}
+
+impl Stricken for TablesDown {
+    fn has_happened(&self) -> bool {
+        self.span.has_begun()
+    }
+}
+
 impl Parts for TablesDown {
     fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
-        if self.clients { self.over(sound) } else { sound }
+        if self.victims == Victims::ClientsToo { self.over(sound) } else { sound }
     }
 
     fn stopper(&self, sound: Vec<Backend>) -> Vec<Backend> {
@@ -174,119 +194,73 @@ impl Layer for DownTable {
     }
 }
 
-/// Tries outages of one cloud's tables, of the other's and of both, from every request on.
-fn survives_without_tables<W: Workflow>(input: W::Input)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + std::fmt::Debug,
-{
-    let expected = virtual_time(0, W::plain(input.clone()));
-    let (mut failures, mut tried) = (Vec::new(), 0);
-    let refusals = [
-        StoreError::Throttled,
-        StoreError::Unavailable("it is down".to_owned()),
-        StoreError::Denied("it is down".to_owned()),
-    ];
-    for (clouds, refusal) in [&[0][..], &[1], &[0, 1]]
-        .into_iter()
-        .flat_map(|clouds| refusals.iter().map(move |refusal| (clouds, refusal)))
-    {
-        for lasts in [5, 90, 3600].map(Duration::from_secs) {
-            for from in 0.. {
-                let span = Span::new(from, Some(lasts));
-                let outage = TablesDown { clouds, clients: false, refusal: refusal.clone(), span };
-                let run =
-                    under::<W>(&|| Box::new(outage.clone()), input.clone(), &|output| *output == expected);
-                if let Err(why) = run {
-                    failures
-                        .push(format!("{clouds:?} from request {from} on, for {lasts:?}, {refusal}: {why}"));
-                }
-                tried += 1;
-                if !outage.span.has_begun() {
-                    break;
-                }
+/// The outages of one cloud's tables, of the other's and of both.
+fn outages_of_tables(victims: Victims, refusals: &[StoreError], seconds: &[u64]) -> Vec<Rc<dyn Incident>> {
+    let mut outages = Vec::new();
+    for clouds in [&[0][..], &[1], &[0, 1]] {
+        for refusal in refusals {
+            for &seconds in seconds {
+                let span = Span::new(0, Some(Duration::from_secs(seconds)));
+                outages.push(Rc::new(TablesDown { clouds, victims, refusal: refusal.clone(), span }) as _);
             }
         }
     }
-    say(format_args!("`{}` through {tried} outages of tables", W::definition().name));
-    report::<W>(&failures);
+    outages
 }
 
 #[test]
 fn a_run_survives_tables_that_are_down_for_a_while() {
-    survives_without_tables::<Chain>(3);
-    survives_without_tables::<Fan>(vec![2, 1, 5]);
-    survives_without_tables::<Turns>(1);
+    let refusals = [
+        StoreError::Throttled,
+        StoreError::Unavailable("down".to_owned()),
+        StoreError::Denied("down".to_owned()),
+    ];
+    for scenario in [Plain::of::<Chain>(3), Plain::of::<Fan>(vec![2, 1, 5]), Plain::of::<Turns>(1)] {
+        Search::new(scenario)
+            .incidents(|_| outages_of_tables(Victims::Functions, &refusals, &[5, 90, 3600]))
+            .run();
+    }
 }
 
 #[test]
 fn a_run_survives_a_cloud_that_goes_down_for_good_where_there_is_another() {
-    survives::<Chain>(3, &[1], None);
-    survives::<Fan>(vec![2, 1, 5], &[1], None);
-    survives::<Turns>(2, &[1], None);
+    survives(Plain::of::<Chain>(3), &[1], None);
+    survives(Plain::of::<Fan>(vec![2, 1, 5]), &[1], None);
+    survives(Plain::of::<Turns>(2), &[1], None);
 }
 
 #[test]
 fn a_run_waits_for_the_only_cloud_that_can_go_on() {
     for lasts in [5, 90, 3600] {
         let lasts = Some(Duration::from_secs(lasts));
-        survives::<Chain>(3, &[0, 1], lasts);
-        survives::<Fan>(vec![2, 1, 5], &[0, 1], lasts);
-        survives::<Turns>(2, &[0, 1], lasts);
+        survives(Plain::of::<Chain>(3), &[0, 1], lasts);
+        survives(Plain::of::<Fan>(vec![2, 1, 5]), &[0, 1], lasts);
+        survives(Plain::of::<Turns>(2), &[0, 1], lasts);
     }
 }
 
 #[test]
 fn the_first_that_are_ok_come_from_where_functions_run() {
-    survives::<Race>(3, &[1], None);
+    survives(Plain::of::<Race>(3), &[1], None);
     for lasts in [5, 90] {
         let lasts = Some(Duration::from_secs(lasts));
-        survives::<Race>(3, &[0, 1], lasts);
-        survives_where::<Three>(vec![1, 2, 3], &[0, 1], lasts, saw_two);
+        survives(Plain::of::<Race>(3), &[0, 1], lasts);
+        survives(Plain(Runs::any_of::<Three>(vec![1, 2, 3], saw_two)), &[0, 1], lasts);
     }
-}
-
-/// Runs `W` twice with the same key. The tables go down from every `stride`-th request on, for clients and
-/// for functions.
-fn are_started_and_stopped_without_tables<W: Workflow>(reuse: Reuse, inputs: &[W::Input; 2], stride: u64)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + std::fmt::Debug,
-{
-    let (mut failures, mut tried) = (Vec::new(), 0);
-    for clouds in [&[0][..], &[1], &[0, 1]] {
-        for lasts in [90, 3600].map(Duration::from_secs) {
-            for from in (0..).step_by(stride as usize) {
-                let (span, refusal) =
-                    (Span::new(from, Some(lasts)), StoreError::Unavailable("it is down".to_owned()));
-                let outage = TablesDown { clouds, clients: true, refusal, span };
-                let trial = frozen::twice::<W>(
-                    &|| Box::new(outage.clone()),
-                    reuse,
-                    inputs,
-                    &Schedule::default(),
-                    None,
-                );
-                if let Err(why) = trial {
-                    failures
-                        .push(format!("{reuse:?}, {clouds:?} from request {from} on, for {lasts:?}: {why}"));
-                }
-                tried += 1;
-                if !outage.span.has_begun() {
-                    break;
-                }
-            }
-        }
-    }
-    say(format_args!("`{}` twice through {tried} outages of tables", W::definition().name));
-    report::<W>(&failures);
 }
 
 #[test]
 fn starts_cancellations_and_redrives_survive_tables_that_are_down_for_a_while() {
-    are_started_and_stopped_without_tables::<Chain>(GONE, &[3, 4], 1);
     let cancelled = Reuse { cancelled: true, ..GONE };
-    are_started_and_stopped_without_tables::<Fan>(cancelled, &[vec![2, 1, 5], vec![4, 7]], 1);
     let redriven = Reuse { redriven: Some([Duration::ZERO; 2]), ..GONE };
-    are_started_and_stopped_without_tables::<shapes::chain::Chain>(redriven, &[3, 4], 1);
+    let refusals = [StoreError::Unavailable("down".to_owned())];
+    for scenario in [
+        Twice::new::<Chain>(GONE, [3, 4]),
+        Twice::new::<Fan>(cancelled, [vec![2, 1, 5], vec![4, 7]]),
+        Twice::new::<shapes::chain::Chain>(redriven, [3, 4]),
+    ] {
+        Search::new(scenario)
+            .incidents(|_| outages_of_tables(Victims::ClientsToo, &refusals, &[90, 3600]))
+            .run();
+    }
 }

@@ -1,15 +1,10 @@
 //! Stores that send the next calls in the step that creates a row, as a server does: under faults, and what that saves.
 
-use std::fmt::Debug;
-
 use jointlambda::Workflow;
 use jointlambda_local::virtual_time;
 use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Operation, Schedule};
-use jointlambda_trials::{
-    faulty::{Runs, Subject, pairs_of, random_of, sound},
-    trial::Sound,
-};
+use jointlambda_trials::{plain::Plain, search::Search, trial::Sound};
 
 use crate::many_faults::at_random;
 
@@ -70,30 +65,22 @@ mod mapped {
     }
 }
 
-fn subject<W: Workflow>(input: W::Input) -> Subject<'static>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    Subject::of_parts(&sound, Runs::of::<W>(vec![input]))
-}
-
 #[test]
 fn a_run_survives_every_single_fault() {
-    subject::<served::Served>(vec![2, 5]).survive_about(usize::MAX);
-    subject::<mapped::Mapped>(vec![2, 5, 1]).survive_about(usize::MAX);
+    Search::new(Plain::of::<served::Served>(vec![2, 5])).singles().run();
+    Search::new(Plain::of::<mapped::Mapped>(vec![2, 5, 1])).singles().run();
 }
 
 #[test]
 fn a_run_survives_pairs_of_faults() {
-    pairs_of(&subject::<served::Served>(vec![2]), 41);
-    pairs_of(&subject::<mapped::Mapped>(vec![2, 5]), 7);
+    Search::new(Plain::of::<served::Served>(vec![2])).pairs(41).run();
+    Search::new(Plain::of::<mapped::Mapped>(vec![2, 5])).pairs(7).run();
 }
 
 #[test]
 fn a_run_survives_many_faults_at_random() {
-    random_of(&subject::<served::Served>(vec![2, 5]), at_random() / 5, 6);
-    random_of(&subject::<mapped::Mapped>(vec![2, 5, 1]), at_random() / 5, 7);
+    Search::new(Plain::of::<served::Served>(vec![2, 5])).random(at_random() / 5).run();
+    Search::new(Plain::of::<mapped::Mapped>(vec![2, 5, 1])).random(at_random() / 5).run();
 }
 
 /// How many requests for invocations a run makes.

@@ -1,6 +1,6 @@
 //! Pairs of faults in small workflows, for the constructs that `many_faults.rs` leaves out.
 
-use jointlambda_trials::faulty::survive_pairs;
+use jointlambda_trials::{plain::Plain, search::Search};
 
 use crate::many_faults::nonce;
 
@@ -31,7 +31,7 @@ macro_rules! paired {
 
             #[test]
             fn survives_pairs_of_faults() {
-                $(super::survive_pairs::<$workflow>($input, 1);)+
+                $(super::Search::new(super::Plain::of::<$workflow>($input)).pairs(1).run();)+
             }
         }
     };

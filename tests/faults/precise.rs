@@ -6,7 +6,7 @@ use jointlambda::Workflow;
 use jointlambda_local::virtual_time;
 use jointlambda_testkit::fault::Schedule;
 use jointlambda_trials::{
-    schedules::singles,
+    search::{Search, from_fn},
     trial::{attempt, sound},
     unfused,
 };
@@ -85,9 +85,7 @@ fn ends_after_every_single_fault<W: Workflow<Input = u64, Output = u64>>() {
         let trial = attempt::<W>(&sound, &[SECONDS], &|_, output| *output == SECONDS, schedule);
         let trial = trial.unwrap_or_else(|why| panic!("{schedule}: {why}"));
         assert!(trial.failures.is_empty(), "{schedule}: {:?}", trial.failures);
-        trial.operations
+        trial
     };
-    for schedule in singles(&nap(&Schedule::default()), 0) {
-        nap(&schedule);
-    }
+    Search::new(from_fn("nap", &nap)).singles().unsampled().run();
 }

@@ -7,10 +7,10 @@ use std::{collections::BTreeSet, time::Duration};
 use jointlambda::{Embedded, Options, Status, Workflow, runs::InstanceState};
 use jointlambda_local::{Profile, virtual_time};
 use jointlambda_testing::Conditions;
-use jointlambda_trials::faulty::{survive_pairs, survive_random};
+use jointlambda_trials::{plain::Plain, search::Search};
 use tokio::time::Instant;
 
-use crate::{cancelling::is_cancelled_anywhere, many_faults::at_random};
+use crate::{cancelling::Cancel, many_faults::at_random};
 use workflows::{drawn::Drawn, mixed::Mixed, ten::Ten, tried::Tried, wrong::Wrong};
 
 /// A deployment in Tokyo.
@@ -75,15 +75,15 @@ fn a_report_tells_of_each_call_of_a_line() {
 
 #[test]
 fn lines_survive_pairs_of_faults_and_many_at_random() {
-    survive_pairs::<Mixed>(2, 7);
-    survive_pairs::<Drawn>(3, 1);
-    survive_random::<Drawn>(3, at_random() / 28, 21);
-    survive_random::<Mixed>(2, at_random() / 56, 22);
+    Search::new(Plain::of::<Mixed>(2)).pairs(7).run();
+    Search::new(Plain::of::<Drawn>(3)).pairs(1).run();
+    Search::new(Plain::of::<Drawn>(3)).random(at_random() / 28).run();
+    Search::new(Plain::of::<Mixed>(2)).random(at_random() / 56).run();
 }
 
 #[test]
 fn a_line_is_cancelled_anywhere() {
-    is_cancelled_anywhere::<Drawn>(3, 1);
+    Search::new(Cancel::new::<Drawn>(3)).singles().run();
 }
 
 #[test]

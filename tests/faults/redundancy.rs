@@ -6,7 +6,11 @@ mod redriven;
 mod stopping;
 pub(crate) mod three;
 
-use jointlambda_trials::faulty::{survive_pairs_where, survive_random_where};
+use jointlambda_trials::{
+    plain::Plain,
+    search::{Search, Share},
+    trial::Runs,
+};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::many_faults::at_random;
@@ -80,7 +84,8 @@ macro_rules! redundant {
 
             #[test]
             fn survives_every_single_fault() {
-                $(jointlambda_trials::faulty::survive_single_faults_where::<$workflow>($input, $accepts);)+
+                use super::{Plain, Runs, Search, Share};
+                $(Search::new(Plain(Runs::any_of::<$workflow>($input, $accepts))).some_singles(Share::ByLength).run();)+
             }
         }
     };
@@ -458,12 +463,12 @@ pub(crate) fn saw_two(seen: &Seen) -> bool {
 
 #[test]
 fn it_survives_pairs_of_faults() {
-    survive_pairs_where::<three::Three>(vec![1, 2, 3], 1, saw_two);
+    Search::new(Plain(Runs::any_of::<three::Three>(vec![1, 2, 3], saw_two))).pairs(1).run();
 }
 
 #[test]
 fn it_survives_many_faults_at_random() {
-    survive_random_where::<three::Three>(vec![1, 2, 3], at_random() / 3, 4, saw_two);
+    Search::new(Plain(Runs::any_of::<three::Three>(vec![1, 2, 3], saw_two))).random(at_random() / 3).run();
     let nothing = |seen: &Seen| seen.as_ref().is_err_and(|error| error.to_string() == "nothing");
-    survive_random_where::<three::Three>(vec![0, 1, 0], at_random() / 6, 5, nothing);
+    Search::new(Plain(Runs::any_of::<three::Three>(vec![0, 1, 0], nothing))).random(at_random() / 6).run();
 }

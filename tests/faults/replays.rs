@@ -1,55 +1,84 @@
-//! A schedule that a test has printed can be replayed.
+//! The search reports what fails, and what it has printed can be replayed.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use jointlambda_runtime::Cause;
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
 use jointlambda_trials::{
-    faulty::{DELIVERIES, Subject},
-    replay::Replay,
-    trial::Runs,
+    plain::Plain,
+    search::{Replay, Search, from_fn},
+    trial::{DELIVERIES, Trial},
+};
+
+use crate::{
+    given_up::any_event,
+    many_faults::{chain::Chain, fan::Fan},
 };
 
 #[test]
 fn what_is_printed_reads_back() {
     for text in [
         "chain",
-        "chain@7",
+        "cancel:chain@7",
         "chain 12:CrashAfter 30:Delay(40ms)",
-        "chain@7 12:Drop",
-        "chain@40ms 12:Drop 13:HoldAfter",
-        "chain@0ms*2 12:Drop",
-        "chain@7 event1:GivenUpBefore@18",
+        "cancel:chain@7 12:Drop",
+        "redrive:chain@40ms 12:Drop 13:HoldAfter",
         "chain event1:GivenUpAfterForSurroundings@18",
-        "chain@40ms event0:GivenUpAfter@18 20:Drop",
+        "redrive:chain@40ms event0:GivenUpAfterForCall@18 20:Drop",
     ] {
         assert_eq!(text.parse::<Replay>().unwrap().to_string(), text);
     }
-    for text in ["", "chain@x 1:Drop", "chain 1", "chain@1s", "chain@7*2", "chain event1:Drop@3"] {
+    for text in ["", "chain@x 1:Drop", "chain 1", "chain@1s", "chain@7*2", "chain event1@x"] {
         assert!(text.parse::<Replay>().is_err(), "{text}");
     }
 }
 
 #[test]
+fn a_search_fails_with_the_pair_that_breaks_a_promise() {
+    let run = |schedule: &Schedule| {
+        assert!(schedule.to_string() != "0:Refuse 2:Drop", "it broke");
+        // Only a fault makes the third operation.
+        let operations = vec![Operation::Invoke; 2 + schedule.0.len()];
+        Trial { operations, ..Trial::default() }
+    };
+    let search = || Search::new(from_fn("frail", &run)).unsampled();
+    search().singles().run();
+
+    let panic = catch_unwind(AssertUnwindSafe(|| search().pairs(1).run())).unwrap_err();
+    let failures: Vec<_> = panic.downcast_ref::<String>().unwrap().lines().skip(1).collect();
+    assert_eq!(failures, ["frail 0:Refuse 2:Drop: it broke"]);
+}
+
+#[test]
 fn a_printed_schedule_is_the_same_run_again() {
-    let subject = Subject::new(Runs::of::<crate::many_faults::fan::Fan>(vec![vec![2, 1, 5]]));
-    let schedule = "3:CrashAfter 9:Duplicate(40ms) 14:HoldBefore".parse::<Schedule>().unwrap();
-    let printed = subject.named(&schedule).to_string();
-    let first = subject.attempt(&schedule).unwrap();
-    assert_eq!(first.happened, schedule.0.len());
-    assert_ne!(first.operations, subject.fault_free);
-    let again = printed.parse::<Replay>().unwrap();
-    assert_eq!(again.workflow, "fan");
-    assert_eq!(subject.attempt(&again.schedule).unwrap().operations, first.operations);
+    let search = Search::new(Plain::of::<Fan>(vec![2, 1, 5]));
+    let replay = "fan 3:CrashAfter 9:Duplicate(40ms) 14:HoldBefore".parse().unwrap();
+
+    let first = search.replay(&replay).unwrap();
+    assert_eq!(first.happened, 3);
+    assert_ne!(first.operations, search.fault_free().operations);
+    assert_eq!(search.replay(&replay).unwrap().operations, first.operations);
+}
+
+#[test]
+fn an_incident_is_replayed_by_the_search_that_has_it() {
+    let replay = "chain event0:GivenUpBeforeForCall@0".parse().unwrap();
+    let search = |cause| Search::new(Plain::of::<Chain>(3)).incidents(any_event(cause));
+
+    assert_eq!(search(Cause::Call).replay(&replay).unwrap().failures.len(), 1);
+    assert!(search(Cause::Surroundings).replay(&replay).is_none());
 }
 
 #[test]
 fn a_run_fails_once_its_faults_have_used_up_the_deliveries_and_says_so() {
-    let subject = Subject::new(Runs::of::<crate::many_faults::chain::Chain>(vec![3]));
+    let search = Search::new(Plain::of::<Chain>(3));
     let begins = |operations: &[Operation], nth: usize| {
         let numbered = (0..).zip(operations).filter(|(_, one)| **one == Operation::Begin);
         numbered.map(|(number, _)| number).nth(nth).unwrap()
     };
     let mut schedule = Schedule::default();
     let failures = loop {
-        let trial = subject.attempt(&schedule).unwrap();
+        let trial = search.replay(&format!("chain {schedule}").parse().unwrap()).unwrap();
         let delivery = schedule.0.len();
         assert!(delivery < 8, "{schedule}: it never fails");
         if !trial.failures.is_empty() {

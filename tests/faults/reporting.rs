@@ -7,11 +7,9 @@ use jointlambda::{
     runs::{InstanceReport, InstanceState, Which},
 };
 use jointlambda_local::virtual_time;
+use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Outages, Schedule, TableState};
-use jointlambda_trials::{
-    faulty::{Harness, sound},
-    unfused,
-};
+use jointlambda_trials::{trial::sound, unfused};
 
 use crate::many_faults::{chain::Chain, fan::Fan, turns::Turns};
 

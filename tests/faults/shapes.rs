@@ -3,25 +3,28 @@
 use jointlambda_shapes::test_shapes;
 use jointlambda_trials::{
     deployments::{Elsewhere, Fused, on_workers},
-    faulty::Subject,
+    plain::Plain,
     quorum::survive_some_outages,
+    search::{Search, Share},
 };
 
-test_shapes!(survive_every_single_fault in virtual time: |runs| Subject::new(runs).survive_every_single_fault());
+test_shapes!(survive_every_single_fault in virtual time: |runs| {
+    Search::new(Plain(runs)).some_singles(Share::ByLength).unsampled().run();
+});
 
 test_shapes!(survive_faults_with_fusion in virtual time: |runs| {
-    let subject = Subject::of_parts(&|| Box::new(Fused { sweeps: true }), runs);
-    if subject.fused > 0 {
-        subject.survive_about(100);
+    let search = Search::new(Plain(runs)).on(&|| Box::new(Fused { sweeps: true }));
+    if search.fault_free().fused > 0 {
+        search.some_singles(Share::About(100)).run();
     }
 });
 
 test_shapes!(survive_faults_where_a_plan_has_them in virtual time: |runs| {
-    Subject::of_parts(&|| Box::new(Elsewhere), runs).survive_about(30);
+    Search::new(Plain(runs)).on(&|| Box::new(Elsewhere)).some_singles(Share::About(30)).run();
 });
 
 test_shapes!(survive_faults_on_workers in virtual time: |runs| {
-    on_workers(8, || Subject::new(runs).survive_about(100));
+    on_workers(8, || Search::new(Plain(runs)).some_singles(Share::About(100)).run());
 });
 
 test_shapes!(survive_outages_on_a_quorum in virtual time: |runs| survive_some_outages(&runs));

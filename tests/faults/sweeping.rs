@@ -16,15 +16,12 @@ use jointlambda_runtime::{
     Runtime,
     backend::{Backend, Invoked},
 };
-use jointlambda_testing::harness::deploy;
+use jointlambda_testing::harness::{Harness, deploy};
 use jointlambda_testkit::{
     fault::{Action, Operation, Schedule},
     layer::{self, Event, Layer},
 };
-use jointlambda_trials::{
-    faulty::{Harness, count_schedule, sound},
-    unfused,
-};
+use jointlambda_trials::{trial::sound, unfused};
 
 use crate::{
     cancelling::shapes::wide::Wide,
@@ -65,7 +62,6 @@ where
         assert_eq!(result, *expected, "{schedule}");
         clouds.idle().await;
         assert_eq!(harness.check(), Ok(()), "{schedule}");
-        count_schedule(faults);
         faults.log()
     })
 }

@@ -11,23 +11,25 @@ use std::{
 use jointlambda::{Client, Embedded, Status};
 use jointlambda_local::{LocalClouds, QueueMode, virtual_time};
 use jointlambda_runtime::{Runtime, sweep_all};
-use jointlambda_testing::harness::deploy;
+use jointlambda_testing::harness::{Harness, deploy};
 use jointlambda_testkit::{
     fault::{Action, Operation, Schedule},
     layer::{self, Route},
 };
 use jointlambda_trials::{
     deployments::on_workers,
-    faulty::{Harness, Runs, Subject, sound, survive_pairs, survive_random},
-    schedules::{singles, stride},
+    plain::Plain,
+    sampling::stride,
+    search::{Fault, Search, Share, from_fn},
+    trial::{Trial, sound},
     unfused::{self, with_fusion},
 };
 use tokio::time::sleep;
 
 use crate::{
-    cancelling::{is_cancelled_anywhere, shapes::race::Race},
+    cancelling::{Cancel, shapes::race::Race},
     many_faults::{chain::Chain, fan::Fan, turns::Turns},
-    redriving::{goes_on_whatever_happens, shapes::branches::Branches},
+    redriving::{Redrive, shapes::branches::Branches},
 };
 
 /// A version of a workflow whose calls take a minute each.
@@ -57,10 +59,6 @@ macro_rules! version {
 version!(old, 1);
 version!(new, 2);
 
-fn count(operations: &[Operation], kind: Operation) -> usize {
-    operations.iter().filter(|operation| **operation == kind).count()
-}
-
 #[test]
 fn calls_are_handed_off_while_no_event_waits() {
     let handed_off = |concurrency| {
@@ -88,40 +86,40 @@ fn calls_are_handed_off_while_no_event_waits() {
 #[test]
 fn a_sweep_sends_no_call_again_that_waits_in_a_backlog() {
     on_workers(1, || {
-        let subject = Subject::new(Runs::of::<old::Mailing>(vec![30]));
-        assert!(count(&subject.fault_free, Operation::ReadQueue) > 0, "no sweep found a late call");
-        assert_eq!(count(&subject.fault_free, Operation::Begin), 32);
-        subject.survive_about(300);
+        let search = Search::new(Plain::of::<old::Mailing>(30));
+        let fault_free = search.fault_free();
+        assert!(fault_free.count(Operation::ReadQueue) > 0, "no sweep found a late call");
+        assert_eq!(fault_free.count(Operation::Begin), 32);
+        search.some_singles(Share::About(300)).run();
     });
 }
 
 #[test]
 fn runs_survive_pairs_of_faults_and_many_at_random() {
     on_workers(2, || {
-        survive_pairs::<Chain>(3, 1);
-        survive_pairs::<Fan>(vec![2, 1, 5], stride(7));
-        survive_random::<Turns>(2, 2_000, 31);
-        with_fusion(|| survive_random::<Turns>(2, 2_000, 32));
+        Search::new(Plain::of::<Chain>(3)).pairs(1).run();
+        Search::new(Plain::of::<Fan>(vec![2, 1, 5])).pairs(stride(7)).run();
+        Search::new(Plain::of::<Turns>(2)).random(2_000).run();
+        with_fusion(|| Search::new(Plain::of::<Turns>(2)).random(2_000).run());
     });
 }
 
 #[test]
 fn runs_are_cancelled_anywhere() {
     on_workers(2, || {
-        is_cancelled_anywhere::<Chain>(3, 1);
-        is_cancelled_anywhere::<Fan>(vec![2, 1, 5], stride(3));
-        is_cancelled_anywhere::<Race>(3, stride(3));
+        Search::new(Cancel::new::<Chain>(3)).singles().run();
+        Search::new(Cancel::new::<Fan>(vec![2, 1, 5])).some_singles(Share::OneIn(stride(3))).run();
+        Search::new(Cancel::new::<Race>(3)).some_singles(Share::OneIn(stride(3))).run();
     });
 }
 
 #[test]
 fn a_redriven_run_continues_from_what_was_committed() {
-    on_workers(2, || _ = goes_on_whatever_happens::<Branches>((3, 2), Duration::from_millis(100), 1));
+    on_workers(2, || Search::new(Redrive::new::<Branches>((3, 2)).after_ms([100])).singles().run());
 }
 
-/// Stops the workers of the old version some time after the start of a run, and has the new version cancel it. Returns
-/// the operations, and the number of the first one after the stop.
-fn cancel_without_workers(after: Duration, schedule: &Schedule) -> (Vec<Operation>, usize) {
+/// Stops the workers of the old version some time after the start of a run, and has the new version cancel it.
+fn cancel_without_workers(after: Duration, schedule: &Schedule) -> Trial {
     virtual_time(0, async {
         let harness = Harness::<old::Mailing>::new(&*sound(), schedule).unwrap();
         let Harness { clouds, faults, observer, sweeper, .. } = &harness;
@@ -132,7 +130,7 @@ fn cancel_without_workers(after: Duration, schedule: &Schedule) -> (Vec<Operatio
         let run = harness.start("key", &4).await.unwrap();
         sleep(after).await;
         clouds.stop_workers(sweeper.deployment());
-        let from = faults.operations();
+        let from = faults.operations() as u64;
 
         // An operator repeats a command that has failed, and the new version's sweeps finish what it has begun.
         while !matches!(faults.client(client.cancel(&run)).await, Some(Ok(_))) {}
@@ -148,36 +146,33 @@ fn cancel_without_workers(after: Duration, schedule: &Schedule) -> (Vec<Operatio
         }
 
         // A rollback must not revive the run.
-        let operations = faults.log();
+        let trial = Trial { from, ..Trial::so_far(faults) };
         clouds.start_workers(sweeper.deployment());
         harness.drain_events().await;
-        let begun = count(&faults.log()[operations.len()..], Operation::Begin);
+        let begun = Trial::so_far(faults).count(Operation::Begin) - trial.count(Operation::Begin);
         assert_eq!((begun, observer.status(&run).await.unwrap()), (0, Status::Cancelled), "{schedule}");
         harness.check().unwrap_or_else(|why| panic!("{schedule}: {why}"));
-        (operations, from)
+        trial
     })
 }
 
 #[test]
 fn a_run_without_workers_is_cancelled_by_another_version() {
+    let is_tried = |trial: &Trial, Fault { number, operation, action }| {
+        // A frozen function outlives its lease, and a cancellation by another version does not fence it.
+        let freezes_a_function =
+            action == Action::HoldBefore && matches!(operation, Operation::Begin | Operation::End);
+        // The canceller polls while a call is leased, so the first and the last operations stand for all.
+        (number < trial.from + 20 || number + 20 > trial.operations.len() as u64) && !freezes_a_function
+    };
     on_workers(2, || {
         // Before the first delivery, during the first call, and with a backlog.
         for after in [0, 30, 90].map(Duration::from_secs) {
-            let (operations, from) = cancel_without_workers(after, &Schedule::default());
-            assert!(
-                [Operation::Discard, Operation::ReadWorkers].iter().all(|kind| operations.contains(kind))
-            );
-            let is_tried = |single: &&Schedule| {
-                let (number, action) = (single.0[0].0 as usize, single.0[0].1);
-                // A frozen function outlives its lease, and a cancellation by another version does not fence it.
-                let freezes_a_function = action == Action::HoldBefore
-                    && matches!(operations[number], Operation::Begin | Operation::End);
-                // The canceller polls while a call is leased, so the first and the last operations stand for all.
-                (number < from + 20 || number + 20 > operations.len()) && !freezes_a_function
-            };
-            for schedule in singles(&operations, from as u64).iter().filter(is_tried) {
-                cancel_without_workers(after, schedule);
-            }
+            let cancel = |schedule: &Schedule| cancel_without_workers(after, schedule);
+            let search = Search::new(from_fn(&format!("stopped:{after:?}"), &cancel)).only(is_tried);
+            let fault_free = search.fault_free();
+            assert!(fault_free.count(Operation::Discard) > 0 && fault_free.count(Operation::ReadWorkers) > 0);
+            search.singles().unsampled().run();
         }
     });
 }

@@ -14,13 +14,16 @@ use jointlambda_runtime::{
     envelope::{Envelope, Task},
     id::RowKey,
 };
-use jointlambda_testkit::layer::{self, Event, Layer};
+use jointlambda_testing::harness::Parts;
+use jointlambda_testkit::{
+    fault::Action,
+    layer::{self, Event, Layer},
+};
 use jointlambda_trials::{
-    faulty::{
-        Parts, Sound, first_failure_of_runs, survive_pairs_of_runs, survive_random_of_runs,
-        survive_single_faults, survive_single_faults_of_runs, survive_without_a_sweeper,
-    },
-    schedules::stride,
+    plain::Plain,
+    sampling::stride,
+    search::{Search, Share},
+    trial::{Runs, Sound},
 };
 
 use crate::outages::survives;
@@ -101,44 +104,53 @@ mod branches {
 
 #[test]
 fn runs_that_share_batches_survive_every_single_fault() {
-    survive_single_faults::<middle::Middle>(3);
-    survive_single_faults_of_runs::<middle::Middle>(vec![3, 4]);
-    survive_single_faults_of_runs::<middle::Middle>(vec![3, 4, 5]);
-    survive_single_faults_of_runs::<last::Last>(vec![3, 4, 6, 8, 9]);
-    survive_single_faults_of_runs::<branches::Branches>(vec![2, 20_000]);
-    survive_single_faults_of_runs::<branches::Branches>(vec![200_000, 1]);
+    for runs in [
+        Runs::of::<middle::Middle>(vec![3]),
+        Runs::of::<middle::Middle>(vec![3, 4]),
+        Runs::of::<middle::Middle>(vec![3, 4, 5]),
+        Runs::of::<last::Last>(vec![3, 4, 6, 8, 9]),
+        Runs::of::<branches::Branches>(vec![2, 20_000]),
+        Runs::of::<branches::Branches>(vec![200_000, 1]),
+    ] {
+        Search::new(Plain(runs)).some_singles(Share::ByLength).run();
+    }
 }
 
 #[test]
 fn runs_that_share_batches_need_no_sweeper_unless_events_are_dropped() {
-    survive_without_a_sweeper::<middle::Middle>(vec![3, 4, 5]);
-    survive_without_a_sweeper::<last::Last>(vec![3, 4, 6, 8, 9]);
-    survive_without_a_sweeper::<branches::Branches>(vec![2, 20_000]);
+    for runs in [
+        Runs::of::<middle::Middle>(vec![3, 4, 5]),
+        Runs::of::<last::Last>(vec![3, 4, 6, 8, 9]),
+        Runs::of::<branches::Branches>(vec![2, 20_000]),
+    ] {
+        let search = Search::new(Plain(runs)).on(&|| Box::new(Sound { sweeps: false }));
+        search.only(|_, fault| fault.action != Action::Drop).singles().run();
+    }
 }
 
 #[test]
 fn a_batch_survives_outages_of_the_clouds_it_is_on_and_goes_to() {
-    survives::<middle::Middle>(3, &[1], None);
-    survives::<branches::Branches>(20_000, &[1], None);
+    survives(Plain::of::<middle::Middle>(3), &[1], None);
+    survives(Plain::of::<branches::Branches>(20_000), &[1], None);
     for lasts in [1, 5, 90, 3600] {
-        survives::<middle::Middle>(3, &[0, 1], Some(Duration::from_secs(lasts)));
-        survives::<branches::Branches>(2, &[0, 1], Some(Duration::from_secs(lasts)));
+        survives(Plain::of::<middle::Middle>(3), &[0, 1], Some(Duration::from_secs(lasts)));
+        survives(Plain::of::<branches::Branches>(2), &[0, 1], Some(Duration::from_secs(lasts)));
     }
 }
 
 #[test]
 fn runs_that_share_a_batch_survive_pairs_of_faults() {
-    survive_pairs_of_runs::<last::Last>(vec![3, 4], stride(3));
-    survive_pairs_of_runs::<middle::Middle>(vec![3, 4], stride(3));
+    Search::new(Plain(Runs::of::<last::Last>(vec![3, 4]))).pairs(stride(3)).run();
+    Search::new(Plain(Runs::of::<middle::Middle>(vec![3, 4]))).pairs(stride(3)).run();
 }
 
 #[test]
 fn runs_that_share_batches_survive_many_faults_at_random() {
     // As in `many_faults.rs`, but fewer by default, because each schedule has several runs.
-    let count = jointlambda_trials::schedules::random_count(4_000);
-    survive_random_of_runs::<middle::Middle>(vec![3, 4, 5], count, 4);
-    survive_random_of_runs::<last::Last>(vec![3, 4, 6, 8], count, 5);
-    survive_random_of_runs::<branches::Branches>(vec![2, 20_000], count, 6);
+    let count = jointlambda_trials::sampling::random_count(4_000);
+    Search::new(Plain(Runs::of::<middle::Middle>(vec![3, 4, 5]))).random(count).run();
+    Search::new(Plain(Runs::of::<last::Last>(vec![3, 4, 6, 8]))).random(count).run();
+    Search::new(Plain(Runs::of::<branches::Branches>(vec![2, 20_000]))).random(count).run();
 }
 
 /// A rule that a broken batch breaks.
@@ -206,11 +218,9 @@ fn what_the_papers_batches_do_wrong_is_noticed() {
     for rule in [Rule::AppendTwice, Rule::AppendThenCount, Rule::NeverWhenIncomplete] {
         let mutant = || Mutant { rule, appends: Arc::default() };
         let sweeps = mutant().sweeps();
-        let noticed = first_failure_of_runs::<branches::Branches>(
-            &|| Box::new(mutant()),
-            &|| Box::new(Sound { sweeps }),
-            vec![2],
-        );
+        let scenario = Plain::of::<branches::Branches>(2);
+        let noticed =
+            crate::mutants::first_failure(scenario, &|| Box::new(Sound { sweeps }), &|| Box::new(mutant()));
         println!("{rule:?}: {}", noticed.as_deref().unwrap_or("NOT NOTICED"));
         assert!(noticed.is_some(), "{rule:?} is not noticed");
     }

@@ -7,12 +7,16 @@ use std::{fmt::Debug, time::Duration};
 
 use jointlambda::{RunError, RunId, Status, Workflow, runs::RedriveError};
 use jointlambda_local::{Config, Profile, virtual_time};
-use jointlambda_testkit::fault::{Faults, Operation, Schedule};
+use jointlambda_runtime::untyped::AnyOutput;
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::fault::{Faults, Schedule};
+use jointlambda_trials::{
+    search::{Case, Moment, Scenario, Violation},
+    trial::{Runs, Trial},
+};
 
-pub(crate) use self::moments::first_failure;
+pub(crate) use self::moments::{freeze, thaw};
 use super::{DAY, HOUR, short};
-use jointlambda_trials::faulty::{Harness, MakeParts, count_schedule};
-
 use crate::redriving::shapes::BROKEN;
 
 /// How long a client that starts or redrives a run waits before it tries again.
@@ -40,24 +44,48 @@ pub(crate) struct Reuse {
 /// All rows of the first run are gone.
 pub(crate) const GONE: Reuse =
     Reuse { key: "key", redriven: None, cancelled: false, retention: HOUR, lag: Duration::ZERO, after: DAY };
-/// The record of two runs with one key.
-pub(crate) struct Trial {
-    operations: Vec<Operation>,
-    /// How many operations there were before the second run began.
-    from: u64,
-    /// How many operations there were before the first run was cancelled.
-    cancelled: Option<u64>,
+
+/// Two runs with one key, one after the other. The executions that the schedule freezes continue at the moment, or else after the
+/// end of the second run.
+pub(crate) struct Twice {
+    runs: Runs<'static>,
+    reuse: Reuse,
+}
+
+impl Twice {
+    pub(crate) fn new<W: Workflow<Input: Clone, Output: PartialEq + Debug>>(
+        reuse: Reuse,
+        inputs: [W::Input; 2],
+    ) -> Self {
+        Twice { runs: Runs::of::<W>(inputs.into()), reuse }
+    }
+}
+
+impl Scenario for Twice {
+    fn name(&self) -> String {
+        let Reuse { key, cancelled, redriven, after, .. } = self.reuse;
+        let cancelled = if cancelled { ",cancelled" } else { "" };
+        let redriven = if redriven.is_some() { ",redriven" } else { "" };
+        format!("twice({key},{after:?}{cancelled}{redriven}):{}", self.runs.name())
+    }
+
+    fn run(&self, parts: &dyn Parts, case: &Case) -> Result<Trial, Violation> {
+        let trial = virtual_time(0, twice(parts, self, case));
+        BROKEN.set(false);
+        Ok(trial?)
+    }
 }
 
 /// A deployment whose processes may be frozen.
-struct World<W>(Harness<W>);
+struct World<'w> {
+    harness: Harness,
+    runs: &'w Runs<'static>,
+    reuse: Reuse,
+}
 
-impl<W: Workflow> World<W>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    fn new(parts: MakeParts<'_>, reuse: Reuse, schedule: &Schedule) -> Result<Self, String> {
+impl<'w> World<'w> {
+    fn new(parts: &dyn Parts, scenario: &'w Twice, schedule: &Schedule) -> Result<Self, String> {
+        let Twice { ref runs, reuse } = *scenario;
         let mut options = short();
         options.retention = reuse.retention;
         let change = |config: &mut Config| {
@@ -66,15 +94,19 @@ where
                 cloud.expiry_lag = reuse.lag;
             }
         };
-        Harness::of(&*parts(), Faults::frozen(schedule), options, change).map(World)
+        let harness = Harness::configured(runs.workflow, parts, Faults::frozen(schedule), options, change)?;
+        Ok(World { harness, runs, reuse })
     }
 
     /// Starts a run. If the process is frozen, another one tries again.
-    async fn start(&self, key: &'static str, input: &W::Input) -> Result<RunId, String> {
+    async fn start(&self, nth: usize) -> Result<RunId, String> {
         let mut last = "it was frozen".to_owned();
         for _ in 0..TRIES {
-            let (faults, client, input) = (self.0.faults.clone(), self.0.client.clone(), input.clone());
-            let started = tokio::spawn(async move { faults.client(client.start(key, input)).await });
+            let faults = self.harness.faults.clone();
+            let client = self.harness.client.clone();
+            let key = self.reuse.key;
+            let input = (self.runs.input)(nth);
+            let started = tokio::spawn(async move { faults.client(client.start_any(key, input)).await });
             match tokio::time::timeout(TIMEOUT, started).await {
                 Ok(Ok(Some(Ok(run)))) => return Ok(run),
                 Ok(other) => {
@@ -91,7 +123,8 @@ where
     async fn redrive(&self, run: &RunId) -> Result<(), String> {
         let mut last = "it was frozen".to_owned();
         for _ in 0..TRIES {
-            let (faults, client, run) = (self.0.faults.clone(), self.0.stopper.clone(), run.clone());
+            let (faults, client, run) =
+                (self.harness.faults.clone(), self.harness.stopper.clone(), run.clone());
             let redriven = tokio::spawn(async move { faults.client(client.redrive(&run)).await });
             match tokio::time::timeout(TIMEOUT, redriven).await {
                 Ok(Ok(Some(Ok(_) | Err(RedriveError::NotFailed(Status::Returned))))) => return Ok(()),
@@ -109,7 +142,8 @@ where
     async fn cancel(&self, run: &RunId) -> Result<Status, String> {
         let mut last = "it was frozen".to_owned();
         for _ in 0..TRIES {
-            let (faults, client, run) = (self.0.faults.clone(), self.0.stopper.clone(), run.clone());
+            let (faults, client, run) =
+                (self.harness.faults.clone(), self.harness.stopper.clone(), run.clone());
             let cancelled = tokio::spawn(async move { faults.client(client.cancel(&run)).await });
             match tokio::time::timeout(TIMEOUT, cancelled).await {
                 Ok(Ok(Some(Ok(status @ (Status::Cancelled | Status::Returned))))) => return Ok(status),
@@ -124,17 +158,12 @@ where
     }
 
     /// Does a run to its end, whatever is frozen. If `reuse` says so, the run fails first and is redriven.
-    async fn run(
-        &self,
-        key: &'static str,
-        redriven: Option<Duration>,
-        input: &W::Input,
-        expected: &W::Output,
-    ) -> Result<RunId, String> {
+    async fn run(&self, nth: usize) -> Result<RunId, String> {
+        let redriven = self.reuse.redriven.map(|after| after[nth]);
         BROKEN.set(redriven.is_some());
-        let run = self.start(key, input).await?;
+        let run = self.start(nth).await?;
         if let Some(after) = redriven {
-            match self.result(&run).await? {
+            match self.result(&run).await?.map(drop) {
                 Err(RunError::Failed(_)) => {}
                 other => return Err(format!("it did not fail: {other:?}")),
             }
@@ -142,19 +171,17 @@ where
             BROKEN.set(false);
             self.redrive(&run).await?;
         }
-        match self.result(&run).await? {
-            Ok(output) if output == *expected => Ok(run),
-            other => Err(format!("the outcome is {other:?}")),
-        }
+        self.runs.check_end(nth, self.result(&run).await?)?;
+        Ok(run)
     }
 
     /// Starts a run and cancels it. Returns how many operations there were in between.
-    async fn run_and_cancel(&self, key: &'static str, input: &W::Input) -> Result<u64, String> {
-        let run = self.start(key, input).await?;
-        let from = self.0.faults.operations() as u64;
+    async fn run_and_cancel(&self) -> Result<u64, String> {
+        let run = self.start(0).await?;
+        let from = self.harness.faults.operations() as u64;
         let status = self.cancel(&run).await?;
-        match (status, self.result(&run).await?) {
-            (Status::Cancelled, Err(RunError::Cancelled)) | (Status::Returned, Ok(_)) => Ok(from),
+        match (status, self.result(&run).await?.map(drop)) {
+            (Status::Cancelled, Err(RunError::Cancelled)) | (Status::Returned, Ok(())) => Ok(from),
             (_, other) => Err(format!("it was cancelled, and the outcome is {other:?}")),
         }
     }
@@ -163,15 +190,15 @@ where
     async fn sweep_for_ever(&self) {
         loop {
             tokio::time::sleep(Duration::from_secs(61)).await;
-            let (faults, sweeper) = (self.0.faults.clone(), self.0.sweeper.clone());
+            let (faults, sweeper) = (self.harness.faults.clone(), self.harness.sweeper.clone());
             tokio::spawn(async move { faults.client(sweeper.sweep(10)).await });
         }
     }
 
-    async fn result(&self, run: &RunId) -> Result<Result<W::Output, RunError>, String> {
+    async fn result(&self, run: &RunId) -> Result<Result<AnyOutput, RunError>, String> {
         let patient = async {
             loop {
-                match self.0.observer.result(run).await {
+                match self.harness.observer.any_result(run).await {
                     Err(RunError::Fault(_)) => tokio::time::sleep(PAUSE).await,
                     result => return result,
                 }
@@ -186,69 +213,47 @@ where
     }
 }
 
-/// Runs `W` on two inputs, one after the other with the same key. The copies that `schedule` freezes continue
-/// at operation `at`, counted over both runs, or else after the end of the second run.
-pub(crate) fn twice<W: Workflow>(
-    parts: MakeParts<'_>,
-    reuse: Reuse,
-    [first, second]: &[W::Input; 2],
-    schedule: &Schedule,
-    at: Option<u64>,
-) -> Result<Trial, String>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    BROKEN.set(false);
-    let expected = |input: &W::Input| virtual_time(0, W::plain(input.clone()));
-    let (first_expected, second_expected) = (expected(first), expected(second));
-    let counts = parts().counts();
-    let trial = virtual_time(0, async {
-        let world = World::<W>::new(parts, reuse, schedule)?;
-        let began = tokio::time::Instant::now();
-        let redriven = |nth: usize| reuse.redriven.map(|after| after[nth]);
-        let first = match reuse.cancelled {
-            true => world.run_and_cancel(reuse.key, first).await.map(Some),
-            false => world.run(reuse.key, redriven(0), first, &first_expected).await.map(|_| None),
-        };
-        let cancelled = first.map_err(|why| format!("the first run: {why}"))?;
-        tokio::time::sleep_until(began + reuse.after).await;
-        world.0.clouds.sweep_expired().await.map_err(|e| e.to_string())?;
+async fn twice(parts: &dyn Parts, scenario: &Twice, case: &Case) -> Result<Trial, String> {
+    let world = World::new(parts, scenario, &case.schedule)?;
+    let World { harness, runs, reuse } = &world;
+    let faults = &harness.faults;
 
-        let faults = &world.0.faults;
-        let (from, second_began) = (faults.operations() as u64, tokio::time::Instant::now());
-        let thaw = async {
-            match at {
-                Some(at) => faults.reached(at).await,
-                None => std::future::pending().await,
-            }
+    let began = tokio::time::Instant::now();
+    let first = match reuse.cancelled {
+        true => world.run_and_cancel().await.map(Some),
+        false => world.run(0).await.map(|_| None),
+    };
+    let cancelled_at = first.map_err(|why| format!("the first run: {why}"))?;
+    tokio::time::sleep_until(began + reuse.after).await;
+    harness.clouds.sweep_expired().await.map_err(|e| e.to_string())?;
+
+    let from = faults.operations() as u64;
+    let second_began = tokio::time::Instant::now();
+    let thaw = async {
+        if let Moment::Begun(at) = case.moment {
+            faults.reached(at).await;
             faults.release();
-            std::future::pending::<()>().await;
-        };
-        let run = tokio::select! {
-            biased;
-            run = world.run(reuse.key, redriven(1), second, &second_expected) => run?,
-            () = thaw => unreachable!(),
-        };
-        faults.release();
-        let operations = faults.log();
-        // All late copies continue now, and must find nothing to do.
-        tokio::time::sleep(3 * HOUR / 2).await;
-        world.0.clouds.idle().await;
-        faults.client(world.0.sweeper.sweep(10)).await;
-        match world.result(&run).await? {
-            Ok(output) if output == second_expected => {}
-            // The second run took so long that its rows have expired.
-            Err(RunError::NoSuchRun(_)) if second_began.elapsed() > 3 * HOUR => {}
-            other => return Err(format!("the outcome became {other:?}")),
         }
-        world.0.check()?;
-        world.0.leaves_nothing(reuse.lag).await?;
-        if counts {
-            count_schedule(faults);
-        }
-        Ok(Trial { operations, from, cancelled })
-    });
-    BROKEN.set(false);
-    trial
+        std::future::pending::<()>().await;
+    };
+    let run = tokio::select! {
+        biased;
+        run = world.run(1) => run?,
+        () = thaw => unreachable!(),
+    };
+    faults.release();
+    let trial = Trial { from, cancelled_at, ..Trial::so_far(faults) };
+
+    // All late executions continue now, and must find nothing to do.
+    tokio::time::sleep(3 * HOUR / 2).await;
+    harness.clouds.idle().await;
+    faults.client(harness.sweeper.sweep(10)).await;
+    match world.result(&run).await? {
+        // The second run took so long that its rows have expired.
+        Err(RunError::NoSuchRun(_)) if second_began.elapsed() > 3 * HOUR => {}
+        end => runs.check_end(1, end).map_err(|why| format!("after the end, {why}"))?,
+    }
+    harness.check()?;
+    harness.leaves_nothing(reuse.lag).await?;
+    Ok(trial)
 }

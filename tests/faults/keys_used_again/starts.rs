@@ -3,16 +3,17 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use jointlambda::{Client, RunError, RunId, Workflow};
-use jointlambda_local::{Holdings, virtual_time};
-use jointlambda_testkit::fault::{Action, Faults, Operation, Schedule};
-
-use super::large::Large;
+use jointlambda::{Client, Options, RunId, Workflow};
+use jointlambda_local::{Config, Holdings, Profile, virtual_time};
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::fault::{Faults, Schedule};
 use jointlambda_trials::{
-    faulty::{Harness, MakeParts, count_schedule, report, say, sound},
-    schedules::{is_tried, singles, stride},
+    sampling::stride,
+    search::{Case, Moment, Scenario, Search, Share, Violation},
+    trial::{Runs, Trial, crashes, sound},
 };
 
+use super::large::Large;
 use crate::many_faults::{chain::Chain, fan::Fan};
 
 /// How often a process tries to start the run.
@@ -20,44 +21,57 @@ const TRIES: usize = 4;
 /// The longest time between the two starts, in milliseconds. By then, the first start has finished.
 const LATEST: u64 = 200;
 
-struct Trial {
-    /// The operations until both starts had finished.
-    operations: Vec<Operation>,
-    rows: u64,
+/// Two starts of one key, some time apart. If their inputs differ, one of them must be refused.
+pub(crate) struct Starts {
+    runs: Runs<'static>,
+    have_one_input: bool,
 }
 
-/// The inputs of the two starts.
-struct Inputs<W: Workflow> {
-    one: W::Input,
-    other: W::Input,
-    same: bool,
-}
-
-impl<W: Workflow> Inputs<W>
-where
-    W::Input: Clone,
-{
-    fn same(input: W::Input) -> Self {
-        Inputs { one: input.clone(), other: input, same: true }
+impl Starts {
+    pub(crate) fn same<W: Workflow<Input: Clone, Output: PartialEq + Debug>>(input: W::Input) -> Self {
+        Starts { runs: Runs::of::<W>(vec![input; 2]), have_one_input: true }
     }
 
-    fn different([one, other]: [W::Input; 2]) -> Self {
-        Inputs { one, other, same: false }
+    fn different<W: Workflow<Input: Clone, Output: PartialEq + Debug>>(inputs: [W::Input; 2]) -> Self {
+        Starts { runs: Runs::of::<W>(inputs.into()), have_one_input: false }
     }
 }
 
-/// Starts a run. Tries again after a crash or an error of a service.
-async fn until_started<W: Workflow>(
+impl Scenario for Starts {
+    fn name(&self) -> String {
+        format!("starts:{}", self.runs.name())
+    }
+
+    /// There is one moment for each order of the operations.
+    fn moments(&self) -> Vec<Moment> {
+        let operations = |moment| self.run(&*sound(), &Case::at(moment)).map(|trial| trial.operations);
+        let all = (0..LATEST).map(|ms| Moment::After(Duration::from_millis(ms)));
+        let mut all: Vec<_> = all.map(|moment| (moment, operations(moment))).collect();
+        all.dedup_by(|(_, later), (_, earlier)| later == earlier);
+        all.into_iter().map(|(moment, _)| moment).collect()
+    }
+
+    fn run(&self, parts: &dyn Parts, case: &Case) -> Result<Trial, Violation> {
+        let Moment::After(apart) = case.moment else { panic!("the starts are some time apart") };
+        Ok(virtual_time(0, start_twice(parts, self, apart, &case.schedule))?)
+    }
+
+    fn compare(&self, _: &Schedule, trial: &Trial, fault_free: &Trial) -> Result<(), Violation> {
+        // A row of another incarnation would be an extra one.
+        if trial.rows > fault_free.rows { Err(Violation(format!("{} rows", trial.rows))) } else { Ok(()) }
+    }
+}
+
+/// Starts a run with the `nth` input. Tries again after a crash or an error of a service.
+async fn until_started(
     faults: &std::sync::Arc<Faults>,
-    client: &Client<W>,
-    input: &W::Input,
-) -> Result<RunId, String>
-where
-    W::Input: Clone,
-{
+    client: &Client,
+    runs: &Runs<'_>,
+    nth: usize,
+) -> Result<RunId, String> {
     let mut last = "every process crashed".to_owned();
     for _ in 0..TRIES {
-        match faults.client(client.start("key", input.clone())).await {
+        match faults.client(client.start_any("key", (runs.input)(nth))).await {
             Some(Ok(run)) => return Ok(run),
             Some(Err(error)) => last = error.to_string(),
             None => {}
@@ -66,147 +80,66 @@ where
     Err(format!("the run could not be started: {last}"))
 }
 
-/// Starts a run of `W` twice, `apart` from each other. If the inputs differ, one of the starts must be
-/// refused.
-fn start_twice<W: Workflow>(
-    parts: MakeParts<'_>,
-    inputs: &Inputs<W>,
+/// The trial has the operations until both starts have finished.
+async fn start_twice(
+    parts: &dyn Parts,
+    scenario: &Starts,
     apart: Duration,
     schedule: &Schedule,
-) -> Result<Trial, String>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    let expected = |input: &W::Input| virtual_time(0, W::plain(input.clone()));
-    let (one_expected, other_expected) = (expected(&inputs.one), expected(&inputs.other));
-    let parts = parts();
-    virtual_time(0, async {
-        let harness = Harness::<W>::new(&*parts, schedule)?;
-        let Harness { faults, clouds, client, observer, options, .. } = &harness;
-        let backends = parts.client(faults.wrap(clouds.backends_for_client()));
-        let other = Client::<W>::new(backends, options.clone());
-        let later = async {
-            tokio::time::sleep(apart).await;
-            until_started(faults, &other, &inputs.other).await
-        };
-        let expected = match tokio::join!(until_started(faults, client, &inputs.one), later) {
-            (Ok(first), Ok(second)) if inputs.same && first == second => one_expected,
-            (Ok(_), Err(why)) if !inputs.same && why.contains("another input") => one_expected,
-            (Err(why), Ok(_)) if !inputs.same && why.contains("another input") => other_expected,
-            (first, second) => return Err(format!("the starts gave {first:?} and {second:?}")),
-        };
-        let (run, operations) = (client.run_id("key"), faults.log());
-        match harness.end_of(&run).await? {
-            Ok(output) if output == expected => {}
-            other => return Err(format!("the outcome is {other:?}")),
-        }
-        harness.drain_events().await;
-        match observer.result(&run).await {
-            Ok(output) if output == expected => {}
-            Err(RunError::Fault(fault)) => return Err(format!("the result is gone: {fault}")),
-            other => return Err(format!("the outcome became {other:?}")),
-        }
-        harness.check()?;
-        let Holdings { rows, objects, .. } = harness.holdings()?;
-        // The result is in the run row, so no object should be left. If a start crashed, its objects stay
-        // until they expire.
-        let died = |(_, action): &(u64, Action)| matches!(action, Action::CrashBefore | Action::CrashAfter);
-        if !schedule.0.iter().any(died) && objects > 0 {
-            return Err(format!("{objects} objects outlived the run"));
-        }
-        harness.leaves_nothing(Duration::ZERO).await?;
-        if parts.counts() {
-            count_schedule(faults);
-        }
-        Ok(Trial { operations, rows })
-    })
-}
+) -> Result<Trial, String> {
+    let Starts { ref runs, have_one_input } = *scenario;
+    let tokyo = |config: &mut Config| config.profile = Profile::TOKYO;
+    let harness =
+        Harness::configured(runs.workflow, parts, Faults::new(schedule), Options::default(), tokyo)?;
+    let Harness { faults, clouds, client, observer, options, .. } = &harness;
+    let backends = parts.client(faults.wrap(clouds.backends_for_client()));
+    let other = Client::of(runs.workflow, backends, options.clone());
 
-/// The times between the two starts that are worth trying: one for each order of their operations.
-fn moments<W: Workflow>(parts: MakeParts<'_>, inputs: &Inputs<W>) -> Vec<(Duration, Result<Trial, String>)>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    let mut all: Vec<(Duration, Result<Trial, String>)> = Vec::new();
-    for apart in (0..LATEST).map(Duration::from_millis) {
-        let trial = start_twice::<W>(parts, inputs, apart, &Schedule::default());
-        let is_known = match (&trial, all.last()) {
-            (Ok(trial), Some((_, Ok(last)))) => trial.operations == last.operations,
-            _ => false,
-        };
-        if !is_known {
-            all.push((apart, trial));
-        }
+    let later = async {
+        tokio::time::sleep(apart).await;
+        until_started(faults, &other, runs, 1).await
+    };
+    let winner = match tokio::join!(until_started(faults, client, runs, 0), later) {
+        (Ok(first), Ok(second)) if have_one_input && first == second => 0,
+        (Ok(_), Err(why)) if !have_one_input && why.contains("another input") => 0,
+        (Err(why), Ok(_)) if !have_one_input && why.contains("another input") => 1,
+        (first, second) => return Err(format!("the starts gave {first:?} and {second:?}")),
+    };
+    let trial = Trial::so_far(faults);
+
+    let run = client.run_id("key");
+    runs.check_end(winner, harness.any_end_of(&run).await?)?;
+    harness.drain_events().await;
+    runs.check_end(winner, observer.any_result(&run).await).map_err(|why| format!("after the end, {why}"))?;
+    harness.check()?;
+
+    // The result is in the run row, so no object should be left. If a start crashed, its objects stay until they expire.
+    let Holdings { rows, objects, .. } = harness.holdings()?;
+    if crashes(schedule) == 0 && objects > 0 {
+        return Err(format!("{objects} objects outlived the run"));
     }
-    all
+    harness.leaves_nothing(Duration::ZERO).await?;
+    Ok(Trial { rows, ..trial })
 }
 
-/// Starts a run of `W` twice, with any time in between, and with every `stride`-th single fault until both
-/// starts have finished.
-fn is_started_once<W: Workflow>(inputs: &Inputs<W>, stride: usize)
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    let (mut failures, mut there, mut tried) = (Vec::new(), 0, 0);
-    let moments = moments::<W>(&sound, inputs);
-    for (apart, fault_free) in &moments {
-        let fault_free = fault_free.as_ref().unwrap_or_else(|why| panic!("{apart:?} apart: {why}"));
-        for schedule in singles(&fault_free.operations, 0) {
-            there += 1;
-            if !is_tried(there, stride) {
-                continue;
-            }
-            tried += 1;
-            match start_twice::<W>(&sound, inputs, *apart, &schedule) {
-                // A row of another incarnation would be an extra one.
-                Ok(trial) if trial.rows > fault_free.rows => {
-                    failures.push(format!("{apart:?} apart, {schedule}: {} rows", trial.rows));
-                }
-                Ok(_) => {}
-                Err(why) => failures.push(format!("{apart:?} apart, {schedule}: {why}")),
-            }
-        }
-    }
-    let name = W::definition().name;
-    say(format_args!(
-        "`{name}` started twice at once, {} times apart: {tried} of {there} schedules",
-        moments.len()
-    ));
-    report::<W>(&failures);
-}
-
-/// Starts a run twice at the same time on a deployment with these `parts`, without other faults. Returns the
-/// first failure that the unchanged protocol does not have.
-pub(crate) fn first_failure<W: Workflow>(parts: MakeParts<'_>, input: &W::Input) -> Option<String>
-where
-    W::Input: Clone,
-    W::Output: PartialEq + Debug,
-{
-    let inputs = Inputs::same(input.clone());
-    moments::<W>(parts, &inputs).into_iter().find_map(|(apart, trial)| {
-        let why = trial.err()?;
-        start_twice::<W>(&sound, &inputs, apart, &Schedule::default()).ok()?;
-        Some(format!("{apart:?} apart: {why}"))
-    })
+fn is_started_once(scenario: Starts, stride: usize) {
+    Search::new(scenario).some_singles(Share::OneIn(stride)).run();
 }
 
 #[test]
 fn two_starts_at_once_are_one_run() {
-    is_started_once::<Chain>(&Inputs::same(3), stride(5));
-    is_started_once::<Fan>(&Inputs::same(vec![2, 1, 5]), stride(17));
+    is_started_once(Starts::same::<Chain>(3), stride(5));
+    is_started_once(Starts::same::<Fan>(vec![2, 1, 5]), stride(17));
 }
 
 #[test]
 fn two_starts_at_once_that_store_what_they_begin_with_are_one_run() {
     // The input is too large for a row.
-    is_started_once::<Large>(&Inputs::same(vec![1 << 33; 6_000]), stride(13));
+    is_started_once(Starts::same::<Large>(vec![1 << 33; 6_000]), stride(13));
 }
 
 #[test]
 fn of_two_starts_at_once_with_other_inputs_one_is_refused() {
-    is_started_once::<Chain>(&Inputs::different([3, 4]), stride(5));
-    is_started_once::<Large>(&Inputs::different([vec![1 << 33; 6_000], vec![1 << 34; 6_500]]), stride(13));
+    is_started_once(Starts::different::<Chain>([3, 4]), stride(5));
+    is_started_once(Starts::different::<Large>([vec![1 << 33; 6_000], vec![1 << 34; 6_500]]), stride(13));
 }

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use jointlambda_runtime::{Cause, Fault, backend::Handler};
 use jointlambda_testkit::layer::{self, Received, Route};
+use jointlambda_trials::{plain::Plain, search::Search, trial::sound};
 
 use crate::{
-    given_up::give_up,
+    given_up::{any_event, any_event_of},
     many_faults::{chain::Chain, fan::Fan},
 };
 
@@ -21,20 +22,11 @@ async fn always_the_call(mut event: Received, sound: Arc<dyn Handler>) -> Result
 #[test]
 fn a_mutant_that_fails_a_call_for_its_surroundings_is_killed() {
     let mutant = |sound| layer::before(sound, always_the_call);
-    for (shape, mutant, sound) in [
-        (
-            "a chain",
-            give_up::<Chain>(mutant, &3, Cause::Surroundings),
-            give_up::<Chain>(|sound| sound, &3, Cause::Surroundings),
-        ),
-        (
-            "a map",
-            give_up::<Fan>(mutant, &vec![2, 3], Cause::Surroundings),
-            give_up::<Fan>(|sound| sound, &vec![2, 3], Cause::Surroundings),
-        ),
-    ] {
-        assert!(sound.failures.is_empty(), "{shape}: {:?}", sound.failures);
-        println!("{shape}: {:?}", mutant.failures.first());
-        assert!(mutant.failures.iter().any(|why| why.contains("the run failed")), "{shape}: not noticed");
+    for scenario in [|| Plain::of::<Chain>(3), || Plain::of::<Fan>(vec![2, 3])] {
+        Search::new(scenario()).incidents(any_event(Cause::Surroundings)).run();
+
+        let search = Search::new(scenario()).incidents(any_event_of(mutant, Cause::Surroundings));
+        let why = search.first_failure(&sound).expect("it is noticed");
+        assert!(why.contains("the run failed"), "{why}");
     }
 }

@@ -13,14 +13,15 @@ use jointlambda_runtime::{
     },
     id::{Incarnation, ObjectsOf, RowKey},
 };
+use jointlambda_testing::harness::Parts;
 use jointlambda_testkit::layer::{self, Layer};
-use jointlambda_trials::faulty::Parts;
+use jointlambda_trials::search::{Search, Share};
 
 use crate::{
     keys_used_again::{
-        frozen::{self, GONE, Reuse},
+        frozen::{GONE, Reuse, Twice, freeze, thaw},
         large::Large,
-        starts,
+        starts::Starts,
     },
     many_faults::{chain::Chain, fan::Fan},
     redriving::shapes,
@@ -166,26 +167,27 @@ fn every_mutant_that_takes_one_run_for_another_is_killed() {
     // The first run is redriven late, so the run that continues it stays longer than the first run's own row.
     let late =
         Reuse { redriven: Some([4 * HOUR, Duration::ZERO]), retention: 8 * HOUR, after: 20 * HOUR, ..GONE };
+    let frozen = |scenario| Search::new(scenario).steps(&[freeze, thaw], Share::OneIn(1));
     // Each mutant, with its fault and the failure that the tests must report.
     let killed = [
         (
             "an end ends any run of its key",
-            frozen::first_failure::<Chain>(&any, GONE, &[3, 4]),
+            frozen(Twice::new::<Chain>(GONE, [3, 4])).first_failure(&any),
             "the outcome",
         ),
         (
             "an end ends any run of its key, of a map",
-            frozen::first_failure::<Fan>(&any, GONE, &[vec![2, 1], vec![4, 7]]),
+            frozen(Twice::new::<Fan>(GONE, [vec![2, 1], vec![4, 7]])).first_failure(&any),
             "the outcome",
         ),
         (
             "a redriven run is named after its key",
-            frozen::first_failure::<shapes::chain::Chain>(&by_key, late, &[3, 4]),
+            frozen(Twice::new::<shapes::chain::Chain>(late, [3, 4])).first_failure(&by_key),
             "the outcome",
         ),
         (
             "a start that comes second leaves what it stored",
-            starts::first_failure::<Large>(&keeps, &vec![1 << 33; 6_000]),
+            Search::new(Starts::same::<Large>(vec![1 << 33; 6_000])).first_failure(&keeps),
             "objects outlived the run",
         ),
     ];
@@ -197,12 +199,5 @@ fn every_mutant_that_takes_one_run_for_another_is_killed() {
         assert!(is_noticed, "{mutant}: not noticed as `{noticed}` but as {why:?}");
     }
     // The unchanged protocol passes this check too, which no other test makes.
-    let fault_free = frozen::twice::<shapes::chain::Chain>(
-        &jointlambda_trials::faulty::sound,
-        late,
-        &[3, 4],
-        &jointlambda_testkit::fault::Schedule::default(),
-        None,
-    );
-    assert_eq!(fault_free.err(), None);
+    Search::new(Twice::new::<shapes::chain::Chain>(late, [3, 4])).run();
 }

@@ -6,22 +6,23 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    time::Duration,
 };
 
 use jointlambda_runtime::{
     backend::{Arrival, Arrived, Backend, Created, Invocation, NewRow, Row, Sent, StoreError},
     id::RowKey,
 };
+use jointlambda_testing::harness::Parts;
 use jointlambda_testkit::layer::{self, Layer};
-use jointlambda_trials::faulty::Parts;
+use jointlambda_trials::search::Search;
 
 use crate::{
-    cancelling,
-    cancelling::shapes::race::Race,
+    cancelling::{Cancel, shapes::race::Race},
     many_faults::chain::Chain,
-    redriving,
-    redriving::shapes::{apart::Apart, branches::Branches},
+    redriving::{
+        Redrive,
+        shapes::{apart::Apart, branches::Branches},
+    },
 };
 
 /// The slots of a run row that mark the run as cancelled.
@@ -163,7 +164,7 @@ impl Layer for Broken {
 #[test]
 fn every_mutant_that_stops_a_run_badly_is_killed() {
     let mutant = |rule| move || -> Box<dyn Parts> { Box::new(Mutant { rule, seen: Arc::default() }) };
-    let moments = || (0..600).step_by(10).map(Duration::from_millis);
+    let moments = || (0..600).step_by(10);
     let (unclosed, arrived, unmarked) = (
         mutant(Rule::RedriveWithoutClosing),
         mutant(Rule::ArrivedAreNotStopped),
@@ -174,31 +175,33 @@ fn every_mutant_that_stops_a_run_badly_is_killed() {
         (
             Rule::RedriveWithoutClosing,
             "a map",
-            redriving::first_failure::<Branches>(&unclosed, (2, 1), moments()),
+            Search::new(Redrive::new::<Branches>((2, 1)).after_ms(moments()))
+                .singles()
+                .first_failure(&unclosed),
             "consumers saw",
         ),
         (
             Rule::RedriveWithoutClosing,
             "a join",
-            redriving::first_failure::<Apart>(&unclosed, 3, moments()),
+            Search::new(Redrive::new::<Apart>(3).after_ms(moments())).singles().first_failure(&unclosed),
             "consumers saw",
         ),
         (
             Rule::ArrivedAreNotStopped,
             "a race in a branch",
-            cancelling::first_failure::<Race>(&arrived, 3),
+            Search::new(Cancel::new::<Race>(3)).singles().first_failure(&arrived),
             "after its run was cancelled",
         ),
         (
             Rule::MarkIsNotSeen,
             "a chain",
-            cancelling::first_failure::<Chain>(&unmarked, 3),
+            Search::new(Cancel::new::<Chain>(3)).singles().first_failure(&unmarked),
             "the run did not end",
         ),
         (
             Rule::MarkIsNotSeen,
             "a race in a branch",
-            cancelling::first_failure::<Race>(&unmarked, 3),
+            Search::new(Cancel::new::<Race>(3)).singles().first_failure(&unmarked),
             "the run did not end",
         ),
     ];

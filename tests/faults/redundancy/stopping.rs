@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use jointlambda::{Client, Embedded, Status, Workflow, runs::InstanceState};
 use jointlambda_local::virtual_time;
+use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::Schedule;
-use jointlambda_trials::{
-    faulty::{Harness, sound},
-    unfused,
-};
+use jointlambda_trials::{trial::sound, unfused};
 
 /// A long loop, with a `first_ok` after it.
 mod after {

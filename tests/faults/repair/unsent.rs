@@ -15,10 +15,8 @@ use jointlambda_testkit::{
 use tokio::time::Instant;
 
 use super::{MINUTE, World, roomy, wide::Wide};
-use jointlambda_trials::{
-    faulty::{Harness, Parts},
-    unfused,
-};
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_trials::unfused;
 
 /// Fan-ins with their own row, before a function whose deliveries may take most of an hour.
 mod decided {

@@ -8,7 +8,11 @@ use std::{
 
 use jointlambda::{EmbeddedError, RunError, Status, call, prelude::*};
 use jointlambda_local::virtual_time;
-use jointlambda_trials::{faulty::survive_single_faults, unfused};
+use jointlambda_trials::{
+    plain::Plain,
+    search::{Search, Share},
+    unfused,
+};
 
 thread_local! {
     /// The charges at a payment provider, by their idempotency key.
@@ -51,7 +55,7 @@ mod shop {
 #[test]
 fn a_payment_is_made_once_under_every_single_fault() {
     CHARGES.take();
-    survive_single_faults::<shop::Shop>(vec![5, 7]);
+    Search::new(Plain::of::<shop::Shop>(vec![5, 7])).some_singles(Share::ByLength).run();
     let charges = CHARGES.take();
     // The direct call and all runs under faults. The latter all have the same key.
     assert_eq!(charges.len(), 2 * 3, "{charges:?}");

@@ -6,11 +6,8 @@ use std::{sync::Arc, time::Duration};
 use jointlambda::{Client, Embedded, RunError, StartError, Workflow, runs::Which};
 use jointlambda_local::{Config, LocalClouds, virtual_time};
 use jointlambda_runtime::Runtime;
-use jointlambda_trials::{
-    deployments::OneCloud,
-    faulty::{Parts, survive_single_faults_of},
-    unfused,
-};
+use jointlambda_testing::harness::Parts;
+use jointlambda_trials::{deployments::OneCloud, plain::Plain, search::Search, unfused};
 
 /// Deploys `W` on the first cloud of `config`.
 fn deploy<W: Workflow>(config: Config) -> (LocalClouds, Client<W>) {
@@ -59,7 +56,7 @@ mod both {
 #[test]
 fn what_is_on_two_clouds_survives_every_single_fault_on_one() {
     // The first value fits into a slot, and the second needs an object. Only one passes the check.
-    survive_single_faults_of::<both::Both>(&|| Box::new(OneCloud), vec![3, 60_000]);
+    Search::new(Plain::of::<both::Both>(vec![3, 60_000])).on(&|| Box::new(OneCloud)).singles().run();
 }
 
 mod hop {

@@ -20,7 +20,10 @@ use jointlambda_runtime::{
 };
 use jointlambda_settings::Placement;
 use jointlambda_testkit::layer::{self, Received};
-use jointlambda_trials::faulty::survive_single_faults;
+use jointlambda_trials::{
+    plain::Plain,
+    search::{Search, Share},
+};
 
 mod words {
     use jointlambda::prelude::*;
@@ -119,7 +122,7 @@ fn functions_run_and_rows_are_where_a_plan_has_them() {
 
 #[test]
 fn a_planned_workflow_survives_every_single_fault() {
-    survive_single_faults::<Moved>(TEXT.to_owned());
+    Search::new(Plain::of::<Moved>(TEXT.to_owned())).some_singles(Share::ByLength).run();
 }
 
 #[test]

@@ -12,8 +12,11 @@ use jointlambda::{
 };
 use jointlambda_local::virtual_time;
 use jointlambda_testing::harness::Harness;
-use jointlambda_testkit::fault::{Action, Operation, Schedule};
-use jointlambda_trials::schedules::sample;
+use jointlambda_testkit::fault::{Operation, Schedule};
+use jointlambda_trials::{
+    search::{Fault, Search, from_fn},
+    trial::Trial,
+};
 
 use self::workflows::{Leaf, Root};
 use crate::runs::{deploy, settle};
@@ -79,27 +82,20 @@ mod workflows {
 
 /// Runs a scenario without a fault, and with each single one of the sample.
 fn under_every_fault(kinds: &str, scenario: impl AsyncFn(&Harness<Root>, RunId)) {
-    let attempt = |schedule: Schedule| {
+    let attempt = |schedule: &Schedule| {
         IS_FIXED.set(false);
         DONE.take();
-        println!("{kinds} under {schedule}");
         virtual_time(0, async {
-            let harness = deploy::<Root>(&schedule);
+            let harness = deploy::<Root>(schedule);
             scenario(&harness, harness.start("k", &kinds.to_owned()).await.unwrap()).await;
             harness.drain_events().await;
             harness.check().unwrap();
-            harness.faults.log()
+            Trial::so_far(&harness.faults)
         })
     };
     // A crash or a pause at a read is one between two writes.
-    let is_write = |(_, operation): &(u64, Operation)| !matches!(operation, Operation::Get | Operation::Due);
-    let writes = (0..).zip(attempt(Schedule::default())).filter(is_write);
-    let faults = writes.flat_map(|(number, operation)| {
-        Action::at(operation).into_iter().map(move |action| (number, action))
-    });
-    for fault in sample(kinds, faults) {
-        attempt(Schedule(vec![fault]));
-    }
+    let is_write = |_: &Trial, fault: Fault| !matches!(fault.operation, Operation::Get | Operation::Due);
+    Search::new(from_fn(kinds, &attempt)).only(is_write).singles().run();
 }
 
 /// Repeats a request once, if its client crashes or its store fails.

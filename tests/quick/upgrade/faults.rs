@@ -8,6 +8,10 @@ use jointlambda::{
 };
 use jointlambda_runtime::{Runtime, untyped::AnyWorkflow};
 use jointlambda_testkit::fault::{Action, Operation, Schedule};
+use jointlambda_trials::{
+    search::{Fault, Search, from_fn},
+    trial::Trial,
+};
 
 use crate::upgrade::{
     everyday::{ORDER, PAID, first, log_line, step_after},
@@ -103,25 +107,18 @@ pub(crate) fn every_fault(
     during: impl AsyncFn(&World),
     after: impl AsyncFn(&World),
 ) {
-    let attempt = |schedule: Schedule| {
-        println!("under {schedule}");
-        World::under(&schedule, releases, async |world| {
+    let attempt = |schedule: &Schedule| {
+        World::under(schedule, releases, async |world| {
             before(world).await;
-            let skipped = world.faults.operations();
+            let from = world.faults.operations() as u64;
             during(world).await;
-            let operations: Vec<_> = (0..).zip(world.faults.log()).skip(skipped).collect();
+            let trial = Trial { from, ..Trial::so_far(&world.faults) };
             after(world).await;
-            operations
+            trial
         })
     };
-    for (number, operation) in attempt(Schedule::default()) {
-        for action in Action::at(operation)
-            .into_iter()
-            .filter(|action| is_write(&operation) || *action == Action::HoldAfter)
-        {
-            attempt(Schedule(vec![(number, action)]));
-        }
-    }
+    let is_tried = |_: &Trial, fault: Fault| is_write(&fault.operation) || fault.action == Action::HoldAfter;
+    Search::new(from_fn("releases", &attempt)).only(is_tried).singles().unsampled().run();
 }
 
 /// Moves the run once. `meanwhile` happens when the mover has ended, crashed or paused.

@@ -42,7 +42,7 @@ thread_local! {
 
 /// Does trials of the [sound](crate::trial::sound) protocol with queues like that of PostgreSQL workers: with leases,
 /// hand-offs and presence. Each cloud handles `concurrency` events at once, so that wider runs have a backlog.
-pub fn on_workers(concurrency: usize, trials: impl FnOnce()) {
+pub fn on_workers<T>(concurrency: usize, trials: impl FnOnce() -> T) {
     WORKERS.set(Some(concurrency));
     trials();
     WORKERS.set(None);

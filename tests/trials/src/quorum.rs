@@ -27,7 +27,7 @@ use jointlambda_testkit::fault::{Faults, Link, Operation, Processes, Schedule};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    schedules::{sample, stride},
+    sampling::{sample, stride},
     trial::Runs,
 };
 
@@ -150,7 +150,7 @@ pub fn survive(runs: &Runs<'_>, stride: usize, check: &dyn Fn()) {
         requests
     };
     let (requests, mut random) =
-        (attempt(Outage::Crash, usize::MAX), crate::schedules::random(definition.hash));
+        (attempt(Outage::Crash, usize::MAX), crate::sampling::random(definition.hash));
     // Each construct also has a short run.
     let stride = stride.max(1 + requests.pow(2) / 100_000).min(requests);
     let all = outages()

@@ -5,7 +5,6 @@
 use std::{
     collections::BTreeSet,
     fmt::Debug,
-    io::Write as _,
     mem,
     panic::resume_unwind,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -29,7 +28,10 @@ use jointlambda_testkit::{
     layer::{self, Layer},
 };
 
-use crate::schedules::{sample, singles};
+use crate::{
+    search::{Search, from_fn},
+    trial,
+};
 
 /// How often a client checks whether a run has ended. Each check is a real request.
 const POLL_INTERVAL: Duration = Duration::from_secs(20);
@@ -311,23 +313,18 @@ where
     pub fn survives_single_faults(&self) {
         let name = W::definition().name;
         let fault_free = self.fault_free();
-        let schedules = sample(name, singles(&fault_free.operations, 0));
-        let (mut failures, tried, mut happened) = (Vec::new(), schedules.len(), 0);
-        for schedule in schedules {
-            match self.attempt(&format!("{name} {:?} {schedule}", self.expected), &schedule) {
-                Ok(trial) if trial.rows > fault_free.rows => {
-                    failures.push(format!("{schedule}: {} rows, not {}", trial.rows, fault_free.rows));
-                }
-                Ok(Trial { happened: 0, operations, .. }) => {
-                    let before = &fault_free.operations;
-                    failures.push(format!("{schedule} did not happen in {operations:?}, after {before:?}"));
-                }
-                Ok(_) => happened += 1,
-                Err(why) => failures.push(format!("{schedule}: {why}")),
-            }
-        }
-        let on = self.services.name;
-        let _ = writeln!(std::io::stderr(), "{happened} single faults of `{name}` on {on}");
-        assert!(failures.is_empty(), "{name}: {} of {tried}:\n{}", failures.len(), failures.join("\n"));
+        let run = |schedule: &Schedule| {
+            let key = format!("{name} {:?} {schedule}", self.expected);
+            let Trial { operations, happened, rows, .. } = self.attempt(&key, schedule).unwrap();
+            assert!(
+                rows <= fault_free.rows,
+                "{rows} rows on {}, not {}",
+                self.services.name,
+                fault_free.rows
+            );
+            assert_eq!(happened, schedule.0.len(), "it did not happen in {operations:?}");
+            trial::Trial { operations, happened, ..trial::Trial::default() }
+        };
+        Search::new(from_fn(name, &run)).singles().run();
     }
 }

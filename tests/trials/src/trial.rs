@@ -1,13 +1,6 @@
 //! A single run of a workflow under a schedule of faults, from its start until nothing of it is left.
 
-use std::{
-    fmt::Debug,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::{fmt::Debug, sync::Arc, time::Duration};
 
 use jointlambda::{Fusion, RunError, Travel, Workflow};
 use jointlambda_local::{Config, Holdings, QueueMode, virtual_time};
@@ -16,21 +9,27 @@ use jointlambda_runtime::{
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
 use jointlambda_testing::harness::{Harness, Parts};
-use jointlambda_testkit::fault::{Faults, Operation, Schedule};
+use jointlambda_testkit::fault::{Action, Faults, Operation, Schedule};
 
 use crate::{
     deliveries::{Deliveries, active},
     deployments::{queue_mode, with_concurrency},
+    search::Fault,
     unfused,
 };
 
-/// How many schedules this process has run in which a fault happened.
-pub static SCHEDULES: AtomicU64 = AtomicU64::new(0);
+/// The fewest deliveries of an event before its platform gives up.
+pub const DELIVERIES: usize = 3;
 
 /// The record of a run under a schedule.
+#[derive(Debug, Default)]
 pub struct Trial {
     /// The operations, in the order in which they began.
     pub operations: Vec<Operation>,
+    /// The first operation that the scenario is about. Those before it only prepare the run.
+    pub from: u64,
+    /// If a run was cancelled, how many operations there were before.
+    pub cancelled_at: Option<u64>,
     /// How many scheduled faults have happened.
     pub happened: usize,
     /// The number of rows that are left as tombstones, without those of timed waits. A short wait has a row
@@ -40,6 +39,35 @@ pub struct Trial {
     pub fused: usize,
     /// The failures of runs, if their faults used up the deliveries of a call.
     pub failures: Vec<Failure>,
+}
+
+impl Trial {
+    /// The record of the operations up to now.
+    pub fn so_far(faults: &Faults) -> Self {
+        Trial {
+            operations: faults.log(),
+            happened: faults.happened(),
+            fused: faults.fused(),
+            ..Trial::default()
+        }
+    }
+
+    /// How many of its operations are of this kind.
+    pub fn count(&self, kind: Operation) -> usize {
+        self.operations.iter().filter(|operation| **operation == kind).count()
+    }
+
+    /// Every fault that can happen at any of its operations.
+    pub fn faults(&self) -> impl Iterator<Item = Fault> {
+        (0..).zip(&self.operations).flat_map(|(number, &operation)| {
+            Action::at(operation).into_iter().map(move |action| Fault { number, operation, action })
+        })
+    }
+}
+
+/// How many faults of a schedule are crashes.
+pub fn crashes(schedule: &Schedule) -> usize {
+    schedule.0.iter().filter(|(_, action)| matches!(action, Action::CrashBefore | Action::CrashAfter)).count()
 }
 
 /// Creates the parts for one trial. A mutant has a new state in each.
@@ -133,6 +161,16 @@ impl<'r> Runs<'r> {
         Runs::of_types(AnyWorkflow::of::<W>(), inputs, accepts)
     }
 
+    /// The name of the workflow.
+    pub fn name(&self) -> &'static str {
+        self.workflow.definition.name
+    }
+
+    /// Checks that the run with this index has returned a right result.
+    pub fn check_end(&self, index: usize, end: Result<AnyOutput, RunError>) -> Result<(), String> {
+        (self.check)(index, &end.map_err(|error| format!("the outcome is {error:?}"))?)
+    }
+
     /// Most workflows here share their types, and so this code.
     fn of_types<I: Travel + Clone, O: Travel + Debug>(
         workflow: AnyWorkflow,
@@ -151,11 +189,6 @@ impl<'r> Runs<'r> {
 /// Judges the result of the run with an index.
 pub type Accepts<'r, O> = Box<dyn Fn(usize, &O) -> bool + 'r>;
 
-/// Counts a schedule, if any of its faults happened.
-pub fn count_schedule(faults: &Faults) {
-    SCHEDULES.fetch_add(u64::from(faults.happened() > 0), Relaxed);
-}
-
 /// Does a run of `W` for each input, all at the same time, under `schedule`. An `Err` says what went wrong.
 pub fn attempt<W: Workflow>(
     parts: MakeParts<'_>,
@@ -167,14 +200,13 @@ where
     W::Input: Clone,
     W::Output: PartialEq + Debug,
 {
-    attempt_runs(parts, &Runs::accepting::<W>(inputs.to_vec(), Box::new(accepts)), schedule)
+    attempt_runs(&*parts(), &Runs::accepting::<W>(inputs.to_vec(), Box::new(accepts)), schedule)
 }
 
 /// Like [`attempt`].
-pub fn attempt_runs(parts: MakeParts<'_>, subject: &Runs<'_>, schedule: &Schedule) -> Result<Trial, String> {
-    let parts = parts();
+pub fn attempt_runs(parts: &dyn Parts, subject: &Runs<'_>, schedule: &Schedule) -> Result<Trial, String> {
     virtual_time(0, async {
-        let harness = Harness::of_any(subject.workflow, &*parts, schedule, unfused::options())?;
+        let harness = Harness::of_any(subject.workflow, parts, schedule, unfused::options())?;
         let Harness { faults, clouds, observer, .. } = &harness;
         let deliveries = Arc::<Deliveries>::default();
         for (cloud, handler) in harness.handlers.iter().enumerate() {
@@ -235,11 +267,7 @@ pub fn attempt_runs(parts: MakeParts<'_>, subject: &Runs<'_>, schedule: &Schedul
             return Err(format!("{objects} objects outlived the run, not its result alone"));
         }
         harness.leaves_nothing(Duration::ZERO).await?;
-        if parts.counts() {
-            count_schedule(faults);
-        }
         let rows = (rows - faults.rows_of_sleeps()).saturating_sub(faults.rows_of_faults());
-        let (operations, happened, fused) = (faults.log(), faults.happened(), faults.fused());
-        Ok(Trial { operations, happened, rows, fused, failures })
+        Ok(Trial { rows, failures, ..Trial::so_far(faults) })
     })
 }

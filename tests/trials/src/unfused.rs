@@ -11,7 +11,7 @@ thread_local! {
 }
 
 /// Does trials with fusion.
-pub fn with_fusion(trials: impl FnOnce()) {
+pub fn with_fusion<T>(trials: impl FnOnce() -> T) {
     FUSION.set(Fusion::On);
     trials();
     FUSION.set(Fusion::Off);

@@ -18,7 +18,7 @@ use jointlambda_trials::{
     lifecycle, limits, live,
     on_table::with_table,
     real::{Services, Subject},
-    schedules::sample,
+    sampling::sample,
     single_fault_tests,
     small::aliyun::{self, chain::Chain, fan::Fan, heavy::Heavy, pick::Pick},
 };
