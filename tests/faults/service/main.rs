@@ -17,9 +17,9 @@ mod python;
 mod repairs;
 mod residency;
 
-use std::{collections::BTreeMap, env, ops::Range};
+use std::{collections::BTreeMap, env};
 
-use jointlambda_test_support::number;
+use jointlambda_test_support::{number, seed};
 
 use self::{driver::simulate, history::History, oracle::Promise};
 
@@ -29,6 +29,8 @@ const LENGTH: usize = 150;
 const HISTORIES: u64 = 1_000;
 /// With fewer histories, a pair of features may never meet by chance.
 const LEAST: u64 = 200;
+/// The further histories that the seed chooses, so that each commit tries new ones.
+const NEW: u64 = 50;
 /// The workflows, and the pause of a limit, which only one of them has.
 const FEATURES: [&str; 11] = [
     "approval",
@@ -46,12 +48,18 @@ const FEATURES: [&str; 11] = [
 const EDITED: [&str; 4] = ["set", "give", "fail", "fork"];
 const EVENTS: [&str; 7] = ["cancel", "freeze", "kill", "outage", "redrive", "release", "stop"];
 
-fn seeds() -> Range<u64> {
+fn seeds() -> Vec<u64> {
     let Ok(text) = env::var("JOINTLAMBDA_HISTORIES") else {
-        return 0..LEAST.max(HISTORIES / number("JOINTLAMBDA_SAMPLE").unwrap_or(1));
+        let fixed = 0..LEAST.max(HISTORIES / number("JOINTLAMBDA_SAMPLE").unwrap_or(1));
+        let first_new = HISTORIES + u64::from(seed() as u32) * NEW;
+        return fixed.chain(first_new..first_new + NEW).collect();
     };
-    let range = text.split_once("..").and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
-    range.unwrap_or_else(|| panic!("JOINTLAMBDA_HISTORIES must look like `0..100`, and is `{text}`"))
+
+    let range =
+        text.split_once("..").and_then(|(from, to)| Some(from.parse::<u64>().ok()?..to.parse().ok()?));
+    range
+        .unwrap_or_else(|| panic!("JOINTLAMBDA_HISTORIES must look like `0..100`, and is `{text}`"))
+        .collect()
 }
 
 /// Shrinks a history that breaks a promise, and describes it.
@@ -61,8 +69,8 @@ fn explain(history: History, promise: Promise) -> String {
     let (seed, short) = (history.setup.seed, history.shrink(|history| broken(history).is_some()));
     let what = broken(&short).map(|violation| violation.what).unwrap_or_default();
     format!(
-        "{promise:?} is broken: {what}\n{short}This repeats it: JOINTLAMBDA_HISTORIES={seed}..{} cargo test -p \
-         jointlambda-fault-tests --test service",
+        "{promise:?} is broken: {what}\n{short}This repeats it: JOINTLAMBDA_HISTORIES={seed}..{} cargo test \
+         --config tests/heavy.toml -p jointlambda-fault-tests --test service",
         seed + 1
     )
 }
@@ -95,5 +103,5 @@ fn every_run_ends_right_whatever_the_workers_and_the_operator_do() {
     }
     let have_all_met =
         FEATURES.into_iter().chain(EDITED).chain(EVENTS).all(|feature| !met(feature).contains(&0));
-    assert!(have_all_met || seeds().count() < LEAST as usize, "two features have never met");
+    assert!(have_all_met || seeds().len() < LEAST as usize, "two features have never met");
 }
