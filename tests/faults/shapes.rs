@@ -2,14 +2,18 @@
 
 use jointlambda_shapes::test_shapes;
 use jointlambda_trials::{
+    agree::compare,
     deployments::{Elsewhere, Fused, on_workers},
     plain::Plain,
     quorum::survive_some_outages,
     search::{Search, Share},
 };
 
+test_shapes!(agree in virtual time: |runs| compare(&runs));
+
 test_shapes!(survive_every_single_fault in virtual time: |runs| {
-    Search::new(Plain(runs)).some_singles(Share::ByLength).unsampled().run();
+    // In a long run, the few may be at any operation.
+    Search::new(Plain(runs)).some_singles(Share::ByLength).some_singles(Share::Few(5)).unsampled().run();
 });
 
 test_shapes!(survive_faults_with_fusion in virtual time: |runs| {

@@ -1,4 +1,4 @@
-//! The tests of `./test`: workflows as a user sees them, the command, and the structure of the repository.
+//! The tests of `cargo test`: workflows as a user sees them, the command, and the structure of the repository.
 
 mod api;
 mod command;
@@ -7,7 +7,6 @@ mod language;
 mod protocol;
 mod release_930fd55;
 mod release_a99bd8b;
-mod residency;
 mod runs;
 mod structure;
 mod trace;

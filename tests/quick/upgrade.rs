@@ -1,49 +1,51 @@
-//! Workflows that change while their runs wait, on the embedded clouds.
+//! An open run follows an edit of its workflow. The suite `faults` has all kinds of edits, and their faults.
 
-mod calls;
-mod differential;
-mod everyday;
-mod family;
-mod faults;
-mod file;
-mod history;
-mod lifecycle;
-mod limits;
-mod orphans;
-mod program;
-mod refusals;
-mod repair;
-mod requests;
-mod world;
+use jointlambda::runs::Upgraded;
+use jointlambda_runtime::untyped::AnyWorkflow;
+use jointlambda_trials::releases::{World, check, effects, releases};
 
-/// A version of the workflow `run`, in a module with some functions.
 macro_rules! version {
-    ($name:ident { $($items:tt)* }) => {
+    ($name:ident $body:tt) => {
         #[jointlambda::workflow_mod]
-        #[expect(unused, reason = "no version uses all of this")]
-        pub(crate) mod $name {
-            use jointlambda::{Topic, child, prelude::*, select};
+        mod $name {
+            use jointlambda::prelude::*;
 
             const HOME: Cloud = Cloud::server("home");
 
-            #[function(on = HOME)]
-            async fn ask(ticket: Ticket) {
-                $crate::upgrade::world::keep(ticket);
-            }
+            #[workflow(lock = "empty.lock")]
+            pub(super) async fn order() -> String $body
 
-            #[function(on = HOME)]
-            async fn note(text: &str) {
-                $crate::upgrade::world::effect(text);
+            #[function]
+            async fn note(text: &str) -> String {
+                jointlambda_trials::releases::effect(text);
+                text.to_owned()
             }
-
-            $($items)*
         }
     };
 }
-use version;
 
-/// Releases versions in this order.
-macro_rules! released {
-    ($($name:ident),*) => { $crate::upgrade::world::releases([$(jointlambda_runtime::untyped::AnyWorkflow::of::<$name::Run>()),*]) };
+version!(first {
+    let receipt = note("charged").await;
+    sleep("10m").await;
+    receipt
+});
+
+version!(edited {
+    let receipt = note("charged").await;
+    sleep("10m").await;
+    let parcel = note("shipped").await;
+    format!("{receipt} and {parcel}")
+});
+
+#[test]
+fn a_waiting_run_takes_the_new_step_and_repeats_none() {
+    let releases = releases([AnyWorkflow::of::<first::Order>(), AnyWorkflow::of::<edited::Order>()]);
+    assert_eq!(check(releases[1]), "");
+
+    World::run(&releases, async |world| {
+        world.start(0, ()).await;
+        assert_eq!(world.upgrade(1).await, Upgraded::Moved);
+        assert_eq!(world.result().await, "charged and shipped");
+        assert_eq!(effects(), ["charged", "shipped"]);
+    });
 }
-use released;

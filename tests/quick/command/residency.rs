@@ -1,4 +1,4 @@
-//! `graph --data`. `tests/quick/residency.rs` tests that the report is true.
+//! `graph --data`. `tests/faults/residency.rs` tests that the report is true.
 
 use std::fs;
 

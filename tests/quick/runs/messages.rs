@@ -6,6 +6,7 @@ use futures_util::future::try_join_all;
 use jointlambda::{Client, Options, Status, Topic, runs::SendError, testing::Conditions};
 use jointlambda_runtime::backend::{Band, IndexPart};
 use jointlambda_testkit::fault::Schedule;
+use jointlambda_trials::trial::sound;
 
 use self::workflows::*;
 use crate::runs::{deploy, settle};
@@ -110,8 +111,7 @@ async fn a_backlog_keeps_its_order_and_leaves_no_timers() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_and_repeated_sends_are_read_once() {
     let harness =
-        jointlambda_testing::harness::Harness::<Either>::new(&crate::runs::Sound, &Schedule::default())
-            .unwrap();
+        jointlambda_testing::harness::Harness::<Either>::new(&*sound(), &Schedule::default()).unwrap();
     let (client, run) = (&harness.observer, harness.start("k", &()).await.unwrap());
     tokio::time::sleep(std::time::Duration::from_hours(13)).await;
     harness.sweep().await;

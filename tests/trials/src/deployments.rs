@@ -6,14 +6,17 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use jointlambda::Fusion;
+use jointlambda::{Fusion, Options, Workflow};
 use jointlambda_local::{Config, QueueMode};
 use jointlambda_runtime::{
     backend::Backend,
     definition::{CloudIndex, Definition, FunctionDef, NodeKind},
 };
 use jointlambda_settings::Placement;
-use jointlambda_testing::harness::Parts;
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::fault::{Faults, Schedule};
+
+use crate::trial::sound;
 
 /// The protocol with fusion.
 pub struct Fused {
@@ -40,7 +43,7 @@ thread_local! {
     static WORKERS: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// Does trials of the [sound](crate::trial::sound) protocol with queues like that of PostgreSQL workers: with leases,
+/// Does trials of the [`sound`] protocol with queues like that of PostgreSQL workers: with leases,
 /// hand-offs and presence. Each cloud handles `concurrency` events at once, so that wider runs have a backlog.
 pub fn on_workers<T>(concurrency: usize, trials: impl FnOnce() -> T) {
     WORKERS.set(Some(concurrency));
@@ -127,4 +130,9 @@ pub fn moved(own: &'static Definition) -> &'static Definition {
             Placement { functions: functions.collect(), fan_ins: fan_ins.collect(), ..Placement::default() };
         free.placed(&placement).expect("everything may be everywhere")
     })
+}
+
+/// Deploys `W` without latencies. It is swept only when something is due.
+pub fn deploy<W: Workflow>(schedule: &Schedule) -> Harness<W> {
+    Harness::of(&*sound(), Faults::new(schedule), Options::default(), |_| {}).expect("the clouds open")
 }

@@ -13,6 +13,7 @@ pub mod plain;
 pub mod quorum;
 pub mod real;
 pub mod recorder;
+pub mod releases;
 pub mod sampling;
 pub mod search;
 pub mod small;

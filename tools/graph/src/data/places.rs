@@ -1,6 +1,6 @@
 //! Where the protocol stores and sends the values of each node, if some causes apply.
 //!
-//! Each rule follows a module of the runtime, which its comment names. `tests/quick/residency.rs` holds the rules to the
+//! Each rule follows a module of the runtime, which its comment names. `tests/faults/residency.rs` holds the rules to the
 //! bytes that embedded clouds see.
 
 use std::{collections::BTreeSet, iter};

@@ -1,5 +1,7 @@
 //! Several releases of a workflow on the same clouds, with one run.
 
+mod repair;
+
 use std::{
     cell::{Cell, RefCell},
     sync::Arc,
@@ -20,12 +22,14 @@ use jointlambda_runtime::{
     untyped::{AnyInput, AnyWorkflow},
 };
 use jointlambda_testkit::{
-    fault::{Faults, Schedule},
+    fault::{Faults, Operation, Schedule},
     layer,
 };
 
-pub(crate) const KEY: &str = "k";
-pub(crate) const MINUTE: Duration = Duration::from_secs(61);
+/// The key of the run.
+pub const KEY: &str = "k";
+/// The time after which a sweep checks a run again.
+pub const MINUTE: Duration = Duration::from_secs(61);
 
 thread_local! {
     /// The ids of calls, and what they did.
@@ -34,7 +38,7 @@ thread_local! {
 }
 
 /// Stands for a service with idempotency keys: it drops a call whose id it has seen.
-pub(crate) fn effect(what: impl Into<String>) {
+pub fn effect(what: impl Into<String>) {
     let id = jointlambda::call().id().to_owned();
     EFFECTS.with_borrow_mut(|all| {
         if all.iter().all(|(seen, _)| *seen != id) {
@@ -43,11 +47,13 @@ pub(crate) fn effect(what: impl Into<String>) {
     });
 }
 
-pub(crate) fn effects() -> Vec<String> {
+/// What the calls did, in their order.
+pub fn effects() -> Vec<String> {
     EFFECTS.with_borrow(|all| all.iter().map(|(_, what)| what.clone()).collect())
 }
 
-pub(crate) fn keep(ticket: Ticket) {
+/// Keeps a ticket for the test.
+pub fn keep(ticket: Ticket) {
     TICKETS.with_borrow_mut(|all| {
         if !all.contains(&ticket) {
             all.push(ticket);
@@ -55,16 +61,18 @@ pub(crate) fn keep(ticket: Ticket) {
     });
 }
 
-pub(crate) fn tickets() -> usize {
+/// How many tickets were kept.
+pub fn tickets() -> usize {
     TICKETS.with_borrow(Vec::len)
 }
 
-pub(crate) fn ticket(number: usize) -> Ticket {
+/// The kept ticket with this number.
+pub fn ticket(number: usize) -> Ticket {
     TICKETS.with_borrow(|all| all[number].clone())
 }
 
 /// Runs `lock` for each source in turn, and compiles it with the file.
-pub(crate) fn releases<const N: usize>(sources: [AnyWorkflow; N]) -> [AnyWorkflow; N] {
+pub fn releases<const N: usize>(sources: [AnyWorkflow; N]) -> [AnyWorkflow; N] {
     let mut file = File::default();
     sources.map(|source| {
         source.described().unwrap().record(&mut file, false).unwrap_or_else(|error| {
@@ -74,33 +82,41 @@ pub(crate) fn releases<const N: usize>(sources: [AnyWorkflow; N]) -> [AnyWorkflo
     })
 }
 
-pub(crate) fn lock_of(release: AnyWorkflow) -> File {
+/// The lock file with which a release was compiled.
+pub fn lock_of(release: AnyWorkflow) -> File {
     release.definition.lock.unwrap().file.clone().unwrap()
 }
 
 /// The error of `lock --check`, or an empty text.
-pub(crate) fn check(release: AnyWorkflow) -> String {
+pub fn check(release: AnyWorkflow) -> String {
     release.described().unwrap().check().err().map(|error| error.to_string()).unwrap_or_default()
 }
 
-pub(crate) struct World {
-    pub(crate) faults: Arc<Faults>,
-    pub(crate) clouds: LocalClouds,
-    /// For each release: one that never fails, and one that may.
-    pub(crate) clients: Vec<Client>,
-    pub(crate) frail: Vec<Client>,
+/// The clouds, with the workers and clients of each release.
+pub struct World {
+    /// Numbers all operations, and injects the faults.
+    pub faults: Arc<Faults>,
+    /// The embedded clouds.
+    pub clouds: LocalClouds,
+    /// For each release, a client that never fails.
+    pub clients: Vec<Client>,
+    /// For each release, a client that may fail.
+    pub frail: Vec<Client>,
     runtimes: Vec<Runtime>,
     /// The releases before this one have no sweeper.
-    pub(crate) oldest: Cell<usize>,
-    pub(crate) run: RunId,
+    pub oldest: Cell<usize>,
+    /// The run of [`KEY`].
+    pub run: RunId,
 }
 
 impl World {
-    pub(crate) fn run<T>(releases: &[AnyWorkflow], scenario: impl AsyncFnOnce(&World) -> T) -> T {
+    /// Runs a scenario without faults.
+    pub fn run<T>(releases: &[AnyWorkflow], scenario: impl AsyncFnOnce(&World) -> T) -> T {
         World::under(&Schedule::default(), releases, scenario)
     }
 
-    pub(crate) fn under<T>(
+    /// Runs a scenario, and checks the promises of the protocol.
+    pub fn under<T>(
         schedule: &Schedule,
         releases: &[AnyWorkflow],
         scenario: impl AsyncFnOnce(&World) -> T,
@@ -136,15 +152,16 @@ impl World {
         World { run: clients[0].run_id(KEY), faults, clouds, clients, frail, runtimes, oldest: Cell::new(0) }
     }
 
-    pub(crate) async fn start(&self, release: usize, input: impl Travel) {
+    /// Starts the run on a release.
+    pub async fn start(&self, release: usize, input: impl Travel) {
         self.clients[release].start_any(KEY, AnyInput::of(input)).await.unwrap();
         settle().await;
     }
 
-    /// Also checks that a dry run says the same, and that neither it nor a refusal writes anything.
-    pub(crate) async fn upgrade(&self, release: usize) -> Upgraded {
+    /// Moves the run to a release. Also checks that a dry run says the same, and that neither it nor a refusal writes anything.
+    pub async fn upgrade(&self, release: usize) -> Upgraded {
         let (client, before) = (&self.frail[release], self.faults.operations());
-        let has_written = || self.faults.log()[before..].iter().any(crate::upgrade::faults::is_write);
+        let has_written = || self.faults.log()[before..].iter().any(is_write);
         let dry = self.faults.client(client.upgrade(&self.run, UpgradeMode::DryRun)).await.unwrap().unwrap();
         assert!(!has_written());
         assert_eq!(
@@ -157,7 +174,7 @@ impl World {
     }
 
     /// Lets some time pass, and sweeps.
-    pub(crate) async fn after(&self, time: Duration) {
+    pub async fn after(&self, time: Duration) {
         tokio::time::sleep(time).await;
         for runtime in self.runtimes[self.oldest.get()..].iter().rev().flat_map(Runtime::family) {
             self.faults.client(runtime.sweep(100)).await;
@@ -165,16 +182,18 @@ impl World {
         settle().await;
     }
 
-    pub(crate) async fn status(&self) -> Status {
+    /// The status of the run.
+    pub async fn status(&self) -> Status {
         self.clients[0].status(&self.run).await.unwrap()
     }
 
     /// The result of the run, or its error.
-    pub(crate) async fn result(&self) -> String {
+    pub async fn result(&self) -> String {
         self.result_by(MINUTE).await
     }
 
-    pub(crate) async fn result_by(&self, step: Duration) -> String {
+    /// Like [`result`](Self::result), with this time between two sweeps.
+    pub async fn result_by(&self, step: Duration) -> String {
         settle().await;
         for _ in 0..200 {
             if !matches!(self.status().await, Status::Running | Status::Cancelling) {
@@ -189,8 +208,13 @@ impl World {
     }
 }
 
+/// Whether an operation can change something.
+pub fn is_write(operation: &Operation) -> bool {
+    !matches!(operation, Operation::Get | Operation::GetObject | Operation::Due)
+}
+
 /// Lets all events be handled.
-pub(crate) async fn settle() {
+pub async fn settle() {
     tokio::time::sleep(Duration::from_secs(1)).await;
 }
 

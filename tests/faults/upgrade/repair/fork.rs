@@ -8,9 +8,9 @@ use jointlambda_runtime::untyped::AnyInput;
 
 use super::{approval, order, order_later, shop};
 use crate::upgrade::{
-    faults::{every_fault, is_write},
+    faults::every_fault,
     released, version,
-    world::{KEY, World, effects, settle, ticket},
+    world::{KEY, World, effects, is_write, settle, ticket},
 };
 
 shop!(tab {

@@ -7,7 +7,7 @@ use jointlambda::{
     runs::{UpgradeMode, Upgraded, Which},
 };
 use jointlambda_runtime::{Runtime, untyped::AnyWorkflow};
-use jointlambda_testkit::fault::{Action, Operation, Schedule};
+use jointlambda_testkit::fault::{Action, Schedule};
 use jointlambda_trials::{
     search::{Fault, Search, from_fn},
     trial::Trial,
@@ -16,7 +16,7 @@ use jointlambda_trials::{
 use crate::upgrade::{
     everyday::{ORDER, PAID, first, log_line, step_after},
     released, version,
-    world::{MINUTE, World, effects, settle, ticket},
+    world::{MINUTE, World, effects, is_write, settle, ticket},
 };
 
 version!(map {
@@ -95,10 +95,6 @@ version!(fails_later {
     #[function]
     async fn broken() -> Result<u8> { panic!("broken") }
 });
-
-pub(crate) fn is_write(operation: &Operation) -> bool {
-    !matches!(operation, Operation::Get | Operation::GetObject | Operation::Due)
-}
 
 /// Prepares a run, and tries each single fault of `during`. `after` checks the run.
 pub(crate) fn every_fault(

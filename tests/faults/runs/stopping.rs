@@ -14,12 +14,13 @@ use jointlambda_local::virtual_time;
 use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Operation, Schedule};
 use jointlambda_trials::{
+    deployments::deploy,
+    releases::settle,
     search::{Fault, Search, from_fn},
     trial::Trial,
 };
 
 use self::workflows::{Leaf, Root};
-use crate::runs::{deploy, settle};
 
 thread_local! {
     static IS_FIXED: Cell<bool> = const { Cell::new(false) };

@@ -5,14 +5,13 @@ mod fork;
 
 use jointlambda::{
     Status,
-    runs::{Kept, RedriveError, Repair, RepairError, RepairMode, RepairRecord, RunRepair, ValuesOf},
+    runs::{Kept, RedriveError, Repair, RepairError, RepairMode, ValuesOf},
 };
 use jointlambda_runtime::untyped::AnyInput;
 
 use crate::upgrade::{
-    faults::is_write,
     released, version,
-    world::{KEY, MINUTE, World, effects, settle, ticket},
+    world::{KEY, MINUTE, World, effects, ticket},
 };
 
 /// A version whose function `ship` fails for a short zip code, and hangs without one.
@@ -134,56 +133,6 @@ shop!(polls {
 
 fn fix() -> Repair {
     Repair::because("ticket 812").by("ada").set("ship::address.zip", "10115")
-}
-
-impl World {
-    /// Also checks that a dry run says the same, and that neither it nor a refusal writes anything.
-    async fn repair(&self, release: usize, repair: &Repair) -> Result<RunRepair, String> {
-        let (client, before) = (&self.frail[release], self.faults.operations());
-        let has_written = || self.faults.log()[before..].iter().any(is_write);
-        let once = async |mode| {
-            let done = self.faults.client(client.repair(&self.run, repair, mode)).await.unwrap();
-            done.map_err(|error| error.to_string())
-        };
-        let tried = once(RepairMode::DryRun).await;
-        assert!(!has_written(), "{tried:?}");
-        let done = once(RepairMode::Apply).await;
-        let told = |done: &Result<RunRepair, String>| done.clone().map(|done| (done.record.edits, done.next));
-        assert_eq!(told(&done), told(&tried));
-        assert!(done.is_ok() || !has_written());
-        settle().await;
-        done
-    }
-
-    async fn records(&self, values: ValuesOf) -> Vec<RepairRecord> {
-        self.clients.last().unwrap().inspect(&self.run, values).await.unwrap().repairs
-    }
-
-    /// The variables of the steps that are not done.
-    async fn variables(&self) -> Vec<String> {
-        let steps = self.clients[0].inspect(&self.run, ValuesOf::Steps).await.unwrap().instances;
-        let all = steps.into_iter().filter_map(|step| step.values).flat_map(|values| values.variables);
-        all.map(|(name, kept)| if let Kept::Value(json) = kept { format!("{name}={json}") } else { name })
-            .collect()
-    }
-
-    async fn outcome_of(&self, key: &str) -> String {
-        let (client, run) = (&self.clients[0], self.clients[0].run_id(key));
-        for _ in 0..200 {
-            if client.status(&run).await.unwrap() != Status::Running {
-                let result = client.any_result(&run).await.map_err(|error| error.to_string());
-                return result
-                    .and_then(|output| output.decode::<Result<String, String>>().unwrap())
-                    .unwrap_or_else(|why| why);
-            }
-            self.after(MINUTE).await;
-        }
-        panic!("the run does not end")
-    }
-
-    async fn outcome(&self) -> String {
-        self.outcome_of(KEY).await
-    }
 }
 
 #[test]

@@ -1,0 +1,7 @@
+//! Features of runs through long times, outages and damage. The quick suite has their short tests.
+
+mod damage;
+mod deadlines;
+mod limits;
+mod schedules;
+mod stopping;
