@@ -85,10 +85,13 @@ fn all_suites_share_one_build() {
 
 /// The workspace's packages, as `cargo metadata` describes them.
 pub(crate) fn packages() -> Vec<serde_json::Value> {
+    metadata()["packages"].as_array().unwrap().clone()
+}
+
+fn metadata() -> serde_json::Value {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["metadata", "--no-deps", "--locked", "--format-version", "1"]).current_dir(workspace());
-    let metadata: serde_json::Value = serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap();
-    metadata["packages"].as_array().unwrap().clone()
+    serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap()
 }
 
 fn published() -> impl Iterator<Item = serde_json::Value> {
@@ -107,6 +110,51 @@ fn a_library_gets_a_test_executable_only_if_it_has_tests() {
         all.retain(|file| !file.starts_with(folder.join("bin")));
         let has_tests = all.iter().any(|file| fs::read_to_string(file).unwrap().contains("#[cfg(test)]"));
         assert_eq!(library["test"], has_tests, "correct `test` in the `[lib]` of {}", package["name"]);
+
+        let has_doctests = all.iter().any(|file| has_doctest(&fs::read_to_string(file).unwrap()));
+        assert!(
+            library["doctest"] == true || !has_doctests,
+            "the doctests of {} do not run",
+            package["name"]
+        );
+    }
+}
+
+fn has_doctest(source: &str) -> bool {
+    let comments = source.lines().filter_map(|line| line.trim().strip_prefix("//")?.strip_prefix(['/', '!']));
+    let mut languages = comments.filter_map(|line| line.trim().strip_prefix("```")).step_by(2);
+    languages.any(|language| ["", "rust", "no_run", "compile_fail", "should_panic"].contains(&language))
+}
+
+#[test]
+fn each_package_with_tests_is_in_a_suite() {
+    // `./test` runs the packages in these folders.
+    const HEAVY: [&str; 16] = [
+        "bench",
+        "clouds/aliyun",
+        "clouds/aliyun-emulator",
+        "clouds/aws",
+        "clouds/quorum",
+        "examples/inference",
+        "model",
+        "tests/clouds",
+        "tests/faults",
+        "tests/fuzz",
+        "tests/grammar",
+        "tests/inference",
+        "tests/postgres",
+        "tests/python",
+        "tests/ui",
+        "tools/verify",
+    ];
+    let quick = metadata()["workspace_default_members"].as_array().unwrap().clone();
+
+    for package in packages() {
+        let folder = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
+        let is_run = quick.contains(&package["id"]) || HEAVY.iter().any(|heavy| folder.ends_with(heavy));
+        let has_tests = |target: &serde_json::Value| target["test"] == true || target["doctest"] == true;
+        let has_tests = package["targets"].as_array().unwrap().iter().any(has_tests);
+        assert!(is_run || !has_tests, "add {} to `default-members`, or to a heavy suite", package["name"]);
     }
 }
 

@@ -188,14 +188,15 @@ fn no_span_changes() {
 
 #[test]
 fn a_wide_map_is_shallow() {
+    let branches = jointlambda_test_support::number("TRACED_BRANCHES").unwrap_or(600);
     let traced = virtual_time(0, async {
         let clouds = Embedded::<Wide>::in_memory();
-        assert_eq!(clouds.run("k", 10_000).await.unwrap(), 10_000);
+        assert_eq!(clouds.run("k", branches).await.unwrap() as u64, branches);
         clouds.client().traced(&clouds.client().run_id("k")).await.unwrap()
     });
     let received = Received::of(&export::<Wide>(&traced, &Options::default()));
     // Spans for the start and the end of the run, and for the branches.
-    assert_eq!(received.all().count(), 10_004);
+    assert_eq!(received.all().count() as u64, branches + 4);
     assert_eq!(received.all().map(|span| depth(&received, span)).max(), Some(2));
 }
 

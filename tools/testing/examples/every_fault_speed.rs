@@ -1,5 +1,5 @@
 //! Measures `every_fault` in a debug build, as a user's test runs it:
-//! `cargo run -p jointlambda-testing --example every_fault_speed`. It uses one core, so its time is that of the CPU.
+//! `JOINTLAMBDA_FAULTS=all cargo run -p jointlambda-testing --example every_fault_speed`. It uses one core, so its time is that of the CPU.
 
 use std::time::Instant;
 

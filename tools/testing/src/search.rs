@@ -1,6 +1,7 @@
 //! Tries many faults one by one: all or a sample, on one core or on all, and says how far it has come.
 
 use std::{
+    env,
     io::Write as _,
     sync::{
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -14,6 +15,9 @@ use crate::Conditions;
 
 /// If there are more faults than this, a sample of this size is tried.
 const MOST_FAULTS: usize = 10_000;
+
+/// The variable that lowers the number of faults for all tests.
+const VARIABLE: &str = "JOINTLAMBDA_FAULTS";
 
 /// The pause between two lines that show the progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(3);
@@ -55,10 +59,12 @@ impl Conditions {
 impl Search {
     /// The faults that are tried, of all that can happen.
     pub(crate) fn choose<F>(self, faults: Vec<F>) -> Vec<F> {
-        let (size, all) = (self.sample.unwrap_or(MOST_FAULTS), faults.len());
+        let size = self.sample.unwrap_or(MOST_FAULTS).min(most_faults());
+        let all = faults.len();
         if all <= size {
             return faults;
         }
+
         let seed = self.seed.or(self.sample.map(|_| fastrand::Rng::new().u64(..1_000_000))).unwrap_or(0);
         eprintln!(
             "{size} of the {all} faults that can happen are tried; `.sample({size}).seed({seed})` tries the same"
@@ -102,4 +108,11 @@ impl Search {
             received.into_iter().for_each(|(fault, result)| check(fault, result));
         });
     }
+}
+
+/// The most faults that the environment lets one search try.
+fn most_faults() -> usize {
+    let Some(text) = env::var_os(VARIABLE).filter(|text| text != "all") else { return usize::MAX };
+    let most = text.to_str().and_then(|text| text.parse().ok()).filter(|most| *most > 0);
+    most.unwrap_or_else(|| panic!("{VARIABLE} must be `all` or a number from 1 on, and is {text:?}"))
 }
