@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The steps of `./test`: runs them, measures them, and sums them up. It expects the name of the running suite in `suite`.
-suite='' only_builds='' only_installs='' runs_all=''
+suite='' only_builds='' only_installs=''
 failed=() skipped=() not_run=() costs=()
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -37,23 +37,6 @@ needs() {
     "${@:2}" && return
     if [[ ${CI:-} == true ]]; then failed+=("$suite: $1 is missing"); else skipped+=("$suite: $1 is missing"); fi
     return 1
-}
-
-# `unless_passed PACKAGE FILE… -- COMMAND…` records in tests/passed which inputs a slow suite has passed with: the files, the
-# toolchain and the package's dependencies. CI leaves the suite out while they are the same, and lists it as not run.
-unless_passed() {
-    local package=$1 record=tests/passed/$suite inputs=(rust-toolchain.toml) digest
-    while shift && [[ $1 != -- ]]; do inputs+=("$1"); done
-    shift
-    digest=$({
-        find "${inputs[@]}" -type f | LC_ALL=C sort | git hash-object --stdin-paths
-        cargo tree --locked --package "$package" --target all --prefix none | cut -d ' ' -f 1,2
-    } | git hash-object --stdin)
-    if [[ ${CI:-} == true && ! $runs_all && -f $record && $(<"$record") == "$digest" ]]; then
-        not_run+=("$suite: its inputs are as when it passed")
-    else
-        "$@" && [[ ! $only_builds ]] && echo "$digest" >"$record"
-    fi
 }
 
 # Prints the last lines, and fails if a step has. The argument is the command that repeats the tests.

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Finds and downloads the tools of the heavy suites. `./test` and `tests/install` read this file, in the root of the repository.
-PATH=$PATH:$PWD/target/terraform/bin:$PWD/target/mdbook/bin:$PWD/target/promtool/bin
+PATH=$PATH:$PWD/target/terraform/bin:$PWD/target/mdbook/bin:$PWD/target/promtool/bin:$PWD/target/nextest/bin
 
 has() { type -P "$1" >/dev/null; }
 has_videos() { [[ -f /usr/lib/python3/dist-packages/imageio/resources/images/cockatoo.mp4 ]]; }

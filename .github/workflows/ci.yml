@@ -28,6 +28,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          fetch-depth: 0
       - run: rustup toolchain install
       - uses: hashicorp/setup-terraform@v3
         with:
@@ -35,7 +36,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
-  # The builds of users, for which `.ci/run` has no time. Each crate is packed, too.
+  # The builds of users, which `.ci/run` makes only in turn. Each crate is packed, too.
   users:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -363,6 +363,8 @@ def main() -> None:
         for binaries in PROGRAMS.values():
             harness.copy_binaries(binaries, temp / NEW, "rollout")
         old_build.build(RELEASE, PROGRAMS, temp / OLD)
+        if sys.argv[1:] == ["--build"]:
+            return
 
         # A quorum needs two clouds, and `freezebox` declares one.
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]
