@@ -39,7 +39,7 @@ fn a_search_fails_with_the_pair_that_breaks_a_promise() {
         assert!(schedule.to_string() != "0:Refuse 2:Drop", "it broke");
         // Only a fault makes the third operation.
         let operations = vec![Operation::Invoke; 2 + schedule.0.len()];
-        Trial { operations, ..Trial::default() }
+        Trial { operations, happened: schedule.0.len(), ..Trial::default() }
     };
     let search = || Search::new(from_fn("frail", &run)).unsampled();
     search().singles().run();
@@ -47,6 +47,18 @@ fn a_search_fails_with_the_pair_that_breaks_a_promise() {
     let panic = catch_unwind(AssertUnwindSafe(|| search().pairs(1).run())).unwrap_err();
     let failures: Vec<_> = panic.downcast_ref::<String>().unwrap().lines().skip(1).collect();
     assert_eq!(failures, ["frail 0:Refuse 2:Drop: it broke"]);
+}
+
+#[test]
+#[should_panic = "no fault has happened"]
+fn a_search_that_tries_no_fault_fails() {
+    Search::new(Plain::of::<Chain>(3)).only(|_, _| false).singles().run();
+}
+
+#[test]
+fn a_replay_passes_over_a_shorter_run_of_the_same_workflow() {
+    let replay = "fan 900:CrashAfter".parse().unwrap();
+    assert_eq!(Search::new(Plain::of::<Fan>(vec![2])).replay(&replay).unwrap().happened, 0);
 }
 
 #[test]

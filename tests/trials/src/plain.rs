@@ -65,11 +65,6 @@ impl Scenario for Plain<'_> {
     }
 
     fn compare(&self, schedule: &Schedule, trial: &Trial, fault_free: &Trial) -> Result<(), Violation> {
-        let faults = schedule.0.len();
-        if faults == 1 && trial.happened == 0 {
-            return Err(Violation("it did not happen".to_owned()));
-        }
-
         // As many crashes as deliveries can use up one event, so that the run fails. Fewer cannot.
         if let Some(failure) = trial.failures.first().filter(|_| crashes(schedule) < DELIVERIES) {
             return Err(Violation(format!("the run failed: {failure}")));
@@ -80,11 +75,16 @@ impl Scenario for Plain<'_> {
 
         // A short call reads its row only after a fault.
         let reads = fault_free.count(Operation::Begin);
+        let faults = schedule.0.len();
         let bound = (fault_free.operations.len() + reads) * (1 + REDONE * faults) + 60 * faults;
         if trial.operations.len() > bound {
             return Err(Violation(format!("{} operations, over {bound}", trial.operations.len())));
         }
         Ok(())
+    }
+
+    fn is_deterministic(&self) -> bool {
+        true
     }
 
     fn most_crashes(&self) -> usize {

@@ -59,6 +59,7 @@ impl<'e> Explorer<'e> {
         }
 
         for stage in &self.search.stages {
+            let before = self.tally.tried;
             match stage {
                 Stage::Steps { steps, share } => self.take_steps(&roots, steps, *share),
                 Stage::RandomSteps { steps, count } => self.take_random_steps(&roots, steps, *count),
@@ -69,6 +70,10 @@ impl<'e> Explorer<'e> {
                     }
                 }
             }
+
+            // By chance, a few random faults may all come after the end of the run.
+            let is_void = self.tally.tried == before && !matches!(stage, Stage::Random { .. });
+            assert!(!is_void || !self.failures.is_empty(), "no fault has happened in {}", self.name);
         }
         (self.tally, self.failures)
     }
@@ -189,6 +194,12 @@ impl<'e> Explorer<'e> {
                 return None;
             }
         };
+
+        let must_happen = case.schedule.0.len() == 1 && self.search.scenario.is_deterministic();
+        if must_happen && trial.happened == 0 && self.baseline.is_none() {
+            self.fail(case, &Violation("it did not happen".to_owned()));
+            return None;
+        }
 
         if trial.happened > 0 {
             self.count(&trial);

@@ -184,7 +184,9 @@ impl<'s> Search<'s> {
     /// If a case breaks a promise.
     pub fn run(self) -> Option<Tally> {
         if let Some(replay) = Replay::wanted() {
-            self.replay(&replay);
+            if self.replay(&replay).is_none() {
+                println!("skipped the scenario `{}`: it has no case `{replay}`", self.scenario.name());
+            }
             return None;
         }
 

@@ -26,6 +26,11 @@ pub trait Scenario {
         Ok(())
     }
 
+    /// Whether each trial has the same operations up to its first fault. Then a single fault must happen.
+    fn is_deterministic(&self) -> bool {
+        false
+    }
+
     /// How many faults of a random schedule may be crashes. By default, they cannot use up the deliveries of an event.
     fn most_crashes(&self) -> usize {
         DELIVERIES - 1
