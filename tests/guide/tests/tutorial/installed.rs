@@ -29,7 +29,7 @@ $ cargo install --debug --locked --root root --git "file://$KEPT/jointlambda.git
 
 /// The package works without an edit. Its command has `ui`, and its workers lack it.
 const UNEDITED: &str = r#"console
-$ cargo jointlambda new tea-shop && cd tea-shop
+$ cargo jointlambda new tea-shop --on server --on aws && cd tea-shop
 $ grep -F "rev = \"$(git --git-dir "$KEPT/jointlambda.git" rev-parse HEAD)\"" Cargo.toml
 jointlambda = { git = "file://…/jointlambda.git", rev
 $ cargo run -- run
@@ -40,7 +40,7 @@ $ cargo run -- ui --help
 $ cargo test
 … 2 passed …
 $ cargo jointlambda build --profile dev --out deploy && test -f deploy/server/schema.sql
-$ cargo tree --edges normal --no-default-features --features server > crates && ! grep -E 'jointlambda-(cli|page)' crates
+$ cargo tree --edges normal --no-default-features --features server,aws > crates && ! grep -E 'jointlambda-(cli|page)' crates
 $ cd ..
 "#;
 
@@ -67,9 +67,19 @@ fn a_new_package_of_a_tool_from_git_builds_with_an_empty_cache_and_follows_the_t
 
     empty_cargo_home(&kept.join("home"));
     shell.follow(UNEDITED);
+    let days = object_days(&folder.path().join("tea-shop/deploy/aws/main.tf.json"));
+    assert!(days > Some(30), "objects must outlast the workflow's deadline: {days:?}");
+
     follow_tutorial(&mut shell, folder.path());
 
     shell.follow(VERIFY);
+}
+
+/// How long the bucket of a Terraform root keeps objects.
+fn object_days(root: &Path) -> Option<u64> {
+    let root = fs::read_to_string(root).expect("it is written");
+    let root: serde_json::Value = serde_json::from_str(&root).expect("it is JSON");
+    root["module"].as_object()?.values().find_map(|module| module["object_days"].as_u64())
 }
 
 /// Leaves nothing in `home` but the user's configuration, which may name a mirror of the registry.
