@@ -104,6 +104,7 @@ where
 ///
 /// A loop around a long wait repeats the same operations and calls. Their faults are tried in one such iteration.
 /// A long test prints its progress. [`Conditions::all_cores`] and [`Conditions::sample`] make it shorter.
+/// With the variable `JOINTLAMBDA_FAULTS=20`, no test tries more than 20 faults.
 ///
 /// When `check` runs, all user functions have ended, late copies too. So `check` can also inspect what they
 /// did outside, such as how often a card was charged.
