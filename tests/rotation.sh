@@ -16,16 +16,17 @@ sources_of() {
     inference) echo inference tests/inference examples/{inference,question-answering,video-analytics} clouds/python/src ;;
     lambda) echo jointlambda-aws Cargo.toml clouds/{aws,aliyun,deploy}/Cargo.toml examples/monte-carlo/{src,Cargo.toml} ;;
     model) echo jointlambda-model model/{src,tests,Cargo.toml} ;;
-    new) echo cargo-jointlambda $tool/{src/new*,tests/it/new.rs} tests/guide/tests docs/start/tutorial.md ;;
+    new) echo cargo-jointlambda $tool/src tests/guide/tests docs/start/tutorial.md ;;
     nextest) echo jointlambda-test-support .cargo .config tests/support ;;
-    rollout) echo jointlambda-server tests/compat/{harness.py,rollout*,*/program} jointlambda-runtime/src/wire clouds/server/src/{sql,*.sql} ;;
+    rollout) echo jointlambda-server tests/compat/{*.py,*/program} jointlambda-runtime/src/wire clouds/server/src/{sql,*.sql} ;;
     terraform) echo cargo-jointlambda $tool/{src,tests} base/{providers,settings}/src tests/support/src/terraform.rs tests/install ;;
     esac
 }
 
-# `digest_of PACKAGE SOURCE…` prints a digest of the sources, the toolchain and the versions of the package's dependencies.
+# `digest_of PACKAGE SOURCE…` prints a digest of the suite's commands, its sources, the toolchain and the versions of the package's dependencies.
 digest_of() {
     {
+        sed -n "/^$suite() /,/^\$/p" test
         find rust-toolchain.toml "${@:2}" -name __pycache__ -prune -o -type f -print | LC_ALL=C sort | git hash-object --stdin-paths &&
             cargo tree --locked --package "$1" --target all --prefix none | cut -d ' ' -f 1,2
     } | git hash-object --stdin
