@@ -38,6 +38,20 @@ mod sums {
         INSIDE.reply(first + second + third)
     }
 
+    #[workflow]
+    pub(super) async fn shadowed() -> u32 {
+        let mut news = NEWS.open();
+        let mut count = news.next().within("1s").await.unwrap_or(0);
+        if let Some(news) = [INSIDE].first() {
+            count = news.reply(count);
+        }
+        for news in [INSIDE, INSIDE] {
+            count = news.reply(count);
+        }
+        count = [INSIDE].iter().map(|news| news.reply(count)).sum();
+        double(count).await
+    }
+
     #[function]
     async fn double(x: u32) -> u32 {
         2 * x
@@ -47,6 +61,11 @@ mod sums {
 #[test]
 fn a_users_own_send_is_no_message() {
     assert_eq!(jointlambda::testing::run::<sums::Sum>(()).unwrap(), 29);
+}
+
+#[test]
+fn a_variable_that_shadows_a_cursor_has_its_own_reply() {
+    assert_eq!(jointlambda::testing::run::<sums::Shadowed>(()).unwrap(), 8);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@
 
 use proc_macro2::Ident;
 use syn::{
-    Block, Expr, ExprAwait, ExprCall, ExprMethodCall, GenericArgument, Item, Local, Pat, Type,
+    Block, Expr, ExprAwait, ExprCall, ExprMethodCall, GenericArgument, Item, Local, Pat, PatIdent, Type,
     visit::{self, Visit},
 };
 
@@ -123,13 +123,18 @@ impl Finder<'_> {
 
 impl<'ast> Visit<'ast> for Finder<'_> {
     fn visit_local(&mut self, local: &'ast Local) {
-        visit::visit_local(self, local);
-        if let Pat::Ident(name) = if let Pat::Type(typed) = &local.pat { &typed.pat } else { &local.pat } {
-            self.cursors.retain(|shadowed| *shadowed != name.ident);
-        }
+        // The value still sees the variables that the pattern shadows.
+        local.init.iter().for_each(|init| self.visit_local_init(init));
+        self.visit_pat(&local.pat);
+
         for (cursor, topic) in local.init.iter().flat_map(|init| cursors(&local.pat, &init.expr)) {
             self.cursors.extend(self.topic(topic).map(|_| cursor.clone()));
         }
+    }
+
+    fn visit_pat_ident(&mut self, name: &'ast PatIdent) {
+        self.cursors.retain(|shadowed| *shadowed != name.ident);
+        visit::visit_pat_ident(self, name);
     }
 
     fn visit_expr(&mut self, expr: &'ast Expr) {
@@ -177,7 +182,14 @@ impl<'ast> Visit<'ast> for Finder<'_> {
             }
             _ => {}
         }
+
+        let outer = self.cursors.clone();
         visit::visit_expr(self, expr);
+        // The names of a pattern end with these.
+        if matches!(expr, Expr::If(_) | Expr::While(_) | Expr::ForLoop(_) | Expr::Match(_) | Expr::Closure(_))
+        {
+            self.cursors = outer;
+        }
         self.inside = around;
     }
 
