@@ -4,10 +4,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use serde_json::Value;
+use walkdir::{DirEntry, WalkDir};
 
 use crate::structure::{packages, workspace};
 
@@ -16,13 +16,14 @@ fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// The repository's files with this ending.
+/// The repository's files with this ending. It does not ask git, which a downloaded archive lacks.
 fn files(ending: &str) -> Vec<String> {
-    let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(workspace()).output();
-    let listed = String::from_utf8(listed.expect("git starts").stdout).expect("it is text");
-    let all = listed.split_terminator('\0').filter(|name| name.ends_with(ending));
-    // Git may still list a file that was removed.
-    all.filter(|name| workspace().join(name).is_file()).map(str::to_owned).collect()
+    let is_source =
+        |entry: &DirEntry| ![".git", "target", "wip"].iter().any(|name| entry.file_name() == *name);
+    let entries = WalkDir::new(workspace()).into_iter().filter_entry(is_source).flatten();
+    let names =
+        entries.filter_map(|entry| Some(entry.path().strip_prefix(workspace()).ok()?.to_str()?.to_owned()));
+    names.filter(|name| name.ends_with(ending)).collect()
 }
 
 /// The texts between backticks.

@@ -18,6 +18,8 @@ pub(crate) fn workspace() -> PathBuf {
 fn tree(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
         .args(["tree", "--locked", "--prefix", "none", "--format", "{p} [{f}]"])
+        // Functions and the heavy suites are built for Linux.
+        .args(["--target", "x86_64-unknown-linux-gnu"])
         .args(arguments)
         .current_dir(workspace())
         .output()

@@ -141,7 +141,8 @@ pub(crate) fn unknown_libraries<'a>(needs: &'a Needs, platform: &Platform) -> Ve
     libraries.filter(|library| !platform.libraries.contains(library)).collect()
 }
 
-#[cfg(test)]
+// These read their own executable.
+#[cfg(all(test, target_os = "linux", target_env = "gnu"))]
 mod tests {
     use super::*;
     use crate::platform::Provider;

@@ -87,8 +87,9 @@ fn a_copy_of_an_earlier_run_decides_nothing_in_one_that_is_redriven() {
 
 #[test]
 fn a_copy_of_an_earlier_run_decides_nothing_beside_another_fault() {
-    let search =
-        |scenario| Search::new(scenario).random_steps(&[freeze, any_fault, thaw], at_random() / 140).run();
+    let search = |scenario| {
+        Search::new(scenario).random_steps(&[freeze, any_fault, thaw], at_random().div_ceil(140)).run()
+    };
     search(Twice::new::<Chain>(GONE, [3, 4]));
     search(Twice::new::<Fan>(REPLACED, [vec![2, 1, 5], vec![4, 7]]));
     let reuse = Reuse { redriven: Some([Duration::ZERO; 2]), ..GONE };
