@@ -196,7 +196,7 @@ async fn secrets_and_tokens_are_shown_nowhere() {
     let keys: Vec<_> = processes.iter().map(|process| of_process(*process)).collect();
     shown.push_str(&deployed.logs());
     assert!(
-        keys.len() >= 5 && shown.contains("TRACE") && shown.contains("an event came"),
+        keys.len() >= 5 && shown.contains("DEBUG") && shown.contains("an event came"),
         "{}",
         &shown[..5_000.min(shown.len())]
     );
