@@ -4,13 +4,14 @@
 
 # These also test the runtime, which most commits change. The commit's seed chooses one of them.
 # `model` and `editor` need no turn, because their sources are all that they test.
-turns=(bench features inference lambda new nextest rollout terraform)
+turns=(bench browser features inference lambda new nextest packaging programs rollout terraform)
 
 # Prints a package whose dependencies count for a suite, and then its sources. Prints nothing for a suite that always runs.
 sources_of() {
     local tool=tools/cargo-jointlambda
     case $1 in
     bench) echo jointlambda-bench bench/{src,Cargo.toml} tools/plan/src base/providers/src docs/plans ;;
+    browser) echo jointlambda-page tests/browser tools/{graph,page}/src tools/cli/src/ui.rs examples/chat/src ;;
     editor) echo jointlambda-macros jointlambda-macros src ;;
     features) echo jointlambda Cargo.toml src {clouds,tools}/*/Cargo.toml jointlambda-*/Cargo.toml ;;
     inference) echo inference tests/inference examples/{inference,question-answering,video-analytics} clouds/python/src ;;
@@ -18,8 +19,9 @@ sources_of() {
     model) echo jointlambda-model model/{src,tests,Cargo.toml} ;;
     new) echo cargo-jointlambda $tool/src tests/guide/tests docs/start/tutorial.md ;;
     nextest) echo jointlambda-test-support .cargo .config tests/support ;;
+    programs) echo jointlambda-macros tests/grammar jointlambda-macros/src jointlambda-runtime/src/{edit,flow,lang} ;;
     rollout) echo jointlambda-server tests/compat/{*.py,*/program} jointlambda-runtime/src/wire clouds/server/src/{sql,*.sql} ;;
-    terraform) echo cargo-jointlambda $tool/{src,tests} base/{providers,settings}/src tests/support/src/terraform.rs tests/install ;;
+    packaging | terraform) echo cargo-jointlambda $tool/{src,tests} base/{providers,settings}/src tests/support/src/terraform.rs tests/install ;;
     esac
 }
 
