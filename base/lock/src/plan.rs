@@ -382,13 +382,14 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
     }
 
     pub(crate) fn needs_function(self, target: &str, from: usize, why: String) -> Refusal {
-        Refusal {
-            why,
-            help: format!(
-                "write a function with #[upgrade(from = \"{}\", {target})]",
-                self.file.versions[from].hash
-            ),
+        let hash = self.file.versions[from].hash;
+        let mut help = format!("write a function with #[upgrade(from = \"{hash}\", {target})]");
+
+        if let Some(end) = self.file.end_of_way_back(from, target).filter(|end| *end != self.to) {
+            let end = self.file.versions[end].hash;
+            help += &format!(" that returns the value as {end} has it; the functions of later edits follow");
         }
+        Refusal { why, help }
     }
 
     /// The index of the old variable that a new one continues.

@@ -146,6 +146,8 @@ impl File {
             }
         }
 
+        // A function that is removed may be restored, and then returns what it did before.
+        ways_back.extend(self.usable_ways_back(current));
         self.versions
             .iter_mut()
             .for_each(|version| version.translated.retain(|line| way_back(line).is_none()));

@@ -68,6 +68,23 @@ impl File {
         let mut ways = self.versions[from].translated.iter().filter_map(|line| way_back(line));
         self.named(ways.find(|(_, own)| is_one_target(own, target))?.0)
     }
+
+    /// The marks of the ways back from which a value can get to a definition, each with the definition that it leaves.
+    pub(crate) fn usable_ways_back(&self, to: usize) -> Vec<(usize, String)> {
+        let is_usable = |line: &&String| {
+            let Some((hash, target)) = way_back(line) else { return false };
+            self.named(hash).is_some_and(|end| {
+                self.descends_from(to, end) || self.translation_between(end, to, target).is_none()
+            })
+        };
+
+        let abandoned = (0..self.versions.len()).filter(|&from| !self.descends_from(to, from));
+        abandoned
+            .flat_map(|from| {
+                self.versions[from].translated.iter().filter(is_usable).map(move |line| (from, line.clone()))
+            })
+            .collect()
+    }
 }
 
 impl Version {

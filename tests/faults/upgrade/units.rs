@@ -116,6 +116,23 @@ fn a_way_back_is_followed_by_the_functions_of_later_edits() {
 }
 
 #[test]
+fn a_way_back_that_is_removed_and_restored_leads_where_it_did() {
+    let [a, b, c, _] = sources();
+    let mut file = File::default();
+    lock(&mut file, &a, &[]);
+    lock(&mut file, &b, &[function("to_cents", &a)]);
+
+    let functions = [function("to_dollars", &b), function("to_mills", &a)];
+    lock(&mut file, &a, &functions[..1]);
+    lock(&mut file, &c, &functions[1..]);
+    let refusal = met(&file, &functions[1..], &b).unwrap_err();
+    assert!(refusal.contains(&format!("as {} has it", a.hash)), "{refusal}");
+
+    lock(&mut file, &c, &functions);
+    assert_eq!(met(&file, &functions, &b), Ok(vec!["to_dollars", "to_mills"]));
+}
+
+#[test]
 fn a_way_back_to_a_definition_that_is_rolled_back_too_is_written_again() {
     let ([a, b, c, _], mut file) = (sources(), File::default());
     lock(&mut file, &a, &[]);
