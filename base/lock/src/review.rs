@@ -146,9 +146,14 @@ impl Move<'_> {
         let detour = self.destination(at).map(|destination| destination.to);
         let Some(to) = detour.or(self.successor(at)) else { return Vec::new() };
         let (old, new) = (&self.old().sites[at], &self.target().sites[to]);
-        let kept = if old.kind.is_wait() { "end time" } else { "arguments" };
+        let is_translated = |plan: Plan| plan.arguments.iter().any(|one| verdict(one) == Verdict::ByFunction);
+        let kept = match old.kind.is_wait() {
+            true => "old end time",
+            false if self.plan(at).is_ok_and(is_translated) => "translated arguments",
+            false => "old arguments",
+        };
         let changed = (unformatted(&old.text) != unformatted(&new.text))
-            .then(|| format!("continues at `{}`, with its old {kept}", new.text));
+            .then(|| format!("continues at `{}`, with its {kept}", new.text));
         let changed = detour
             .map(|_| {
                 format!(

@@ -132,7 +132,10 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
     }
     if recorded != Recorded::Known {
         text.extend(
-            described.functions.iter().filter_map(|function| untranslated_copies(function, &reviews)),
+            described
+                .functions
+                .iter()
+                .filter_map(|function| untranslated_copies(function, &described.functions, &reviews)),
         );
     }
     print(&text)?;
@@ -140,18 +143,21 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
 }
 
 /// A warning about the copies of a value that its function does not reach.
-fn untranslated_copies(function: &Function, reviews: &[Review]) -> Option<String> {
+fn untranslated_copies(function: &Function, all: &[Function], reviews: &[Review]) -> Option<String> {
     let (copies, remedy) = match function.target.split_once(" = ")? {
         ("compensation", cleanup) => (
             format!("the runs of `{cleanup}` that have started"),
             "let them end first, or write functions for that workflow",
         ),
         ("var", name) if function.params.contains(&name) => {
+            let of_same_edit = all.iter().filter(|other| other.from == function.from);
+            let arguments =
+                of_same_edit.filter_map(|other| other.target.strip_prefix("arg = ")?.split_once("::"));
+            let translated = Vec::from_iter(arguments.map(|(callee, _)| callee));
+
             let passes_it = |review: &&Review| {
-                review
-                    .text
-                    .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
-                    .any(|word| word == name)
+                let words = || review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+                words().any(|word| word == name) && !words().any(|word| translated.contains(&word))
             };
             let calls = BTreeSet::from_iter(reviews.iter().filter(passes_it).map(|review| &*review.text));
             calls.first()?;
