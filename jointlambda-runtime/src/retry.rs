@@ -210,7 +210,10 @@ pub(crate) fn send<'a>(
             let next = now.saturating_add(runtime.pause(now.saturating_sub(actor.term.started_at)));
             return timers.set(key, Timer::Retry, next, now).await.map(|()| false);
         }
+        let is_overdue = row.check_at.is_some_and(|at| now.saturating_sub(at) > LATE_MS);
         let (mode, since) = match (Phase::of(row), row.looked_at) {
+            // A time without sweeps must not lengthen the pauses.
+            (Phase::UnderWay, Some(_)) if is_overdue => (SendMode::Again, now),
             (Phase::UnderWay, Some(sent_at)) => (SendMode::Again, sent_at),
             _ => (SendMode::Alone, now),
         };

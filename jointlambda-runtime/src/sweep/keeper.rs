@@ -221,17 +221,23 @@ impl<'r> Keeper<'r> {
             tracing::warn!(run = %run.actor.run, fault = chain(fault), "failed to check a part of a run");
         }
 
-        // A check that has sent something is recorded. Otherwise the next one would send the same calls again. The first one
-        // after a time without workers accepts that, once.
-        let has_failed = self.follows_gap() && resumed.done.is_err();
-        let is_repeated = has_failed && run.check_at.is_some_and(|at| self.is_hours_after(at));
-        if !is_repeated && (resumed.is_whole || resumed.sent > 0) {
+        // The next time of an old call may be a day away. So the first check after a time without workers does not count
+        // while a call is open: the one that `postpone` has set sends it once more if it is still lost.
+        let is_first = self.follows_gap() && run.check_at.is_some_and(|at| self.is_hours_after(at));
+        if is_first && (resumed.done.is_err() || resumed.waits.is_busy) {
+            return Ok(());
+        }
+
+        // A check that has sent something is recorded. Otherwise the next one would send the same calls again.
+        if resumed.is_whole || resumed.sent > 0 {
             return self.schedule(&resumed).await;
         }
+
         // The calls that this check would have sent stay due. A cancellation has set an earlier time meanwhile.
         if self.rows().state_of(&run.actor).await?.is_cancelled() {
             return Ok(());
         }
+        let has_failed = self.follows_gap() && resumed.done.is_err();
         self.rows().check_at(run, if has_failed { self.next_try() } else { self.by_age() }).await
     }
 
@@ -344,7 +350,7 @@ impl<'r> Keeper<'r> {
         self.now.saturating_sub(time) > 2 * self.runtime.pause(DAY_MS)
     }
 
-    /// When such a check is repeated if it fails.
+    /// When such a check is repeated.
     fn next_try(self) -> Timestamp {
         self.by_age().min(self.now.saturating_add(RETRY_AFTER_GAP_MS))
     }

@@ -53,3 +53,15 @@ fn a_call_is_sent_again_soon_if_the_first_sweep_after_quiet_months_fails() {
         assert_keeps_promises(Kind::Talk, &history);
     }
 }
+
+/// The first sweep finds the call in the queue, and so does not send it.
+#[test]
+fn a_call_is_sent_again_soon_if_it_is_lost_after_quiet_months() {
+    let messages = [8, 6, 5].map(|bit| request(Send(bit), 0));
+    let gap = [Sleep { seconds: 8 }, Quiet { days: 100 }];
+
+    for seconds in 20..30 {
+        let outage = [Sleep { seconds }, Outage { seconds: 11 }];
+        assert_keeps_promises(Kind::Talk, &[&messages[..], &gap, &outage].concat());
+    }
+}
