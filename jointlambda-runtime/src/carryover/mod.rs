@@ -32,9 +32,9 @@ pub(crate) use self::{
 use crate::{
     backoff::CONCURRENCY,
     error::Fault,
-    recovery::orphans,
     runtime::{Runtime, actor::Actor},
     store::runs::Run,
+    waits::orphans,
 };
 
 /// How often a redrive plans. Each plan may find further children to stop, at one more level of the tree.

@@ -3,7 +3,6 @@
 pub(crate) mod branches;
 pub(crate) mod cleanup;
 pub(crate) mod expiry;
-pub(crate) mod orphans;
 pub(crate) mod recoverer;
 pub(crate) mod redrive;
 pub(crate) mod report;

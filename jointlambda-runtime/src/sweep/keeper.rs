@@ -19,7 +19,6 @@ use crate::{
     id::RowKey,
     recovery::{
         cleanup::CleanupStarter,
-        orphans,
         recoverer::{Recoverer, Resumed},
         stranded::Stranded,
         walk::{LookTimes, Waits},
@@ -33,6 +32,7 @@ use crate::{
         topics,
     },
     time::{DAY_MS, Timestamp},
+    waits::orphans,
     wire::envelope::{CloudSet, Ended, Failure},
 };
 

@@ -128,6 +128,11 @@ impl<'r> Gate<'r> {
             }
             return Ok(None);
         };
+        // The sweep of its parent may come later than its own.
+        if child.ended_at().is_some_and(|at| self.is_late(at)) {
+            return Ok(None);
+        }
+
         let key = &child.record.key;
         Ok(Some(match ended {
             Ended::Returned(result) | Ended::Err(result) => {

@@ -16,6 +16,7 @@ mod gate;
 pub(crate) mod idle;
 mod message;
 mod order;
+pub(crate) mod orphans;
 mod send;
 pub(crate) mod signal;
 pub(crate) mod wake;

@@ -7,7 +7,7 @@
 
 use futures_util::future::BoxFuture;
 
-use super::{Gate, Poller};
+use super::{Gate, Poller, orphans};
 use crate::{
     backend::Row,
     commit::Decider,
@@ -29,6 +29,9 @@ use crate::{
 
 /// How long sweeps look for an announced answer, in milliseconds.
 const ANNOUNCED_MS: u64 = 10 * 60 * 1000;
+
+/// A wait that has been over for so many of the shortest pauses was seen by no sweep.
+const LATE_PAUSES: u64 = 2;
 
 pub(crate) const NOT_RESUMED: &str = "signal or message stored; resuming failed, the sweeper will retry";
 
@@ -133,12 +136,30 @@ impl<'r> Waker<'r> {
             if let Some(earlier) = gate.earlier_arm().await? {
                 return self.wake_instead(Gate { waiting: &earlier, ..gate }).await;
             }
+            if self.cancel_if_orphaned(gate, &arrived).await? {
+                return Ok(false);
+            }
             gate.release(&arrived).await?;
             let full = self.decider.full_of(waiting.join(&actor), &waiting.frame, &arrived);
             self.decider.cleaner.unless_ended(&actor, dispatch::fire(self.runtime, full).await).await?;
             self.schedule_sweep(gate).await?;
             gate.close().await.map(|()| true)
         })
+    }
+
+    /// After a time without sweeps, the timers of a child and of its parent are handled in any order. So a child that is
+    /// late asks its parent before it continues. Returns whether it is being cancelled.
+    async fn cancel_if_orphaned(self, gate: Gate<'_>, arrived: &[Option<Ending>]) -> Result<bool, Fault> {
+        let late_before = self.rows.now().saturating_sub(LATE_PAUSES * self.runtime.pause(0));
+        let is_late = gate.waiting.over_since(arrived).is_some_and(|since| since < late_before);
+        if !is_late || !self.runtime.code.links.is_child {
+            return Ok(false);
+        }
+
+        match self.rows.run_of(gate.actor).await? {
+            Some(run) => orphans::cancel(self.runtime, &run).await,
+            None => Ok(false),
+        }
     }
 
     /// Continues from the arm that a wait yields to. That wait keeps its timer until it has lost.

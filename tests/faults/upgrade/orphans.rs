@@ -1,4 +1,6 @@
-//! The descendants of a run that was cancelled by a version without its definition. No walk has found them.
+//! Children that have to find out for themselves that their parent has no use for them.
+
+use std::time::Duration;
 
 use jointlambda::{
     Status,
@@ -107,4 +109,70 @@ fn a_run_is_no_orphan_while_a_redrive_has_not_reached_its_root() {
             assert_eq!(meter.status(&run).await.unwrap(), Status::Running);
         },
     );
+}
+
+macro_rules! impatient {
+    ($name:ident { $($wait:tt)* }) => {
+        version!($name {
+            #[workflow(deadline = "30d")]
+            pub(crate) async fn run() -> String {
+                let is_in_time = $($wait)*;
+                format!("in time: {is_in_time}")
+            }
+
+            #[workflow(child)]
+            pub(crate) async fn booking() {
+                sleep("5 days").await;
+                note("booked").await;
+            }
+        });
+    };
+}
+
+impatient!(with_within { catch(child::<Booking>(())).within("3 days").await.is_ok() });
+impatient!(with_select { select! { () = child::<Booking>(()) => true, () = sleep("3 days") => false } });
+
+version!(with_idle_child {
+    #[workflow(deadline = "30d")]
+    pub(crate) async fn run() -> String {
+        let is_in_time = catch(child::<Nap>(())).within("1h").await.is_ok();
+        format!("in time: {is_in_time}")
+    }
+
+    #[workflow(child)]
+    pub(crate) async fn nap() {
+        sleep("3605s").await;
+    }
+});
+
+/// Lets time pass without workers. Then the child's sweep comes before that of its parent.
+fn after_a_gap(workflows: [AnyWorkflow; 2], gap: Duration) -> (String, Vec<String>) {
+    World::run(&workflows, async |world| {
+        world.start(0, ()).await;
+
+        world.oldest.set(1);
+        world.after(gap).await;
+
+        world.oldest.set(0);
+        (world.result().await, effects())
+    })
+}
+
+#[test]
+fn a_child_does_not_continue_after_its_parent_has_run_out_of_time() {
+    for workflows in [
+        [AnyWorkflow::of::<with_within::Run>(), AnyWorkflow::of::<with_within::Booking>()],
+        [AnyWorkflow::of::<with_select::Run>(), AnyWorkflow::of::<with_select::Booking>()],
+    ] {
+        assert_eq!(
+            after_a_gap(workflows, Duration::from_hours(6 * 24)),
+            ("in time: false".to_owned(), vec![])
+        );
+    }
+}
+
+#[test]
+fn a_parent_does_not_take_a_result_that_came_too_late() {
+    let workflows = [AnyWorkflow::of::<with_idle_child::Run>(), AnyWorkflow::of::<with_idle_child::Nap>()];
+    assert_eq!(after_a_gap(workflows, Duration::from_secs(3_610)).0, "in time: false");
 }

@@ -4,15 +4,20 @@
 use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use crate::{
+    backend::Row,
     commit::{first_ok, join::arrivals_in},
     error::Fault,
     id::RowKey,
-    runtime::Runtime,
+    runtime::{Runtime, clocks::APART_MS},
     store::{
         instance::JoinRows,
         runs::{Cancel, MAX_REDRIVES, Run, RunState},
     },
-    wire::{envelope::Ended, record::Parent, wait::Waiting},
+    wire::{
+        envelope::{Ended, Ending},
+        record::Parent,
+        wait::Waiting,
+    },
 };
 
 /// Marks a child as cancelled if its parent has no use for it, and before it each such ancestor. Returns whether it has.
@@ -37,7 +42,7 @@ fn may_have_work(runtime: &Runtime, run: &Run) -> bool {
     run.is_open() && !is_parked || has_failed
 }
 
-/// Whether a child's parent was cancelled, is an orphan itself, or its branch there has lost a race.
+/// Whether a child's parent was cancelled, is an orphan itself, has run out of time for it, or its branch there has lost a race.
 async fn is_unwanted(runtime: &Runtime, parent: &Parent) -> Result<bool, Fault> {
     let rows = runtime.home_rows();
     let chain: Vec<_> = rows.chain(&parent.run, MAX_REDRIVES).try_collect().await?;
@@ -51,14 +56,30 @@ async fn is_unwanted(runtime: &Runtime, parent: &Parent) -> Result<bool, Fault> 
         return Ok(true);
     }
     // A move leaves the losers behind. A redrive may run a race again.
-    for run in chain.iter().rev().take_while(|run| !parent.path.is_empty() && run.redrives == latest.redrives)
-    {
-        let gate = rows.get(&RowKey::child(&run.actor.of, parent.birth, &parent.path)).await?;
-        if let Some(body) = gate.and_then(|gate| gate.body) {
-            return has_lost(runtime, run, &Waiting::decode(&body)?).await;
+    for run in chain.iter().rev().take_while(|run| run.redrives == latest.redrives) {
+        let gate =
+            rows.get(&RowKey::child(&run.actor.of, parent.birth, &parent.path)).await?.unwrap_or_default();
+        let Some(body) = &gate.body else { continue };
+
+        let waiting = Waiting::decode(body)?;
+        if latest.is_open() && is_too_late(runtime, &waiting, &gate).await? {
+            return Ok(true);
         }
+        return has_lost(runtime, run, &waiting).await;
     }
     Ok(false)
+}
+
+/// Whether the time of `within` is over, or that of another arm of a `select!`.
+async fn is_too_late(runtime: &Runtime, waiting: &Waiting, gate: &Row) -> Result<bool, Fault> {
+    let is_timeout = |ending: &Ending| matches!(ending.ended, Ended::Err(_));
+    let has_childs_end = !waiting.arrived(gate)?.iter().flatten().all(is_timeout);
+
+    Ok(match waiting.too_late_at() {
+        // The cancellation must be later by every clock, or it would win the `select!`.
+        Some(at) if !has_childs_end => runtime.is_over(at.saturating_add(APART_MS)).await,
+        _ => false,
+    })
 }
 
 async fn has_lost(runtime: &Runtime, parent: &Run, Waiting { frames, .. }: &Waiting) -> Result<bool, Fault> {
