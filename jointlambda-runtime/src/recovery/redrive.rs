@@ -46,7 +46,7 @@ pub(crate) type Discarded = HashMap<(NodeIndex, Vec<u32>), BTreeSet<u32>>;
 /// What is left to do in a run that has ended and been stopped.
 pub(crate) struct Remainder {
     pub(crate) left: Continuation,
-    /// The branches that may have caused the run's `Err`, and had ended before it began.
+    /// The branches that have failed, or may have caused the run's `Err`, and had ended before it began.
     pub(crate) inherited: Branches,
     /// The branches that have failed in a race that is still open.
     pub(crate) failed: Branches,
@@ -232,7 +232,9 @@ impl Visitor for TakeOver<'_> {
         };
         let Mark { branch, arrived, gave_err, is_first } = &visit.mark;
         self.doubt_if(!branch.is_empty() && arrived.is_none() && self.evidence.is_missing(None, at.since));
-        let is_inherited = *gave_err && *is_first && !branch.is_empty();
+
+        let may_be_cause = *gave_err || matches!(end, Continuation::Failed(_));
+        let is_inherited = may_be_cause && *is_first && !branch.is_empty();
         visit.found.push((branch.clone(), if is_inherited { Left::Inherited(end) } else { Left::All(end) }));
         Ok(())
     }

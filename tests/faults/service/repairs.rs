@@ -161,11 +161,12 @@ impl Operator {
             return;
         }
         let fork = client.run_id(&format!("run {}", self.run + FORKED));
+        let mut refusal = None;
         for _ in 0..PATIENCE {
             match client.status(&fork).await {
                 Ok(Status::Returned) => break,
                 // It may have met the functions before they were fixed.
-                Ok(Status::Err | Status::Failed(_)) => _ = client.redrive_upgraded(&fork).await,
+                Ok(Status::Err | Status::Failed(_)) => refusal = client.redrive_upgraded(&fork).await.err(),
                 _ => sleep(Duration::from_secs(60)).await,
             }
         }
@@ -173,7 +174,7 @@ impl Operator {
             Ok(Status::Returned) => {
                 client.any_result(&fork).await.unwrap().decode::<Result<u32, String>>().unwrap()
             }
-            other => Err(format!("{other:?}")),
+            other => Err(format!("{other:?}, after the refusal {refusal:?}")),
         };
         let added = match self.kind {
             Kind::Approval | Kind::Pair | Kind::Campaign => 0,

@@ -114,3 +114,44 @@ fn the_redrive_of_an_open_run_can_be_repeated_after_any_fault() {
         );
     }
 }
+
+macro_rules! pair {
+    ($name:ident { $($first:tt)* }) => {
+        version!($name {
+            #[workflow(lock = "empty.lock")]
+            pub(crate) async fn run() -> String {
+                $($first)*
+                format!("{:?}", race!(slow(), crash(1)))
+            }
+
+            async fn slow() -> Result<u8, u8> {
+                sleep("1h").await;
+                crash(2).await
+            }
+
+            #[function]
+            async fn crash(number: u8) -> Result<u8, u8> {
+                assert!(number == 1 && super::IS_FIXED.get(), "it is broken");
+                Ok(number)
+            }
+        });
+    };
+}
+
+pair!(first_pair {});
+pair!(second_pair { note("skipped").await; });
+
+#[test]
+fn a_redrive_repeats_a_call_that_had_failed_its_branch_before_a_move() {
+    World::run(&released!(first_pair, second_pair), async |world| {
+        IS_FIXED.set(false);
+        world.start(0, ()).await;
+        world.after(MINUTE * 10).await;
+        assert_eq!(world.upgrade(1).await, Upgraded::Moved);
+        assert!(world.result().await.contains("it is broken"));
+
+        IS_FIXED.set(true);
+        world.clients[1].redrive(&world.run).await.unwrap();
+        assert_eq!(world.result().await, "Ok(1)");
+    });
+}

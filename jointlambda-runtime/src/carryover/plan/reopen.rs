@@ -1,4 +1,4 @@
-//! Reopens the branches whose `Err` has ended a run, if they had ended before a move or a redrive. The run began with
+//! Reopens the branches whose failure or `Err` has ended a run, if they had ended before a move or a redrive. The run began with
 //! only their values, and the rows of the earlier run say which calls returned those.
 
 use std::mem;
