@@ -152,7 +152,7 @@ pub(crate) fn one_call(
             .any(|step| runtime.code.links.child_at(step.node).is_ok() && step.is_named(runtime, text)) =>
         {
             Err(format!(
-                "{} takes a result only if its child has ended without a value, and has left no children running: `cancel` the run first",
+                "{} takes a result only if its child has ended without a value, and has left no children running: if it is still open, let it end; or `cancel` the run first, which stops them all",
                 listed([text])
             ))
         }

@@ -157,7 +157,10 @@ fn untranslated_copies(function: &Function, all: &[Function], reviews: &[Review]
 
             let passes_it = |review: &&Review| {
                 let words = || review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-                words().any(|word| word == name) && !words().any(|word| translated.contains(&word))
+                let is_compensation = review.text.starts_with("add_compensation");
+                !is_compensation
+                    && words().any(|word| word == name)
+                    && !words().any(|word| translated.contains(&word))
             };
             let calls = BTreeSet::from_iter(reviews.iter().filter(passes_it).map(|review| &*review.text));
             calls.first()?;
@@ -210,9 +213,11 @@ fn describe(text: &mut String, Review { site, text: source, verdict, notes, .. }
 mod tests {
     use super::*;
 
+    fn function(target: &str) -> Function {
+        Function { name: "to_cents", from: "", target: target.to_owned(), params: &["price"], shape: 0 }
+    }
+
     fn warning(target: &str, call: &str) -> Option<String> {
-        let function =
-            Function { name: "to_cents", from: "", target: target.to_owned(), params: &["price"], shape: 0 };
         let review = Review {
             from: File::default().current,
             site: "charge".to_owned(),
@@ -220,7 +225,7 @@ mod tests {
             verdict: Verdict::ByFunction,
             notes: Vec::new(),
         };
-        untranslated_copies(&function, &[review])
+        untranslated_copies(&function(target), &[function("arg = bill::cents")], &[review])
     }
 
     #[test]
@@ -228,6 +233,8 @@ mod tests {
         assert!(warning("compensation = refund", "charge()").unwrap().contains("`refund`"));
         assert!(warning("var = price", "charge(price)").unwrap().contains("`charge(price)`"));
         assert_eq!(warning("var = price", "charge(list_price)"), None);
+        assert_eq!(warning("var = price", "bill(price)"), None, "its argument has a function");
+        assert_eq!(warning("var = price", "add_compensation::<Refund>(price)"), None);
         assert_eq!(warning("var = tax", "charge(tax)"), None, "a new variable has no copies");
     }
 }
