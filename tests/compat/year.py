@@ -6,7 +6,6 @@ their work. No worker runs while days pass. The operator does only what `doctor`
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import glob
 import random
@@ -119,9 +118,10 @@ class Bank:
         self.token = ""
         self.random = random.Random(0)
         self.unsent: list[Json] = []
-        self.expected: collections.Counter[int] = collections.Counter()
+        self.expected: dict[int, int] = {}
         self.redrives = 0
         server.sql("bank", "create table ledger (id int8, account int8, cents int8); create table outages (id int8)")
+        server.sql("bank", "create table bounced (id int8, why text)")
 
     def live(self) -> None:
         for day in DAYS:
@@ -143,13 +143,19 @@ class Bank:
             self.operate()
             balances = [self.balance(account) for account in range(ACCOUNTS)]
 
+        # A transfer fails with its account, whose deadline may pass while no worker runs. Its cleanup must then revert it.
+        bounced = dict(row.split("|", 1) for row in self.server.sql("bank", "select id, why from bounced"))
+        checks = {f"payment {payment} has bounced: {why}": "had not ended" in why for payment, why in bounced.items()}
+
+        paid = [0] * ACCOUNTS
+        for payment, cents in self.expected.items():
+            paid[payment % ACCOUNTS] += 0 if str(payment) in bounced else cents
+
         rows = self.server.sql("bank", "select sum(cents) from ledger group by account order by account")
-        return {
-            f"account {account} has {balance}, the ledger {row}, and its payments {self.expected[account]}": (
-                balance == int(row) == self.expected[account]
-            )
-            for account, (balance, row) in enumerate(zip(balances, rows, strict=True))
-        }
+        for account, (balance, row) in enumerate(zip(balances, rows, strict=True)):
+            name = f"account {account} has {balance}, the ledger {row}, and its payments {paid[account]}"
+            checks[name] = balance == int(row) == paid[account]
+        return checks
 
     @contextlib.contextmanager
     def workers(self, day: int) -> Iterator[None]:
@@ -204,7 +210,7 @@ class Bank:
             if day == 0 or (day not in QUIET_DAYS and account % 3 and self.random.random() < 0.5):
                 payment = {"id": day * ACCOUNTS + account, "account": account, "cents": self.random.randrange(1000)}
                 self.unsent.append(payment)
-                self.expected[account] += 0 if payment["cents"] % 7 == 1 else payment["cents"]
+                self.expected[payment["id"]] = 0 if payment["cents"] % 7 == 1 else payment["cents"]
                 if self.random.random() < 0.03:
                     self.server.sql("bank", f"insert into outages values ({payment['id']})")
         self.send_all()

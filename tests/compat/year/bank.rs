@@ -40,8 +40,10 @@ pub mod accounts {
             };
 
             let id = payment.id;
-            if let Ok(Ok(cents)) = catch(child::<Transfer>(payment)).await {
-                state.balance += cents;
+            match catch(child::<Transfer>(payment)).await {
+                Ok(Ok(cents)) => state.balance += cents,
+                Ok(Err(_declined)) => {}
+                Err(failed) => bounce(id, failed.to_string()).await?,
             }
             // edit: account
             notify(id).await?;
@@ -86,6 +88,13 @@ pub mod accounts {
     #[function(limit = CLEARING)]
     async fn clear(cents: i64) -> Result<i64> {
         if cents % 7 == 1 { Err(Error::new("declined")) } else { Ok(cents) }
+    }
+
+    /// Tells the customer that a transfer has failed.
+    #[function]
+    async fn bounce(id: i64, why: String) -> Result<()> {
+        sqlx::query("insert into bounced values ($1, $2)").bind(id).bind(why).execute(state::<PgPool>().await?).await?;
+        Ok(())
     }
 
     /// It fails once for each payment in the table `outages`.
