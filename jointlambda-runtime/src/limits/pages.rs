@@ -1,12 +1,15 @@
 //! The queues of a key that is kept in a cell. A queue is a list of numbered rows, its pages, and a waiter is a slot in one.
 //! Arrivals do not conflict, so a flood of calls joins a queue without a swap of the cell for each.
 
+use std::time::Duration;
+
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::key_state::{KeyState, Queue};
 use crate::{
     backend::{Arrival, ArrivalMode, Entry, Row},
+    backoff::Backoff,
     codec,
     error::{Fault, StoreError},
     id::{DeploymentId, Digest, RowKey, RunId},
@@ -19,8 +22,13 @@ use crate::{
 
 /// How many waiters a page has. Each arrival pays for the size of its row.
 const PAGE: u32 = 16;
-/// How many full pages a call passes before it reads the cell again.
-const MOST_PASSED: u32 = 256;
+/// How many full pages a value passes before it pauses. The tail in the cell is often a few pages behind.
+const PASSED_AT_ONCE: u32 = 4;
+/// How often it pauses before its call gives up, and is delivered again.
+const MOST_PAUSES: u32 = 32;
+/// A page opens only when the one before is full. So in a burst, all who try at once are refused but one page of them.
+const CROWDED: Backoff =
+    Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), jitter_percent: 100 };
 /// How many pages of waiters one request reads at most.
 const MOST_READ: u32 = 4;
 
@@ -143,14 +151,36 @@ impl<'r> Pages<'r> {
             ..Arrival::at(id, PAGE, expires_at)
         };
 
-        let tail = state.queues.get(&list).map_or(0, |queue| queue.tail);
-        for page in tail..tail + MOST_PASSED {
-            let arrived = self.runtime.home_rows().arrive(&self.row(list, page), &arrival).await?;
-            if !arrived.closed {
-                return Ok((Slot { page, id }, arrived.filled == 1));
+        let mut page = state.queues.get(&list).map_or(0, |queue| queue.tail);
+        for pauses in 1..=MOST_PAUSES {
+            for _ in 0..PASSED_AT_ONCE {
+                let arrived = self.runtime.home_rows().arrive(&self.row(list, page), &arrival).await?;
+                if !arrived.closed {
+                    return Ok((Slot { page, id }, arrived.filled == 1));
+                }
+                page += 1;
             }
+
+            CROWDED.pause(pauses).await;
+            page = self.skip_full(list, page).await?;
         }
         Err(StoreError::Throttled.into())
+    }
+
+    /// Returns the first page from this one on that was not seen full. A read costs a tenth of a refused arrival, and one full page
+    /// shows that all before it are full.
+    async fn skip_full(self, list: u8, mut page: u32) -> Result<u32, Fault> {
+        let mut stride = 1;
+        while stride > 0 {
+            let row = self.runtime.home_rows().get(&self.row(list, page + stride - 1)).await?;
+            if row.is_some_and(|row| row.slots.len() >= PAGE as usize) {
+                page += stride;
+                stride *= 2;
+            } else {
+                stride /= 2;
+            }
+        }
+        Ok(page)
     }
 
     /// Whether a place has not had its turn. A page expires like the run of its first waiter, so the place may also be gone.
