@@ -118,12 +118,7 @@ impl Events {
         self.is_idle = part.is_none();
         while let Some(one) = part {
             self.write(&one, &mut events);
-            // If a further read fails, the client still gets these events.
-            part = if events.len() < BATCH_BYTES {
-                self.follower.catch_up().await.unwrap_or(None)
-            } else {
-                None
-            };
+            part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
         }
         if events.is_empty() && self.follower.has_ended() {
             (events, self.has_ended) = (END.to_owned(), true);

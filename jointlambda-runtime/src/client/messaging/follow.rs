@@ -152,7 +152,8 @@ impl<T: DeserializeOwned> Follower<T> {
     #[doc(hidden)]
     pub async fn catch_up(&mut self) -> Result<Option<Part<T>>, FollowError> {
         if self.reader.ready.is_empty() && self.reader.is_behind {
-            self.reader.read().await?;
+            // The caller keeps the parts that it has, and the next read fails in its place.
+            _ = self.reader.read().await;
         }
         self.buffered()
     }
