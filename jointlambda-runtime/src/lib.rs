@@ -81,7 +81,7 @@ pub use lang::{
     app::App,
     around, child, cleanup,
     context::context,
-    current, http, machine,
+    current, external, http, machine,
     machine::{Travel, Workflow},
     plain, prerequisite,
     reply::Reply,

@@ -12,9 +12,11 @@ mod flows {
     const AWS: Cloud = Cloud::aws("us-east-1");
     const ALI: Cloud = Cloud::aliyun("cn-hangzhou");
     const TWO: Limit = Limit::named("two").at_once(2);
+    const ONE: Limit = Limit::named("one").at_once(1);
     static STEPS: Python = Python::module("steps");
     static FLAKY: Python = Python::module("steps");
     static SINGLE: Python = Python::module("steps");
+    static SLOW: Python = Python::module("steps").processes(2);
     static MISSING: Python = Python::module("missing");
 
     #[stream]
@@ -74,6 +76,35 @@ mod flows {
         SINGLE.call("evaluate", ("7",)).await
     }
 
+    /// Returns whether the first call had stopped when the second one got its permit.
+    #[workflow]
+    pub(super) async fn one_at_a_time(file: String) -> Result<bool> {
+        warm_up().await?;
+        let (_, has_stopped) = join!(catch(stop_slowly(file.clone())), look_later(file));
+        has_stopped
+    }
+
+    #[function(python = SLOW, on = AWS)]
+    async fn warm_up() -> Result<u32> {
+        SLOW.call("evaluate", ("7",)).await
+    }
+
+    #[function(python = SLOW, on = AWS, timeout = "2s", retry(attempts = 1), limit = ONE)]
+    async fn stop_slowly(file: String) -> Result<()> {
+        std::fs::write(format!("{file} has begun"), "")?;
+        SLOW.call("stop_slowly", (file, 0.3)).await
+    }
+
+    async fn look_later(file: String) -> Result<bool> {
+        begun(format!("{file} has begun")).await;
+        exists(file).await
+    }
+
+    #[function(on = AWS, limit = ONE)]
+    async fn exists(file: String) -> Result<bool> {
+        Ok(std::fs::exists(file)?)
+    }
+
     #[workflow]
     pub(super) async fn unimportable() -> Result<u32> {
         absent().await
@@ -105,6 +136,13 @@ async fn a_hang_uses_up_no_attempt_of_another_call() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("begun").display().to_string();
     assert_eq!(in_time(Embedded::<BesideAHang>::in_memory().run("key", file)).await.unwrap(), (true, Ok(7)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 3)]
+async fn a_permit_is_returned_only_when_python_has_stopped() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("stopped").display().to_string();
+    assert_eq!(in_time(Embedded::<OneAtATime>::in_memory().run("key", file)).await.unwrap(), Ok(true));
 }
 
 #[tokio::test(start_paused = true)]

@@ -135,8 +135,10 @@ impl Python {
         let _waiting = has_queued.then_some(waiting);
 
         let (replies, mut received) = mpsc::channel(CHUNKS_AHEAD);
+        let work = current::call().begin_external_work();
         spawn_blocking(move || {
-            let last = lease.with(|process| process.call(&request, &replies));
+            let last = lease.with(|process| process.call(&request, &replies, work.as_ref()));
+            drop(work);
             // The next call of the same task should find this process idle.
             drop(lease);
             replies.blocking_send(last).ok();

@@ -20,16 +20,19 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::sync::mpsc;
 
-use jointlambda_runtime::{Error, Result};
+use jointlambda_runtime::{
+    Error, Result,
+    external::{ExternalWork, GRACE},
+};
+
+use crate::cache;
 
 const INTERPRETER: &str = "JOINTLAMBDA_PYTHON";
 /// Files in the working directory must not replace Python's modules. The script is in a variable, so that `ps` shows a short line.
 const RUN_HOST: &str =
     "import os, sys; sys.path = [*filter(None, sys.path)]; exec(os.environ.pop('JOINTLAMBDA_HOST'))";
 /// How often a blocked thread checks whether Python still runs, and whether the caller still waits.
-const TICK: Duration = Duration::from_millis(50);
-/// How long an interrupted function has to return.
-const GRACE: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(10);
 const MAX_REPLY_MB: usize = 64;
 
 /// A message from Python.
@@ -151,10 +154,12 @@ impl Process {
         &mut self,
         request: &[u8],
         chunks: &mpsc::Sender<Result<Reply, Lost>>,
+        work: Option<&ExternalWork>,
     ) -> Result<Reply, Lost> {
         let mut dropped_at = None;
         let mut is_dropped = || match chunks.is_closed().then(|| *dropped_at.get_or_insert_with(Instant::now))
         {
+            _ if work.is_some_and(ExternalWork::is_overdue) => Err(Lost::Unresponsive),
             Some(at) if at.elapsed() > GRACE => Err(Lost::Unresponsive),
             at => Ok(at.is_some()),
         };

@@ -23,6 +23,8 @@ pub use crate::definition::index::{CloudIndex, CloudSet, FunctionIndex, NodeInde
 
 /// The time that a delivery has to take a permit and to return it, also if its function times out beside a distant table.
 const PERMIT_MS: u64 = 5_000;
+/// The time that Python has to stop after a timeout. Without it, each timeout would kill the process, with its loaded model.
+const STOP_MS: u64 = 2_000;
 
 /// A whole workflow as data.
 #[derive(Debug, Serialize)]
@@ -153,12 +155,19 @@ impl FunctionDef {
     /// How long the platform must let one delivery run, in milliseconds. The function may first wait for a
     /// batch or a permit, and other calls may run after it.
     pub fn delivery_ms(&self) -> u64 {
+        let own_ms = self.working_ms();
+        let permit_ms = if self.is_limited { PERMIT_MS } else { 0 };
+        let stop_ms = if self.image { STOP_MS } else { 0 };
+
+        // A function that fits a provider without these times must still fit it.
+        let bounds = Provider::ALL.iter().map(|provider| u64::from(provider.limits().timeout_s) * 1_000);
+        bounds.filter(|bound| *bound >= own_ms).fold(own_ms + permit_ms + stop_ms, u64::min)
+    }
+
+    /// The part of that time which is not rare: for the function, its batch and its line.
+    pub(crate) fn working_ms(&self) -> u64 {
         if self.is_limited {
-            // A function that fits a provider without this time must still fit it.
-            let bounds = Provider::ALL.iter().map(|provider| u64::from(provider.limits().timeout_s) * 1_000);
-            return bounds
-                .filter(|bound| *bound >= self.timeout_ms)
-                .fold(self.timeout_ms + PERMIT_MS, u64::min);
+            return self.timeout_ms;
         }
 
         let alone = self.timeout_ms + self.batch.map_or(0, |batch| batch.wait_ms);

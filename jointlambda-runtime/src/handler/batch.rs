@@ -102,7 +102,7 @@ impl<'r> Batches<'r> {
                 .iter()
                 .map(|(member, _)| id_of(self.runtime, &member.instance, member.call.carried_id()))
                 .collect();
-            let about = About::of_batch(ids);
+            let about = About::of_batch(ids).with(def, &actor.external_work);
             let (ran, loaded, _) = future::join3(
                 decider.executor.batch(batch.function, &args, remaining, &about),
                 future::join_all(open.iter().map(|(member, _)| self.load_for(member))),

@@ -360,7 +360,8 @@ impl<'r> Receiver<'r> {
         };
         let user = async {
             let about =
-                call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone());
+                call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone())
+                    .with(function, &actor.external_work);
             let decided = || decider.settled_or_lost(instance);
             let rows = runtime.rows(function.on)?;
             let counter = AttemptCounter::of(rows, at);

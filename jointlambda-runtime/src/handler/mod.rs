@@ -107,7 +107,11 @@ impl Runtime {
         let (order, permit) = (Order::of(self, &envelope, route), Permit::of(self, &actor, &envelope));
         let done = match envelope.task.clone() {
             // A batch and a limit mix runs, so the deadline of one run does not apply.
-            Task::Batch(batch) => return Batches::of(self).flush(&actor, batch, delivery).await,
+            Task::Batch(batch) => {
+                let flushed = Batches::of(self).flush(&actor, batch, delivery).await;
+                actor.external_work.stopped(actor.ends).await;
+                return flushed;
+            }
             Task::Limit(key, task) => return Limits::of(self).attend(&key, task).await,
             Task::Invited(call, _) if function == SWEEPER => {
                 let (function, envelope) = (self.callee(call.node)?.1, envelope.clone());
@@ -134,6 +138,8 @@ impl Runtime {
                 dispatch::take_over(self, instance).await
             }
         };
+        actor.external_work.stopped(actor.ends).await;
+
         // An invitation that was not used must not keep the next waiter out.
         if let Some(permit) = permit {
             permit.leave().await;

@@ -13,10 +13,12 @@ use tokio::{sync::Notify, time::Instant};
 pub use crate::lang::abandonable::functions_left;
 use crate::{
     backoff::Backoff,
+    definition::FunctionDef,
     error::{Error, Fault, Result, chain},
     id::RunId,
     lang::{
         direct,
+        external::{AllExternalWork, ExternalWork},
         nested::Level,
         stream::{Opening, Writer},
         tags::NewTags,
@@ -116,17 +118,25 @@ pub(crate) struct About {
     /// The ids of the call, one for each member of a batch. Computed on first use.
     ids: Arc<OnceLock<Vec<String>>>,
     home: Option<Arc<dyn Home>>,
+    /// That of its event, if it has one.
+    external_work: Option<AllExternalWork>,
 }
 
 impl About {
     /// A single call, whose `home` reads its rows.
     pub(crate) fn of(home: Arc<dyn Home>) -> Self {
-        About { ids: Arc::default(), home: Some(home) }
+        About { ids: Arc::default(), home: Some(home), external_work: None }
     }
 
     /// The members of a batch.
     pub(crate) fn of_batch(ids: Vec<String>) -> Self {
-        About { ids: Arc::new(ids.into()), home: None }
+        About { ids: Arc::new(ids.into()), home: None, external_work: None }
+    }
+
+    /// The same, for a call whose event waits for its external work. Only some functions are deployed with time for that.
+    pub(crate) fn with(self, function: &FunctionDef, external_work: &AllExternalWork) -> Self {
+        let has_time = function.image || function.is_limited;
+        About { external_work: has_time.then(|| external_work.clone()), ..self }
     }
 
     /// No call of a run.
@@ -276,7 +286,7 @@ impl CurrentCall {
     /// The ids, for code that sends them to no service.
     #[doc(hidden)]
     pub fn recorded_ids(&self) -> &[String] {
-        let About { ids, home } = &self.about;
+        let About { ids, home, .. } = &self.about;
         ids.get_or_init(|| home.iter().map(|home| home.id()).collect())
     }
 
@@ -356,6 +366,12 @@ impl CurrentCall {
     pub(super) async fn is_decided(&self) -> bool {
         let Some(home) = &self.about.home else { return false };
         matches!(from_function(home.is_decided()).await, Ok(true))
+    }
+
+    /// Makes the event of this call wait until the returned value is dropped.
+    #[doc(hidden)]
+    pub fn begin_external_work(&self) -> Option<ExternalWork> {
+        self.about.external_work.as_ref().map(AllExternalWork::begin)
     }
 
     /// Notes that the function waits for something that the process creates once.

@@ -10,6 +10,8 @@ pub(crate) mod context;
 pub mod current;
 #[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "`testing` exports them"))]
 pub(crate) mod direct;
+#[doc(hidden)]
+pub mod external;
 pub(crate) mod function;
 pub(crate) mod glue_context;
 pub(crate) mod hash;
@@ -23,7 +25,6 @@ pub mod machine;
 pub(crate) mod mailbox;
 pub(crate) mod nested;
 pub mod plain;
-#[doc(hidden)]
 pub mod prerequisite;
 #[doc(hidden)]
 pub mod private;

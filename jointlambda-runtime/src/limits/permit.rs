@@ -155,6 +155,8 @@ impl<'r> Permit<'r> {
             let State { holder, admission, pause, .. } = std::mem::take(&mut *self.state());
             let holds_nothing = matches!(admission, Some((Admission::Uncounted, _))) && pause.is_zero();
             let Some(holder) = holder.filter(|_| !holds_nothing) else { return };
+            self.actor.external_work.stopped(self.actor.ends).await;
+
             // The other half of the time is for what follows the call.
             let now = Instant::now();
             let until = now + (self.actor.ends.unwrap_or(now) + LEAVES_AFTER_END).duration_since(now) / 2;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::{
     definition::CloudIndex,
     id::{Incarnation, RunId},
-    lang::tags::NewTags,
+    lang::{external::AllExternalWork, tags::NewTags},
     wire::envelope::{CloudSet, Envelope, EventId, Term},
 };
 
@@ -45,6 +45,7 @@ pub(crate) struct Actor {
     /// The clouds where the actor has stored objects.
     stored: Arc<AtomicU64>,
     pub(crate) tags: NewTags,
+    pub(crate) external_work: AllExternalWork,
 }
 
 impl Actor {
@@ -103,6 +104,7 @@ impl Actor {
             ends: None,
             stored: Arc::default(),
             tags: NewTags::default(),
+            external_work: AllExternalWork::default(),
         }
     }
 

@@ -33,8 +33,8 @@ impl Repeats {
         fusion: Fusion,
         provider: impl Fn(CloudIndex) -> Provider,
     ) -> Self {
-        // The time for a permit is rarely used, and `check_after` covers it below.
-        let one = if function.is_limited { function.timeout_ms } else { function.delivery_ms() };
+        // The rest of a delivery's time is rarely used, and `check_after` covers it below.
+        let one = function.working_ms();
         // Most lines end long before the sum of their calls' timeouts, and running a line twice is harmless.
         let first_call = function.line.map_or(one, |_| function.timeout_ms);
         let deliveries = |cloud| provider(cloud).limits().deliveries_ms(one);

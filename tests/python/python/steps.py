@@ -58,6 +58,14 @@ def hang(file: str) -> None:
     time.sleep(600)
 
 
+def stop_slowly(file: str, seconds: float) -> None:
+    try:
+        time.sleep(600)
+    finally:
+        time.sleep(seconds)
+        Path(file).touch()
+
+
 async def hang_async(file: str) -> None:
     try:
         Path(file).touch()
