@@ -76,6 +76,12 @@ pub const CHILDREN: &str = "JOINTLAMBDA_CHILDREN";
 pub const QUORUM: &str = "JOINTLAMBDA_QUORUM";
 /// What a process logs while a store of its quorum fails. Alarms count these lines.
 pub const STORE_AVOIDED: &str = "avoiding a store of the quorum";
+/// The variable of an image that names the cache folder of its base.
+#[doc(hidden)]
+pub const BASE_CACHE: &str = "JOINTLAMBDA_BASE_CACHE";
+/// What a process logs that lacks the Python module or the `#[init]` of a function. Alarms count these lines.
+#[doc(hidden)]
+pub const COULD_NOT_START: &str = "could not start";
 /// What the process logs that ends a run as failed. Alarms count these lines.
 pub const RUN_FAILED: &str = "run failed";
 /// The variable with the name of the function that a program runs.

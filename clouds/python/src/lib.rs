@@ -5,6 +5,7 @@
 #![cfg(unix)]
 
 mod arguments;
+mod cache;
 mod process;
 
 use std::{

@@ -77,6 +77,8 @@ pub(crate) struct Process {
 impl Process {
     /// Starts the interpreter, which begins to import the module.
     pub(crate) fn start(module: &str) -> Result<Self> {
+        cache::link_once();
+
         let group =
             Group::new().map_err(|why| Error::new(format!("failed to start /bin/sh for Python: {why}")))?;
         Process::start_in(group, module).map_err(|why| {

@@ -2,6 +2,7 @@
 
 use std::{fs, io, path::Path};
 
+use jointlambda_providers::deployed::BASE_CACHE;
 use walkdir::WalkDir;
 
 use crate::{
@@ -19,6 +20,12 @@ pub(crate) const PYTHON: &str = "python";
 const REQUIREMENTS: &str = "python/requirements.txt";
 /// Each deployment has a copy of the Python files.
 const MAX_PYTHON_MB: u64 = 256;
+/// Where libraries have put what they downloaded while the base was built.
+const ROOTS_CACHE: &str = "/root/.cache";
+/// The process cannot write bytecode, so each cold start would compile all that it imports. Python's own images come without any.
+/// Some files of a library are not meant to compile.
+const COMPILE: &str = "RUN python3 -m compileall -qq -j 0 FOLDER || true";
+const STANDARD_LIBRARY: &str = r#""$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')""#;
 /// Base images without Python and with it, by their version of glibc. The last ones are for any version.
 const BASES: [(Version, [&str; 2]); 3] = [
     (GLIBC_OF_DEBIAN_12, ["debian:12-slim", "python:3.13-slim-bookworm"]),
@@ -55,7 +62,12 @@ impl Context {
             lines.push("RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*".into());
         }
         lines.push("WORKDIR /workflow".into());
+        if own_base.is_some() && parts.iter().any(is_needed) {
+            lines.extend(share_cache());
+        }
         if has_python {
+            lines.push(COMPILE.replace("FOLDER", STANDARD_LIBRARY));
+
             let requirements = files.iter().find(|(path, ..)| path == REQUIREMENTS).map(|(_, text, _)| text);
             // If the packages come before the code, an edit does not install them again.
             let is_first = requirements.is_some_and(|text| !names_files(&String::from_utf8_lossy(text)));
@@ -65,9 +77,15 @@ impl Context {
                 format!("RUN cd {PYTHON} && python3 -m pip install --no-cache-dir -r requirements.txt")
             }));
             lines.extend(is_first.then(|| copy(PYTHON)));
-            // Libraries keep their caches there. On Lambda no other folder is writable.
-            lines.push("ENV HOME=/tmp".into());
+            lines.push(COMPILE.replace("FOLDER", PYTHON));
         }
+        // Libraries keep their caches there. On Lambda no other folder is writable.
+        if has_python {
+            lines.push("ENV HOME=/tmp".into());
+        } else if own_base.is_some() && parts.iter().any(is_needed) {
+            lines.push("ENV HOME=${HOME:-/tmp}".into());
+        }
+
         let bin = &program.bin;
         lines.push(format!("COPY {bin} {}./", settings.map_or(String::new(), |_| format!("{FILE} "))));
         lines.push(format!("USER 65534\nENTRYPOINT [\"/workflow/{bin}\"]\n"));
@@ -108,6 +126,13 @@ impl Context {
 /// Whether a function with `image` runs on this provider.
 pub(crate) fn is_needed(Part { described, .. }: &Part<'_>) -> bool {
     described.functions.iter().any(|function| function.image && described.is_here(function))
+}
+
+/// The lines that let Python read the weights in a base. A file that is changed is stored again, so only those are that need it.
+fn share_cache() -> [String; 2] {
+    let open =
+        format!("chmod a+x /root && find {ROOTS_CACHE} ! -type l ! -perm -o=r -exec chmod a+rX {{}} +");
+    [format!("RUN if [ -d {ROOTS_CACHE} ]; then {open}; fi"), format!("ENV {BASE_CACHE}={ROOTS_CACHE}")]
 }
 
 /// Whether requirements may refer to other files, as `-r base.txt` and `./wheels/own.whl` do.
