@@ -46,16 +46,25 @@ impl Container {
             let folder = shown(&out.join(folder(program.provider.id(), described.short_deployment())));
             for (cloud, region) in described.clouds() {
                 if described.functions_on(cloud).any(|function| function.image) && regions.insert(region) {
-                    // Lambda refuses an image with attestations (the release notes of docker/bake-action 3.0.0).
-                    commands.push(format!(
-                        "docker buildx build --platform linux/{platform} --provenance=false --push -t REPOSITORY:{} {folder}  # in {region}",
-                        self.tag
-                    ));
+                    commands.push(format!("{}  # in {region}", push(&self.tag, platform, &folder)));
                 }
             }
         }
         commands
     }
+}
+
+/// The command that builds and pushes an image, unless the repository has it.
+///
+/// Two builds of the same files have different digests. Function Compute fails all invocations once a tag names another
+/// digest (its manual, `02.云函数/04.功能说明/072`), and in ECR the image of a deployed function would lose its tag.
+fn push(tag: &str, platform: &str, folder: &str) -> String {
+    let image = format!("REPOSITORY:{tag}");
+    // Lambda refuses an image with attestations (the release notes of docker/bake-action 3.0.0).
+    let build = format!(
+        "docker buildx build --platform linux/{platform} --provenance=false --push -t {image} {folder}"
+    );
+    format!("docker buildx imagetools inspect {image} || {build}")
 }
 
 /// The folder from which the image of a deployment is built.

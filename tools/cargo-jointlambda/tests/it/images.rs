@@ -1,4 +1,4 @@
-//! Container images: the folder that each is built from, and the functions that use it. No image is built.
+//! Container images: the folder that each is built from, and the functions that use it. The suite `images` builds one.
 
 use std::{
     fs,
@@ -77,6 +77,37 @@ fn each_deployment_keeps_its_own_image_until_it_is_pruned() {
     check_dockerfile(&folder.join("image"));
     project.build(&["--prune", "--force"]);
     assert!(!folder.exists());
+}
+
+/// A registry in a file.
+const DOCKER: &str = r#"#!/bin/sh
+[ "$2" = imagetools ] && exec grep -qF "$4" pushed
+echo "$*" >>pushed
+"#;
+
+#[test]
+fn the_printed_command_pushes_an_image_only_once() {
+    let project = Project::new().with_python();
+    project.write("docker", DOCKER);
+    fs::set_permissions(project.path("docker"), fs::Permissions::from_mode(0o755)).unwrap();
+
+    let build_and_push = || {
+        let next = project.build(&[])["next"].take();
+        let push = next
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(|line| line.as_str())
+            .find(|line| line.contains("--push"));
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-ec", &format!("PATH=.:$PATH; {}", push.unwrap())]).current_dir(project.path(""));
+        assert!(shell.output().unwrap().status.success());
+        fs::read_to_string(project.path("pushed")).unwrap().lines().count()
+    };
+    assert_eq!([build_and_push(), build_and_push()], [1, 1]);
+
+    project.write("python/model.py", "EDITED = True\n");
+    assert_eq!(build_and_push(), 2);
 }
 
 #[test]
