@@ -242,7 +242,7 @@ pub enum Fault {
         attempts: u32,
     },
     /// The process could not create what the function needs, see [`state`](crate::lang::state::state).
-    #[error("{function} could not start: {why}")]
+    #[error("{function} {}: {why}", jointlambda_providers::deployed::COULD_NOT_START)]
     Startup {
         /// Which function.
         function: String,

@@ -1,5 +1,6 @@
 //! Alibaba Cloud: Function Compute 3.0, TableStore, OSS.
 
+pub mod containers;
 mod sites;
 
 use crate::{Cpu, GiveUps, Limits, Partition, Prices, RECORD_BYTES, Range, Row, Storage, Unit, naming};

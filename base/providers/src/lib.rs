@@ -19,6 +19,8 @@ pub mod span;
 
 use std::fmt;
 
+#[doc(hidden)]
+pub use aliyun::containers as function_compute;
 use naming::Naming;
 pub use nearest::nearest;
 pub use needs::Needs;

@@ -23,6 +23,7 @@ pub mod package;
 pub mod pair;
 pub mod processes;
 pub mod receiver;
+pub mod regions;
 pub mod rights;
 pub mod served;
 pub mod shop;

@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeSet, fs, io, path::Path};
 
-use jointlambda_providers::Storage;
+use jointlambda_providers::{
+    Storage,
+    function_compute::{Card, IMAGE_REGIONS},
+};
 use jointlambda_text::typable;
 use serde_json::Value;
 
@@ -140,6 +143,17 @@ pub(crate) fn kept(entries: &[Entry]) -> Option<String> {
     })
 }
 
+/// A note about an earlier deployment whose module has a function that runs `gpu_image`.
+pub(crate) fn gpu_image_of(entry: &Entry, module: &Value) -> Option<String> {
+    let has_one = module["resource"].to_string().contains("${var.gpu_image}");
+    has_one.then(|| {
+        format!(
+            "`gpu_images` must name the image of {}: `gpu_image` is for the newest deployment",
+            entry.short()
+        )
+    })
+}
+
 /// A note that this deployment gets another program, while runs may be in flight.
 pub(crate) fn replaced(path: &Path, deployment: &str, zip: &[u8]) -> Result<Option<String>, Trouble> {
     let there = match fs::read(path) {
@@ -209,14 +223,54 @@ fn of_aws_region(described: &Described, cloud: &str, region: &str) -> impl Itera
     urls.into_iter().chain(recursion)
 }
 
+/// Notes about a function with an image or a GPU on Function Compute.
+fn of_container(function: &Function, settings: &Settings, cloud: &str, region: &str) -> Vec<String> {
+    let name = &function.function;
+    let gpu_type = settings.gpu_type(cloud);
+    let mut notes = Vec::new();
+
+    let card = Card::named(gpu_type).filter(|_| function.gpu_gb > 0);
+    let needed =
+        card.map(|card| (gpu_type, card.regions)).or(function.image.then_some(("images", IMAGE_REGIONS)));
+    if let Some((what, regions)) = needed.filter(|(_, regions)| !regions.contains(&region)) {
+        notes.push(format!(
+            "`apply` may fail at `{name}`: the manual of Function Compute lists {what} only in {}, and not in {region}",
+            regions.join(", ")
+        ));
+    }
+
+    let asked = (function.memory_mb, function.cpu_milli);
+    if let Some((memory_mb, cpu_milli)) =
+        settings.size_with_gpu(cloud, function).filter(|size| *size != asked)
+    {
+        notes.push(format!(
+            "`{name}` gets {memory_mb} MB and {} vCPUs, and is billed for them: the card {gpu_type} comes with no less",
+            cpu_milli / 1_000
+        ));
+    }
+    notes
+}
+
 /// Notes about what an account may refuse, or may bill beyond what the workflow asks for.
 pub(crate) fn of_account(described: &Described, settings: &Settings) -> Vec<String> {
     let mut notes = Vec::new();
+    if described.clouds().count() > 1 {
+        let note = format!(
+            "the functions on {} are in several regions: with `secret_arn`, give each its own in `secret_arns`, or none starts \
+             while that secret's region is down",
+            described.provider.name()
+        );
+        notes.push(note);
+    }
+
     for (cloud, region) in described.clouds() {
         if described.provider == Provider::AWS {
             notes.extend(of_aws_region(described, cloud, region));
         }
-        for Function { function, memory_mb, gpu_gb, .. } in described.functions_on(cloud) {
+        for own @ Function { function, memory_mb, gpu_gb, .. } in described.functions_on(cloud) {
+            if described.provider == Provider::ALIYUN {
+                notes.extend(of_container(own, settings, cloud, region));
+            }
             if described.provider == Provider::AWS && *memory_mb > NEW_ACCOUNT_MB {
                 notes.push(format!(
                     "`{function}` has {memory_mb} MB: a new AWS account allows {NEW_ACCOUNT_MB}, and `apply` fails until \

@@ -9,7 +9,7 @@ mod moved_from;
 
 use std::{collections::BTreeMap, fs, io, path::Path};
 
-use jointlambda_providers::{Provider, Storage};
+use jointlambda_providers::{Provider, Storage, function_compute::Card};
 use jointlambda_settings::{
     CloudSettings, Declared, ErrorTexts, File, LogFormat, Placement, Section, Sections, Span, Telemetry,
     check_clouds, for_workflow, quorum::Written, resolve_with,
@@ -17,7 +17,7 @@ use jointlambda_settings::{
 pub(crate) use jointlambda_settings::{FILE, HomeTable};
 
 use crate::{
-    described::{Described, with_hyphens},
+    described::{Described, Function, with_hyphens},
     package::sha256,
     trouble::{Trouble, quoted},
 };
@@ -196,6 +196,12 @@ impl Settings {
         let row = self.cloud(cloud).provider.row();
         let mut cards = row.gpu_types.iter().zip(row.gpu_cards_gb);
         cards.find(|(card, _)| **card == self.gpu_type(cloud)).map_or(0, |(_, gb)| *gb)
+    }
+
+    /// The memory in MB and the vCPUs in thousandths that a function needs beside its GPU. `None` if any size will do.
+    pub(crate) fn size_with_gpu(&self, cloud: &str, function: &Function) -> Option<(u32, u32)> {
+        let card = Card::named(self.gpu_type(cloud)).filter(|_| function.gpu_gb > 0)?;
+        card.size_for(function.memory_mb, function.cpu_milli)
     }
 
     /// Checks that the card has enough memory for each function of a cloud.

@@ -82,6 +82,11 @@ pub(super) fn add(
         entries.drain(..).for_each(|entry| remove(files, top, &entry));
     }
     notes.extend(notes::kept(&entries));
+    notes.extend(
+        entries
+            .iter()
+            .filter_map(|entry| notes::gpu_image_of(entry, &module_in(&out.join(top).join(entry.short())))),
+    );
     notes.extend(notes::schedules_left(&entries, parts));
     if entries.len() >= DEPLOYMENTS * parts.len() {
         return Err(Trouble::new(format!("{} deployments are there already", entries.len())).hint(
@@ -104,6 +109,7 @@ pub(super) fn add(
     }
     let used: Vec<_> = used.iter().map(String::as_str).collect();
     notes.extend(notes::unused_stores(&before, &document, &used).filter(|_| args.prunes()));
+    terraform::overrides::apply(&mut document, &built);
     files.add(format!("{top}/{MODULE_FILE}"), terraform::text(&document));
     Ok(notes)
 }

@@ -15,7 +15,10 @@ use jointlambda_providers::{
 use serde_json::{Value, json};
 
 use super::root::Spec;
-use crate::described::{Function, OwnFunction};
+use crate::{
+    described::{Described, Function, OwnFunction},
+    settings::Settings,
+};
 
 /// The root for Alibaba Cloud.
 pub(crate) const ROOT: Spec = Spec {
@@ -79,7 +82,8 @@ fn variables() -> Value {
         "alarm_contact_groups": {
             "type": "list(string)",
             "description": "Contact groups of Cloud Monitor, by name, which are told when a function is invoked more than \
-                            `most_invocations` times, or the sweeper fails or is throttled. Without any there are no alarms.",
+                            `most_invocations` times, one with an image fails, or the sweeper fails or is throttled. \
+                            Without any there are no alarms.",
             "default": [],
         },
         "most_invocations": {
@@ -90,8 +94,19 @@ fn variables() -> Value {
         },
         "gpu_image": {
             "type": "string",
-            "description": "The image of functions with a GPU and without `image` or `python`: it has the binary as its entrypoint.",
+            "description": "The image of the newest deployment's functions with a GPU and without `image` or `python`: it has the \
+                            binary as its entrypoint.",
             "default": "",
+        },
+        "gpu_images": {
+            "type": "map(string)",
+            "description": "The same by deployment. An earlier one needs the image with its own binary.",
+            "default": {},
+        },
+        "secret_key_arns": {
+            "type": "map(string)",
+            "description": "By region, a key in the place of `secret_key_arn`, for the secret in `secret_arns`.",
+            "default": {},
         },
         "instance_concurrency": {
             "type": "number",
@@ -172,8 +187,14 @@ fn cpu(memory_mb: u32, cpu_milli: u32) -> f64 {
 }
 
 /// The functions and the sweeper of a cloud, as they are deployed.
-fn deployed(described: &crate::described::Described, cloud: &str) -> Vec<Function> {
-    let mut functions: Vec<_> = described.functions_on(cloud).cloned().collect();
+fn deployed(described: &Described, settings: &Settings, cloud: &str) -> Vec<Function> {
+    let sized = |function: &Function| {
+        let (memory_mb, cpu_milli) =
+            settings.size_with_gpu(cloud, function).unwrap_or((function.memory_mb, function.cpu_milli));
+        Function { memory_mb, cpu_milli, ..function.clone() }
+    };
+
+    let mut functions: Vec<_> = described.functions_on(cloud).map(sized).collect();
     functions.push(own(SWEEPER, &described.sweeper, cloud));
     functions.extend(described.callbacks_on(cloud).map(|callbacks| own(CALLBACKS, callbacks, cloud)));
     functions

@@ -50,9 +50,10 @@ fn variables() -> Value {
     json!({
         "alarm_arns": {
             "type": "list(string)",
-            "description": "What is notified when a run fails, when a function is invoked more than `most_invocations` \
-                            times, drops an event that is not signed, or loses a dead letter, and when the sweeper fails \
-                            or is throttled: topics of Amazon SNS, for example. Without any there are no alarms.",
+            "description": "What is notified when a run fails, when a function cannot start, is invoked more than \
+                            `most_invocations` times, drops an event that is not signed, or loses a dead letter, and when the \
+                            sweeper fails or is throttled: topics of Amazon SNS, for example. Each region needs one of its \
+                            own. Without any there are no alarms.",
             "default": [],
         },
         "most_invocations": {

@@ -4,6 +4,7 @@ pub(crate) mod alicloud;
 pub(crate) mod aws;
 pub(crate) mod http;
 pub(crate) mod key_policies;
+pub(crate) mod overrides;
 pub(crate) mod root;
 pub(crate) mod yaml;
 
@@ -231,6 +232,12 @@ fn require(resource: &mut Value, condition: &str, message: &str) {
     let mut all = resource["lifecycle"]["precondition"].as_array().cloned().unwrap_or_default();
     all.push(json!({ "condition": format!("${{{condition}}}"), "error_message": message }));
     resource["lifecycle"]["precondition"] = all.into();
+}
+
+/// Makes Terraform create a resource again with the function that it configures. The platform deletes the two together, and the
+/// function keeps its name when it is replaced. Its id is unknown only then, and not in an update.
+fn replace_with(resource: &mut Value, function: &str) {
+    resource["lifecycle"]["replace_triggered_by"] = json!([format!("{function}.id")]);
 }
 
 /// The name of the image of a function with `image`. Requires that a variable names its repository.

@@ -150,6 +150,12 @@ impl Spec {
                 "description": "How many days the functions' logs are kept.",
                 "default": 30,
             },
+            "secret_arns": {
+                "type": "map(string)",
+                "description": "For each region, a secret in the place of `secret_arn`, such as its replica. Functions then start \
+                                while the other regions are down.",
+                "default": {},
+            },
             "tags": {
                 "type": "map(string)",
                 "description": "Tags of all that can have them.",

@@ -52,6 +52,7 @@ fn check_lifecycle(lifecycle: &Value, schema: &Value, at: &str, found: &mut Vec<
     for (key, all) in entries(lifecycle) {
         let is_valid = |one: &Value| match key.as_str() {
             "ignore_changes" => one.as_str().is_some_and(|field| schema.get(field).is_some()),
+            "replace_triggered_by" => one.is_string(),
             "precondition" => has_keys(one, &["condition", "error_message"]),
             _ => false,
         };

@@ -139,6 +139,41 @@ fn a_gpu_is_a_whole_card() {
 }
 
 #[test]
+fn a_gpu_gets_the_size_that_its_card_needs_and_a_note_about_its_region() {
+    let project = Project::with_aliyun();
+    project.replace("src/aliyun.json", r#""gpu_gb": 0"#, r#""gpu_gb": 8"#);
+    let notes = project.build(&[])["notes"].to_string();
+    assert!(
+        notes.contains("`cut` gets 4096 MB and 4 vCPUs") && notes.contains("not in cn-hongkong"),
+        "{notes}"
+    );
+
+    let module = project.json("aliyun/01234567/main.tf.json");
+    let function = &module["resource"]["alicloud_fcv3_function"]["cut"];
+    assert_eq!((function["memory_size"].as_u64(), function["cpu"].as_f64()), (Some(4_096), Some(4.0)));
+    assert_eq!(module["resource"]["alicloud_cms_alarm"]["cut-not-started"]["metric"], "FunctionClientErrors");
+}
+
+#[test]
+fn an_earlier_deployment_does_not_get_the_gpu_image_of_the_newest() {
+    let project = Project::with_aliyun();
+    project.replace("src/aliyun.json", r#""gpu_gb": 0"#, r#""gpu_gb": 8"#);
+    project.build(&[]);
+    project.redeploy();
+    project.replace("src/aliyun.json", "0123456789abcdef", "123456789abcdef0");
+    project.replace("src/aliyun.json", "two-seas-01234567", "two-seas-12345678");
+    let notes = project.build(&[])["notes"].to_string();
+    assert!(notes.contains("`gpu_images` must name the image of 01234567"), "{notes}");
+
+    let root = project.json("aliyun/main.tf.json");
+    let is_shared = |deployment: &str| {
+        let image = &root["module"][format!("functions-{deployment}-cn-hongkong")]["gpu_image"];
+        image.as_str().unwrap().contains("var.gpu_image)")
+    };
+    assert_eq!([is_shared("01234567"), is_shared("12345678")], [false, true]);
+}
+
+#[test]
 fn a_custom_domain_in_mainland_china_gets_a_note_about_the_upload() {
     let project = Project::with_aliyun();
     for file in ["src/aws.json", "src/aliyun.json"] {

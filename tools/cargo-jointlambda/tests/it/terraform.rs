@@ -1,12 +1,13 @@
 //! Runs Terraform on the documents. It validates them, applies them to an emulator for AWS
 //! on loopback, finds nothing more to do, and destroys what it created.
 
-use std::fs;
+use std::{collections::BTreeMap, fs};
 
 use jointlambda_test_support::{
     emulator::Emulator,
     terraform::{AWS_6, OLDEST_AWS, Provider, Terraform},
 };
+use serde_json::Value;
 
 use crate::harness::Project;
 
@@ -116,14 +117,58 @@ fn terraform_applies_all_options_and_a_public_url_with_version_6() {
     assert!(policies.contains("dynamodb:UpdateItem") && policies.contains("dynamodb:Scan"), "{policies}");
 }
 
+/// What the emulator has of one kind of resource, by the resource's name.
+fn deployed(terraform: &Terraform, kind: &str) -> BTreeMap<String, Value> {
+    let state: Value = serde_json::from_str(&terraform.ok(&["show", "-json"])).unwrap();
+    let modules = state["values"]["root_module"]["child_modules"].as_array().unwrap();
+    let resources = modules.iter().flat_map(|module| module["resources"].as_array().unwrap());
+    let own = resources.filter(|resource| resource["type"] == kind);
+    own.map(|resource| (resource["name"].as_str().unwrap().to_owned(), resource["values"].clone())).collect()
+}
+
+/// Applies the current build, and checks that the function `cut` is whole afterwards.
+fn applies_as(project: &Project, terraform: &Terraform, package_type: &str) {
+    project.build(&[]);
+    terraform.ok(&["apply", "-auto-approve"]);
+    terraform.ok(&["apply", "-auto-approve", "-refresh-only"]);
+
+    let of_cut = |kind| deployed(terraform, kind).remove("cut").unwrap_or_default();
+    assert_eq!(of_cut("aws_lambda_function")["package_type"], package_type);
+    assert_eq!(of_cut("aws_lambda_function_recursion_config")["recursive_loop"], "Allow");
+
+    let events = of_cut("aws_lambda_function_event_invoke_config");
+    let destination = &events["destination_config"][0]["on_failure"][0]["destination"];
+    assert!(destination.as_str().is_some_and(|arn| arn.ends_with("-sweeper")), "{events}");
+}
+
 #[test]
-fn terraform_needs_a_repository_for_a_function_with_an_image() {
-    let (project, ministack) = (Project::new().with_python(), Emulator::ministack(&[]));
+fn terraform_keeps_a_function_whole_that_gains_and_loses_its_image() {
+    const REPOSITORIES: &str =
+        r#"{ ap-northeast-1 = "111122223333.dkr.ecr.ap-northeast-1.amazonaws.com/team/models" }"#;
+    let project = Project::new();
+    let ministack = Emulator::ministack(&[]);
     let terraform = validates(&project, AWS_6).on(&ministack);
+    applies_as(&project, &terraform, "Zip");
+
+    let project = project.with_python();
+    project.build(&[]);
     let refused = String::from_utf8(terraform.run(&["plan"]).stderr).unwrap();
     assert!(refused.contains("image_repositories"), "{refused}");
-    let plan = terraform.ok(&["plan", "-var=image_repositories={ap-northeast-1=\"example.com/models\"}"]);
-    assert!(plan.contains("\"example.com/models:") && plan.contains("\"Image\""), "{plan}");
+
+    let terraform = terraform.with("TF_VAR_image_repositories", REPOSITORIES);
+    applies_as(&project, &terraform, "Image");
+    let policy = deployed(&terraform, "aws_iam_role_policy")["function"]["policy"].to_string();
+    assert!(policy.contains("arn:aws:ecr:ap-northeast-1:111122223333:repository/team/models"), "{policy}");
+
+    project.build(&[]);
+    assert_eq!(
+        terraform.run(&["plan", "-detailed-exitcode"]).status.code(),
+        Some(0),
+        "the build is unchanged"
+    );
+
+    project.replace("src/aws.json", r#" "image": true,"#, "");
+    applies_as(&project, &terraform, "Zip");
 }
 
 #[test]
@@ -222,8 +267,19 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     assert!(state.contains("12345678") && !state.contains("01234567"), "{state}");
     nothing_to_do(&terraform);
     // The emulator does not return all attributes of alarms.
-    let alarms = r#"-var=alarm_arns=["arn:aws:sns:us-east-1:000000000000:alarms"]"#;
-    let applied = terraform.ok(&["apply", "-auto-approve", keep, alarms]);
+    let topics =
+        ["us-east-1", "ap-northeast-1"].map(|region| format!("arn:aws:sns:{region}:000000000000:alarms"));
+    let refused = terraform.run(&["plan", keep, &format!("-var=alarm_arns={:?}", &topics[..1])]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("their own entry"), "{refused:?}");
+
+    let applied = terraform.ok(&["apply", "-auto-approve", keep, &format!("-var=alarm_arns={topics:?}")]);
+    for alarm in deployed(&terraform, "aws_cloudwatch_metric_alarm").into_values() {
+        let region = alarm["arn"].as_str().unwrap().split(':').nth(3).unwrap();
+        assert_eq!(
+            alarm["alarm_actions"],
+            serde_json::json!([format!("arn:aws:sns:{region}:000000000000:alarms")])
+        );
+    }
     assert!(applied.contains(" added, 0 changed, 0 destroyed."), "{applied}");
     assert!(terraform.ok(&["state", "list"]).contains("aws_cloudwatch_metric_alarm.unsigned"));
 

@@ -1,6 +1,7 @@
 //! Tests that do what the guide says: `cargo jointlambda build`, Terraform, and the workflow's command. ministack checks permissions.
 
 mod mixed;
+mod regions;
 mod releases;
 
 use std::{collections::BTreeMap, fs, path::PathBuf, process::Command};
@@ -106,17 +107,22 @@ impl Project {
         self.run(build_command(folder, &folder.join("target")).args(["--out", "deploy"]).args(flags))
     }
 
-    /// Applies the root for AWS, with more variables for its functions.
-    fn apply(&self, environment: &Variables) {
+    /// Terraform in the root for AWS, with more variables for its functions.
+    fn terraform(&self, environment: &Variables) -> Terraform {
         let environment: BTreeMap<_, _> =
             environment.iter().cloned().chain([self.executions.variable()]).collect();
-        let terraform = Terraform::new(&self.path("aws"), Some(OLDEST_AWS))
+        Terraform::new(&self.path("aws"), Some(OLDEST_AWS))
             .on(&self.ministack)
+            .with("TF_VAR_https_only", "false")
             .with("TF_VAR_keys", &self.secret)
-            .with("TF_VAR_environment", &json!(environment).to_string());
+            .with("TF_VAR_environment", &json!(environment).to_string())
+    }
+
+    fn apply(&self, environment: &Variables) {
+        let terraform = self.terraform(environment);
         block_in_place(|| {
             terraform.ok(&[if self.path("aws/.terraform").exists() { "get" } else { "init" }]);
-            terraform.ok(&["apply", "-auto-approve", "-var=https_only=false"]);
+            terraform.ok(&["apply", "-auto-approve"]);
         });
     }
 

@@ -1,21 +1,26 @@
-//! Alarms for failed runs, for functions that are invoked too often or by somebody without the secret, and for a sweeper
-//! that cannot work.
+//! Alarms for failed runs, for functions that cannot start, that are invoked too often or by somebody without the secret, and for
+//! a sweeper that cannot work.
 //!
 //! The metric, its statistic and its period are those of Cloud Monitor's reference for `acs_fc`
 //! (alibabacloud.com/help/doc-detail/28619.htm), the dimensions those of Function Compute 3.0
 //! (alibabacloud.com/help/en/functioncompute/monitoring-data). The alert of Log Service follows the reference
 //! of Terraform's provider (`log_alert`, `log_store_index`). No alarm was ever created on a live account.
 
-use jointlambda_providers::deployed::{RUN_FAILED, STORE_AVOIDED, SWEEPER};
+use jointlambda_providers::deployed::{COULD_NOT_START, RUN_FAILED, STORE_AVOIDED, SWEEPER};
 use serde_json::{Map, Value, json};
 
-use crate::terraform::UNSIGNED;
+use crate::{described::Function, terraform::UNSIGNED};
 
 /// How many minutes in a row must have too many invocations. Cloud Monitor counts each minute separately.
 const MINUTES: u32 = 5;
+const ERRORS: &str = "FunctionFunctionErrors";
 
 /// The alarms of all functions in a region. `functions` has their names by label.
-pub(super) fn all(functions: &Map<String, Value>, region: &str) -> Value {
+pub(super) fn all<'a>(
+    functions: &Map<String, Value>,
+    containers: impl IntoIterator<Item = &'a Function>,
+    region: &str,
+) -> Value {
     let alarm = |name: &Value| {
         json!({
             // Create alarms only if a variable names somebody to notify.
@@ -36,16 +41,29 @@ pub(super) fn all(functions: &Map<String, Value>, region: &str) -> Value {
         })
     };
     let mut alarms: Map<_, _> = functions.iter().map(|(label, name)| (label.clone(), alarm(name))).collect();
-    let failures = [("errors", "FunctionFunctionErrors"), ("throttles", "FunctionResourceThrottles")];
-    for (name, (what, metric)) in
-        functions.get(SWEEPER).into_iter().flat_map(|name| failures.map(|one| (name, one)))
-    {
+    let of_any = |name: &Value, what: &str, metric: &str| {
         let mut alarm = alarm(name);
         alarm["name"] = format!("{}-{what}", name.as_str().unwrap_or_default()).into();
         alarm["metric"] = metric.into();
         alarm["escalations_critical"][0]["threshold"] = "0".into();
-        // No function of a workflow has a `-` in its name.
-        alarms.insert(format!("{SWEEPER}-{what}"), alarm);
+        alarm
+    };
+
+    // No function of a workflow has a `-` in its name.
+    if let Some(name) = functions.get(SWEEPER) {
+        for (what, metric) in [("errors", ERRORS), ("throttles", "FunctionResourceThrottles")] {
+            alarms.insert(format!("{SWEEPER}-{what}"), of_any(name, what, metric));
+        }
+    }
+
+    // An image that is broken may log nothing of ours, and its calls are not repeated in each minute. An instance that does not
+    // start counts as an error of the client (the manual, `02.云函数/04.功能说明/089`).
+    for Function { function, .. } in containers {
+        for (what, metric) in [("errors", ERRORS), ("not-started", "FunctionClientErrors")] {
+            let mut alarm = of_any(&functions[function], what, metric);
+            alarm["escalations_critical"][0]["times"] = 1.into();
+            alarms.insert(format!("{function}-{what}"), alarm);
+        }
     }
     alarms.into()
 }
@@ -68,6 +86,7 @@ pub(super) fn index() -> Value {
 pub(super) fn alerts() -> Value {
     json!({
         "failed_runs": alert(("failed-runs", "A run has failed"), RUN_FAILED),
+        "not_started": alert(("not-started", "A function cannot start"), COULD_NOT_START),
         "store_down": alert(("store-down", "A store of the quorum is down"), STORE_AVOIDED),
         "unsigned": alert(("unsigned-events", "Events that are not signed"), UNSIGNED),
     })
@@ -117,7 +136,7 @@ mod tests {
     #[test]
     fn each_function_has_an_alarm_of_its_own() {
         let functions = Map::from_iter([("cut".to_owned(), json!("two-seas-0123abcd-cut"))]);
-        let alarm = &all(&functions, "cn-hongkong")["cut"];
+        let alarm = &all(&functions, [], "cn-hongkong")["cut"];
         assert_eq!(alarm["name"], "two-seas-0123abcd-cut-invocations");
         let dimensions: Value = serde_json::from_str(alarm["metric_dimensions"].as_str().unwrap()).unwrap();
         assert_eq!(dimensions, json!([{ "region": "cn-hongkong", "functionName": "two-seas-0123abcd-cut" }]));

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     described::{Described, Function},
     settings::Settings,
-    terraform::{Place, environment, literal, require, require_image, require_vpc, role_name},
+    terraform::{Place, environment, literal, replace_with, require, require_image, require_vpc, role_name},
 };
 
 /// How many requests one instance of the HTTP API takes. They mostly wait, and an account has only 100 instances.
@@ -37,7 +37,7 @@ pub(crate) fn arguments(store: &str) -> Value {
 pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'_>) -> Value {
     let (mut environments, mut functions) = (Map::new(), Map::new());
     let (mut events, mut names, mut concurrency) = (Map::new(), Map::new(), Map::new());
-    for function in deployed(described, place.cloud) {
+    for function in deployed(described, settings, place.cloud) {
         let label = function.function.clone();
         let mut told = environment(settings, place.cloud, &label);
         told[KEYS] = "${var.keys}".into();
@@ -53,6 +53,9 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
     }
     let stage = settings.cloud(place.cloud).stage.as_deref();
     let role = role_name(described, stage, place.region);
+    let containers =
+        described.functions_on(place.cloud).filter(|function| function.image || function.gpu_gb > 0);
+
     let mut module = json!({
         "//": crate::terraform::note(),
         "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
@@ -124,7 +127,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
                     "source": format!("${{path.module}}/{}", place.zip),
                 },
             },
-            "alicloud_cms_alarm": alarms::all(&names, place.region),
+            "alicloud_cms_alarm": alarms::all(&names, containers, place.region),
             "alicloud_fcv3_function": functions,
             "alicloud_fcv3_async_invoke_config": events,
             "alicloud_fcv3_concurrency_config": concurrency,
@@ -183,7 +186,7 @@ pub(crate) fn http(
         "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
         "locals": { "environment": { HTTP: told } },
         "resource": {
-            "alicloud_cms_alarm": alarms::all(&Map::from_iter([(HTTP.to_owned(), own.name.as_str().into())]), place.region),
+            "alicloud_cms_alarm": alarms::all(&Map::from_iter([(HTTP.to_owned(), own.name.as_str().into())]), [], place.region),
             "alicloud_fcv3_function": { HTTP: function },
             "alicloud_fcv3_async_invoke_config": { HTTP: event_config(HTTP) },
             "alicloud_fcv3_concurrency_config": { HTTP: reserved(HTTP) },
@@ -273,7 +276,9 @@ fn resource(described: &Described, settings: &Settings, place: &Place<'_>, funct
             require_image(&mut resource, place)
         } else {
             let message = format!(
-                "The function `{label}` has a GPU, so it needs an image: set the variable `gpu_image`."
+                "The function `{label}` has a GPU, so it needs an image: set the variable `gpu_image`, or `gpu_images` for {} \
+                 if that is not the newest deployment.",
+                described.short_deployment()
             );
             require(&mut resource, "var.gpu_image != \"\"", &message);
             "${var.gpu_image}".to_owned()
@@ -306,17 +311,20 @@ fn event_config(label: &str) -> Value {
         let sweeper = "${alicloud_fcv3_function.sweeper.function_arn}";
         config["destination_config"] = json!([{ "on_failure": [{ "destination": sweeper }] }]);
     }
+    replace_with(&mut config, &format!("alicloud_fcv3_function.{label}"));
     config
 }
 
 /// The reserved concurrency of a function, if a variable sets one.
 fn reserved(label: &str) -> Value {
-    json!({
+    let mut config = json!({
         "count": format!("${{length(lookup(var.reserved_concurrency, \"{label}\", null)[*])}}"),
         "function_name": format!("${{alicloud_fcv3_function.{label}.function_name}}"),
         "reserved_concurrency": format!("${{var.reserved_concurrency[\"{label}\"]}}"),
         "depends_on": [format!("alicloud_fcv3_async_invoke_config.{label}")],
-    })
+    });
+    replace_with(&mut config, &format!("alicloud_fcv3_function.{label}"));
+    config
 }
 
 /// The last resource that configures every function. As on Lambda, the changes of one function form a chain.

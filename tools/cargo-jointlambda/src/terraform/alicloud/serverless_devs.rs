@@ -16,7 +16,7 @@ use crate::{
 
 /// The document, as text.
 pub(crate) fn document(described: &Described, settings: &Settings, place: &Place<'_>) -> String {
-    let functions = deployed(described, place.cloud);
+    let functions = deployed(described, settings, place.cloud);
     let resources: Map<_, _> = functions
         .iter()
         .map(|function| {

@@ -1,10 +1,10 @@
-//! Alarms for failed runs, for functions that are invoked too often or by somebody without the secret, and for a sweeper
-//! that cannot work. Source of the metrics: "Types of metrics for Lambda functions".
+//! Alarms for failed runs, for functions that cannot start, that are invoked too often or by somebody without the secret, and for
+//! a sweeper that cannot work. Source of the metrics: "Types of metrics for Lambda functions".
 
-use jointlambda_providers::deployed::{CALLBACKS, HTTP, RUN_FAILED, STORE_AVOIDED, SWEEPER};
+use jointlambda_providers::deployed::{CALLBACKS, COULD_NOT_START, HTTP, RUN_FAILED, STORE_AVOIDED, SWEEPER};
 use serde_json::{Map, Value, json};
 
-use crate::terraform::UNSIGNED;
+use crate::{described::Function, terraform::UNSIGNED};
 
 /// Creates alarms only if a variable names somebody to notify.
 const HAS_ALARMS: &str = "${length(var.alarm_arns) > 0 ? 1 : 0}";
@@ -19,11 +19,17 @@ pub(super) fn add_of_logs(
     has_quorum: bool,
 ) {
     let (failed, store_down) = (format!("{sweeper}-failed-runs"), format!("{sweeper}-store-down"));
+    let not_started = format!("{sweeper}-not-started");
+
     let filters = &mut resources["aws_cloudwatch_log_metric_filter"];
     for label in functions.keys() {
         filters[label] = lines(label, ("unsigned", UNSIGNED), sweeper);
         // No function of a workflow has a `-` in its name.
         filters[format!("{label}-failed-runs")] = lines(label, ("failed-runs", RUN_FAILED), &failed);
+        if ![SWEEPER, CALLBACKS].contains(&label.as_str()) {
+            filters[format!("{label}-not-started")] =
+                lines(label, ("not-started", COULD_NOT_START), &not_started);
+        }
     }
     // The sweeper asks all three stores every minute.
     if has_quorum {
@@ -35,6 +41,7 @@ pub(super) fn add_of_logs(
     if has_quorum {
         alarms["store-down"] = alarm(&store_down, (NAMESPACE, &store_down), 0.into());
     }
+    alarms["not-started"] = alarm(&not_started, (NAMESPACE, &not_started), 0.into());
 }
 
 /// Counts the lines with a text in the log of the function `label`.
@@ -49,12 +56,16 @@ fn lines(label: &str, (name, text): (&str, &str), metric: &str) -> Value {
 }
 
 /// The alarms for Lambda's own metrics. `functions` has their names by label.
-pub(super) fn all(functions: &Map<String, Value>) -> Value {
+pub(super) fn all(functions: &Map<String, Value>, images: &[&Function]) -> Value {
     let mut alarms = Map::new();
     for (label, name) in functions {
         let failures: &[_] = match label.as_str() {
             SWEEPER => &[("errors", "Errors"), ("throttles", "Throttles")],
             CALLBACKS | HTTP => &[],
+            // An image that is broken may log nothing of ours.
+            _ if images.iter().any(|image| image.function == *label) => {
+                &[("dead_letters", "DestinationDeliveryFailures"), ("errors", "Errors")]
+            }
             _ => &[("dead_letters", "DestinationDeliveryFailures")],
         };
         let failures = failures.iter().map(|&(what, metric)| (what, metric, Value::from(0)));

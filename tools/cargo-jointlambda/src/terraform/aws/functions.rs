@@ -17,7 +17,9 @@ use crate::{
     described::{Described, OwnFunction},
     package::ENTRY,
     settings::Settings,
-    terraform::{Place, environment, literal, require_image, require_vpc, role_name, root::of_stores},
+    terraform::{
+        Place, environment, literal, replace_with, require_image, require_vpc, role_name, root::of_stores,
+    },
 };
 
 /// How often an event is delivered again after a failure, and how old it may get.
@@ -103,6 +105,8 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
     if functions.alias.is_some() {
         permission["qualifier"] = "${aws_lambda_alias.sweeper.name}".into();
     }
+
+    let images = Vec::from_iter(described.functions_on(place.cloud).filter(|function| function.image));
     let mut module = json!({
         "//": crate::terraform::note(),
         "terraform": { "required_providers": { "aws": { "source": super::ROOT.source } } },
@@ -143,7 +147,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
                 },
                 "function": {
                     "statement": policy::statements(described, settings, place.region),
-                    "dynamic": { "statement": policy::statements_on_demand() },
+                    "dynamic": { "statement": policy::statements_on_demand((!images.is_empty()).then_some(place.region)) },
                 },
                 "command": {
                     "source_policy_documents": ["${data.aws_iam_policy_document.function.json}"],
@@ -175,7 +179,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
                 },
             },
             "aws_cloudwatch_log_group": functions.logs,
-            "aws_cloudwatch_metric_alarm": alarms::all(&functions.names),
+            "aws_cloudwatch_metric_alarm": alarms::all(&functions.names, &images),
             "aws_lambda_function": functions.functions,
             "aws_lambda_function_event_invoke_config": functions.events,
             "aws_lambda_function_recursion_config": functions.recursion,
@@ -236,7 +240,7 @@ pub(crate) fn http(
         "locals": { "environment": parts.environment },
         "resource": {
             "aws_cloudwatch_log_group": parts.logs,
-            "aws_cloudwatch_metric_alarm": alarms::all(&parts.names),
+            "aws_cloudwatch_metric_alarm": alarms::all(&parts.names, &[]),
             "aws_lambda_function": parts.functions,
             "aws_lambda_function_url": {
                 "http": {
@@ -380,18 +384,24 @@ impl Functions<'_> {
         if let Some(destination) = of.on_failure {
             events["destination_config"] = json!([{ "on_failure": [{ "destination": destination }] }]);
         }
+
+        // Lambda replaces a function that gains or loses its image.
+        let resource = format!("aws_lambda_function.{label}");
+        replace_with(&mut recursion, &resource);
+        replace_with(&mut events, &resource);
+
         if let Some(alias) = self.alias {
             function["publish"] = true.into();
             recursion["depends_on"] = json!([format!("aws_lambda_alias.{label}")]);
             events["qualifier"] = format!("${{aws_lambda_alias.{label}.name}}").into();
-            put(
-                &mut self.aliases,
-                json!({
-                    "name": alias,
-                    "function_name": format!("${{aws_lambda_function.{label}.function_name}}"),
-                    "function_version": format!("${{aws_lambda_function.{label}.version}}"),
-                }),
-            );
+
+            let mut alias = json!({
+                "name": alias,
+                "function_name": format!("${{{resource}.function_name}}"),
+                "function_version": format!("${{{resource}.version}}"),
+            });
+            replace_with(&mut alias, &resource);
+            put(&mut self.aliases, alias);
         }
         put(&mut self.functions, function);
         put(&mut self.recursion, recursion);

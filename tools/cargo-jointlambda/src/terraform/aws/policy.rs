@@ -23,7 +23,7 @@ const LONGEST_POLICY: usize = 10_240;
 /// How much of it the ARNs of a region's store and its key take at most. They are not known here.
 const OF_A_STORE: usize = 1_000;
 /// How much of it [`statements_on_demand`] take at most, without such keys.
-const ON_DEMAND: usize = 1_000;
+const ON_DEMAND: usize = 1_400;
 /// Permissions on the queue of delayed events. Functions need two of them. Lambda needs the rest, on behalf
 /// of the sweeper.
 const WAKES: [&str; 5] = [
@@ -69,20 +69,29 @@ fn log_group(region: &str, function: &str) -> String {
     format!("arn:{PARTITION}:logs:{region}:{ACCOUNT}:log-group:{LOG_GROUPS}{function}:*")
 }
 
-/// Additional permissions that depend on variables.
-pub(super) fn statements_on_demand() -> Value {
+/// Additional permissions that depend on variables. `images_in` is the region, if a function there has an image.
+pub(super) fn statements_on_demand(images_in: Option<&str>) -> Vec<Value> {
     let only_if = |condition: &str, statement: Value| json!({ "for_each": format!("${{{condition} ? [1] : []}}"), "content": [statement] });
     let traces = ["xray:PutTelemetryRecords", "xray:PutTraceSegments"];
     let keys = ["kms:Decrypt", "kms:GenerateDataKey"];
-    json!([
+    let mut all = vec![
         // These actions of X-Ray do not support resources.
         only_if("var.tracing == \"Active\"", allow("Traces", &traces, json!(["*"]))),
         only_if("length(var.kms_key_arns) > 0", allow("Keys", &keys, "${values(var.kms_key_arns)}".into())),
         only_if(
             "var.secret_arn != \"\"",
-            allow("Secret", &["secretsmanager:GetSecretValue"], json!(["${var.secret_arn}"]))
+            allow("Secret", &["secretsmanager:GetSecretValue"], json!(["${var.secret_arn}"])),
         ),
-    ])
+    ];
+
+    // In one account, the role or the repository has to allow this. Source: "Amazon ECR permissions" in Lambda's guide.
+    all.extend(images_in.map(|region| {
+        let parts = format!(r#"regex("^([0-9]+)[.][^/]*/(.+)$", var.image_repositories["{region}"])"#);
+        let repository = format!("arn:{PARTITION}:ecr:{region}:${{{parts}[0]}}:repository/${{{parts}[1]}}");
+        let actions = ["ecr:BatchGetImage", "ecr:GetDownloadUrlForLayer"];
+        only_if(&format!("can({parts})"), allow("Images", &actions, json!([repository])))
+    }));
+    all
 }
 
 fn statements_naming(described: &Described, settings: &Settings, region: &str, naming: Naming) -> Vec<Value> {

@@ -1,0 +1,112 @@
+//! Where Function Compute runs images and GPUs, and with which sizes.
+//!
+//! Source: its manual (github.com/aliyun-fc/fc-docs, `docs/zh-CN/02.云函数/01.开始使用`), read in 2027. The page 06 has the
+//! sizes and the regions of the cards, and the page 03 has the other regions.
+
+/// The regions that run images.
+pub const IMAGE_REGIONS: &[&str] = &[
+    "ap-northeast-1",
+    "ap-southeast-1",
+    "cn-beijing",
+    "cn-hangzhou",
+    "cn-hongkong",
+    "cn-huhehaote",
+    "cn-shanghai",
+    "cn-shanghai-finance-1",
+    "cn-shenzhen",
+    "cn-zhangjiakou",
+    "eu-central-1",
+    "us-east-1",
+    "us-west-1",
+];
+
+/// The regions with any GPU.
+const GPU_REGIONS: &[&str] = &[
+    "ap-northeast-1",
+    "ap-southeast-1",
+    "cn-beijing",
+    "cn-hangzhou",
+    "cn-shanghai",
+    "cn-shenzhen",
+    "cn-wulanchabu",
+    "eu-central-1",
+    "us-east-1",
+    "us-west-1",
+];
+
+/// The memory of a function with a GPU is a multiple of this, in MB.
+const MEMORY_STEP_MB: u32 = 4_096;
+
+const CARDS: [Card; 3] = [
+    Card {
+        name: "fc.gpu.tesla.1",
+        sizes: &[(4, 4, 16), (8, 8, 32), (16, 16, 64)],
+        regions: &[
+            "ap-northeast-1",
+            "ap-southeast-1",
+            "cn-beijing",
+            "cn-hangzhou",
+            "cn-shanghai",
+            "cn-shenzhen",
+            "cn-zhangjiakou",
+            "us-east-1",
+        ],
+    },
+    // The manual has no regions for this card.
+    Card { name: "fc.gpu.ampere.1", sizes: &[(8, 8, 32), (16, 16, 32)], regions: GPU_REGIONS },
+    Card {
+        name: "fc.gpu.ada.1",
+        sizes: &[(4, 16, 32), (8, 32, 64), (16, 64, 120)],
+        regions: &["ap-southeast-1", "cn-beijing", "cn-hangzhou", "cn-shanghai", "cn-shenzhen", "us-east-1"],
+    },
+];
+
+/// A type of GPU.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Card {
+    name: &'static str,
+    /// The vCPUs that go with it, each with the least and the most memory in GB.
+    sizes: &'static [(u32, u32, u32)],
+    /// The regions that have it.
+    pub regions: &'static [&'static str],
+}
+
+impl Card {
+    /// The card with this `gpu_type`.
+    pub fn named(name: &str) -> Option<Card> {
+        CARDS.into_iter().find(|card| card.name == name)
+    }
+
+    /// The smallest size that goes with it, and has at least this much: memory in MB, and vCPUs in thousandths.
+    pub fn size_for(self, memory_mb: u32, cpu_milli: u32) -> Option<(u32, u32)> {
+        let memory_mb = memory_mb.next_multiple_of(MEMORY_STEP_MB);
+        let is_enough =
+            |(cpus, _, most_gb): &&(u32, u32, u32)| cpus * 1_000 >= cpu_milli && most_gb * 1_024 >= memory_mb;
+
+        let (cpus, least_gb, _) = self.sizes.iter().find(is_enough)?;
+        Some((memory_mb.max(least_gb * 1_024), cpus * 1_000))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Provider;
+
+    #[test]
+    fn each_card_has_a_size_for_all_that_the_macro_accepts() {
+        for name in Provider::ALIYUN.row().gpu_types {
+            let card = Card::named(name).unwrap();
+            assert!(card.size_for(32_768, 16_000).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_size_is_raised_to_the_next_one_that_is_offered() {
+        let size = |name, memory_mb, cpu_milli| Card::named(name).unwrap().size_for(memory_mb, cpu_milli);
+        assert_eq!(size("fc.gpu.tesla.1", 512, 0), Some((4_096, 4_000)));
+        assert_eq!(size("fc.gpu.tesla.1", 17_000, 0), Some((20_480, 8_000)));
+        assert_eq!(size("fc.gpu.ada.1", 8_192, 6_000), Some((32_768, 8_000)));
+    }
+}
