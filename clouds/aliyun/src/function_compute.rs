@@ -14,7 +14,12 @@ use super::{
     client::{Answer, Client, NoAnswer, Request},
     error::{OfFunction, Refusal, of_function},
 };
-use jointlambda_deploy::{Names, SWEEPER, event::to_text, reach, timeouts};
+use jointlambda_deploy::{
+    Names, SWEEPER,
+    event::to_text,
+    reach::{self, NoResponse},
+    timeouts,
+};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{self, Invoked, StoreError},
@@ -104,17 +109,20 @@ fn taken(answer: &Answer) -> Invoked {
 }
 
 impl Functions {
-    /// Invokes the sweeper, and waits for its response.
-    pub(super) async fn ask_sweeper(&self, event: String) -> Result<String, String> {
-        let (name, bytes) = (self.names.of(SWEEPER), event.len());
+    /// Invokes a function, and waits for its response.
+    pub(super) async fn ask(&self, function: &str, event: String) -> Result<String, NoResponse> {
+        let name = self.names.of(function);
+        let bytes = event.len();
         let answer = self.client.send(self.invocation(&name, Vec::new(), reach::PATIENCE, event)).await;
-        let answer = answer.map_err(|(NoAnswer::Unreachable(why) | NoAnswer::Lost(why))| why)?;
-        if !answer.status.is_success() {
-            return Err(reach::refusal(self.refusal(&name, bytes, &answer)));
-        }
-        match answer.header("x-fc-error-type") {
-            Some(_) => Err(reach::error_in(&answer.body)),
-            None => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
+        let answer = answer
+            .map_err(|(NoAnswer::Unreachable(why) | NoAnswer::Lost(why))| NoResponse::NotInvoked(why))?;
+
+        // An instance that does not start gives 412 (the manual, `02.云函数/04.功能说明/089`).
+        let has_failed = answer.header("x-fc-error-type").is_some() || answer.status.as_u16() == 412;
+        match answer.status.is_success() {
+            _ if has_failed => Err(NoResponse::Failed(reach::error_in(&answer.body))),
+            true => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
+            false => Err(self.refusal(&name, bytes, &answer).into()),
         }
     }
 

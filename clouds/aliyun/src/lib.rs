@@ -27,7 +27,7 @@ pub use self::logs::read_at as read_logs;
 #[doc(hidden)]
 pub use self::oss::is_answer as is_oss_answer;
 use crate::client::{Client, Key};
-use jointlambda_deploy::{CloudSettings, Mistake, Names, Platform, SettingsError};
+use jointlambda_deploy::{CloudSettings, Mistake, Names, Platform, SettingsError, reach::NoResponse};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::Backend;
 
@@ -52,12 +52,18 @@ pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, Settin
     with_key(settings, names, key, Endpoints::of_environment(settings))
 }
 
-fn ask(settings: CloudSettings, names: Names, event: String) -> BoxFuture<'static, Result<String, String>> {
+fn ask(
+    settings: CloudSettings,
+    names: Names,
+    function: &'static str,
+    event: String,
+) -> BoxFuture<'static, Result<String, NoResponse>> {
+    let not_invoked = |error: SettingsError| NoResponse::NotInvoked(error.to_string());
     Box::pin(async move {
         let key = client::check_endpoints().and_then(|()| client::access_key(&settings.name));
-        let key = Key::Ambient(Arc::new(key.map_err(|error| error.to_string())?));
+        let key = Key::Ambient(Arc::new(key.map_err(not_invoked)?));
         let client = Client::new(&settings, key, Endpoints::of_environment(&settings));
-        function_compute::Functions::new(Arc::new(client), names).ask_sweeper(event).await
+        function_compute::Functions::new(Arc::new(client), names).ask(function, event).await
     })
 }
 

@@ -13,7 +13,12 @@ use super::{
     },
     queue::Queue,
 };
-use jointlambda_deploy::{Names, SWEEPER, event::to_text, reach, timeouts};
+use jointlambda_deploy::{
+    Names, SWEEPER,
+    event::to_text,
+    reach::{self, NoResponse},
+    timeouts,
+};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{self, Invoked, StoreError},
@@ -34,17 +39,19 @@ impl Functions {
         Functions { clients, names, qualifier, queue }
     }
 
-    /// Invokes the sweeper, and waits for its response.
-    pub(super) async fn ask_sweeper(&self, event: String) -> Result<String, String> {
-        let name = self.names.of(SWEEPER);
+    /// Invokes a function, and waits for its response.
+    pub(super) async fn ask(&self, function: &str, event: String) -> Result<String, NoResponse> {
+        let name = self.names.of(function);
         let request =
             self.clients.lambda().invoke().function_name(&name).set_qualifier(self.qualifier.clone());
         let response = tokio::time::timeout(reach::PATIENCE, request.payload(Blob::new(event)).send()).await;
-        let response = response.map_err(|_| "Lambda did not respond in time")?;
-        let response = response.map_err(|error| reach::refusal(self.refusal(&name, wrong(&error))))?;
+        let response =
+            response.map_err(|_| NoResponse::NotInvoked("Lambda did not respond in time".to_owned()))?;
+        let response = response.map_err(|error| NoResponse::from(self.refusal(&name, wrong(&error))))?;
+
         let payload = response.payload.map(Blob::into_inner).unwrap_or_default();
         match response.function_error {
-            Some(_) => Err(reach::error_in(&payload)),
+            Some(_) => Err(NoResponse::Failed(reach::error_in(&payload))),
             None => Ok(String::from_utf8_lossy(&payload).into_owned()),
         }
     }

@@ -32,7 +32,7 @@ pub use self::logs::read_with as read_logs;
 pub use self::url::answer as answer_request;
 
 use crate::{client::Clients, renewal::Keys};
-use jointlambda_deploy::{CloudSettings, Names, Platform, SettingsError};
+use jointlambda_deploy::{CloudSettings, Names, Platform, SettingsError, reach::NoResponse};
 use jointlambda_providers::Provider;
 use jointlambda_runtime::backend::Backend;
 
@@ -76,13 +76,19 @@ pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, Settin
     Ok(backend_of(settings, names, Keys::found(move || credentials::find(&cloud))?))
 }
 
-fn ask(settings: CloudSettings, names: Names, event: String) -> BoxFuture<'static, Result<String, String>> {
+fn ask(
+    settings: CloudSettings,
+    names: Names,
+    function: &'static str,
+    event: String,
+) -> BoxFuture<'static, Result<String, NoResponse>> {
+    let not_invoked = |error: SettingsError| NoResponse::NotInvoked(error.to_string());
     Box::pin(async move {
-        client::check_endpoints().map_err(|error| error.to_string())?;
+        client::check_endpoints().map_err(not_invoked)?;
         let cloud = settings.name.clone();
-        let keys = Keys::found(move || credentials::find(&cloud)).map_err(|error| error.to_string())?;
+        let keys = Keys::found(move || credentials::find(&cloud)).map_err(not_invoked)?;
         lambda::Functions::new(Arc::new(Clients::new(&settings, keys)), names, settings.qualifier)
-            .ask_sweeper(event)
+            .ask(function, event)
             .await
     })
 }

@@ -14,7 +14,7 @@ use crate::{
     event::{from_text, read_wake},
     exporter,
     http::{Api, WaitingRoom},
-    reach::{Prober, Reach},
+    reach::{self, Prober, Question, Reach},
 };
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::{
@@ -23,8 +23,10 @@ use jointlambda_runtime::{
     backend::{Delivery, Handler},
     envelope::Envelope,
     error::{Cause, Fault, GivenUp, chain},
+    keys::Keys,
     runtime::Runtime,
     sweep_all,
+    untyped::AnyWorkflow,
 };
 
 /// The part of an execution's time that is reserved to commit a failure and report it.
@@ -40,6 +42,8 @@ const LONGEST_REASON: usize = 2_048;
 
 /// A deployed function, as its program serves it.
 pub struct Function {
+    workflow: AnyWorkflow,
+    keys: Keys,
     runtime: Runtime,
     /// Receives the events: the runtime, or a stand-in when a platform is under test.
     receiver: Arc<dyn Handler>,
@@ -140,7 +144,6 @@ impl Function {
             };
             Prober {
                 client: Client::of(workflow, backends.clone(), options.clone()),
-                keys: options.keys.clone(),
                 others: (0..clouds.len())
                     .filter(is_other)
                     .map(|at| (clouds[at].clone(), backends[at].clone()))
@@ -148,11 +151,12 @@ impl Function {
                 quorum,
             }
         });
+        let keys = options.keys.clone();
         let runtime = Runtime::of(workflow, backends.into(), options).on(here);
         let receiver = receive(runtime.clone());
         let exporter = if name == SWEEPER { exporter::of_environment(definition)? } else { None };
         let names = Names::of_deployment(definition, &clouds);
-        Ok(Function { runtime, receiver, names, name, callbacks, api, exporter, prober })
+        Ok(Function { workflow, keys, runtime, receiver, names, name, callbacks, api, exporter, prober })
     }
 
     /// Connects to the table of this cloud, before the first event. A failure shows when an event needs the table.
@@ -174,9 +178,15 @@ impl Function {
     /// Handles an event within `time`, which the platform gives. Without it, the function's deployed timeout
     /// applies.
     pub async fn handle(&self, event: &[u8], time: Option<Duration>) -> Result<Done, Unhandled> {
+        let time = time.or_else(|| self.runtime.delivery_time(&self.name));
+        let time = time.unwrap_or_else(|| deployment::timeout(self.runtime.definition(), &self.name));
+        if let Ok(question) = serde_json::from_slice(event) {
+            return Ok(Done { swept: None, reach: Some(self.answer(&question, time).await) });
+        }
         if self.name == SWEEPER {
             return self.sweep(event).await;
         }
+
         let Some(envelope) = from_text(event) else {
             tracing::error!(
                 function = self.name,
@@ -186,8 +196,7 @@ impl Function {
                 "the event is no envelope: only functions of the workflow invoke this one",
             ));
         };
-        let time = time.or_else(|| self.runtime.delivery_time(&self.name));
-        let time = time.unwrap_or_else(|| deployment::timeout(self.runtime.definition(), &self.name));
+
         // No platform says which delivery this is.
         let delivery = Delivery { attempt: 1, remaining: time.saturating_sub(MARGIN) };
         let handled = self.receiver.handle(&self.name, envelope.clone(), delivery);
@@ -209,14 +218,20 @@ impl Function {
         }
     }
 
+    /// Responds to `doctor`.
+    async fn answer(&self, question: &Question, time: Duration) -> Reach {
+        match (question, &self.prober) {
+            _ if !question.is_signed_with(&self.keys) => Reach::OtherSecret {},
+            (Question::Reach(_), Some(prober)) => prober.answer().await,
+            _ => reach::try_start(self.workflow, &self.name, time.saturating_sub(MARGIN)).await,
+        }
+    }
+
     async fn sweep(&self, event: &[u8]) -> Result<Done, Unhandled> {
         let time = deployment::timeout(self.runtime.definition(), SWEEPER);
         if let Some(envelopes) = read_wake(event) {
             join_all(envelopes.into_iter().map(|envelope| self.wake(envelope, time))).await;
             return Ok(Done::default());
-        }
-        if let (Some(prober), Ok(question)) = (&self.prober, serde_json::from_slice(event)) {
-            return Ok(Done { swept: None, reach: Some(prober.answer(&question).await) });
         }
         let Ok(record) = serde_json::from_slice::<Record<'_>>(event) else {
             let sweep = sweep_all(std::slice::from_ref(&self.runtime), time, self.exporter.as_deref());

@@ -1,5 +1,5 @@
 //! What a deployed function can reach with its own keys and its own network. `doctor` asks each sweeper, because the
-//! operator's machine has others.
+//! operator's machine has others. It also asks each function with an image, whether that starts.
 
 use std::{
     sync::Arc,
@@ -14,13 +14,15 @@ use jointlambda_runtime::{
     backend::{Backend, Invoked},
     keys::Keys,
     token::{Scope, Verb},
+    untyped::AnyWorkflow,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{CloudSettings, Names, SWEEPER};
 
-/// Invokes the sweeper of a cloud with an event, and returns its response.
-pub type Ask = fn(CloudSettings, Names, String) -> BoxFuture<'static, Result<String, String>>;
+/// Invokes a function of a cloud with an event, and returns its response.
+pub type Ask =
+    fn(CloudSettings, Names, &'static str, String) -> BoxFuture<'static, Result<String, NoResponse>>;
 
 /// How long [`Ask`] waits. That covers a cold start, and the time in which a sweeper tries the stores.
 pub const PATIENCE: Duration = Duration::from_secs(45);
@@ -31,15 +33,32 @@ const PURPOSE: &str = "jointlambda-doctor";
 /// Clocks may differ.
 const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 
-/// The event that asks a sweeper.
+/// The event that asks a function. The response names hosts and roles, so it needs a token. That is empty without a secret.
 #[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Question {
-    /// The response names hosts and roles, so it needs a token. It is empty without a secret.
-    reach: String,
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Question {
+    /// What does this sweeper reach?
+    Reach(String),
+    /// Does this function start?
+    Start(String),
 }
 
-/// The response of a sweeper.
+/// Why a function has not responded.
+#[derive(Debug)]
+pub enum NoResponse {
+    /// The platform has tried to run it.
+    Failed(String),
+    /// That says nothing about the function, which may be throttled, or not ours to invoke.
+    NotInvoked(String),
+}
+
+impl From<Invoked> for NoResponse {
+    fn from(refused: Invoked) -> Self {
+        NoResponse::NotInvoked(refusal(refused))
+    }
+}
+
+/// The response of a function.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reach {
@@ -47,6 +66,8 @@ pub enum Reach {
     OtherSecret {},
     /// What it cannot use, each with the reason.
     Unreached(Vec<(String, String)>),
+    /// It is still importing its Python module.
+    StillStarting {},
 }
 
 /// Asks the sweeper of a cloud. `None` if its binary is from a release that takes the question for its timer.
@@ -59,10 +80,34 @@ pub async fn ask(
     names: &Names,
     keys: &Keys,
 ) -> Result<Option<Reach>, String> {
-    let token = Scope::new(&[PURPOSE], &[Verb::Status], SystemTime::now() + VALID_FOR).sign(keys);
-    let question =
-        serde_json::to_string(&Question { reach: token.unwrap_or_default() }).expect("a string is JSON");
-    Ok(serde_json::from_str(&ask(cloud.clone(), names.clone(), question).await?).ok())
+    let response = ask(cloud.clone(), names.clone(), SWEEPER, Question::Reach(token(keys)).to_json()).await;
+    let response = response.map_err(|(NoResponse::Failed(why) | NoResponse::NotInvoked(why))| why)?;
+    Ok(serde_json::from_str(&response).ok())
+}
+
+/// Asks functions of a cloud whether they start. It asks none if [`ask`] has something to say about the sweeper.
+pub async fn ask_to_start(
+    ask: Ask,
+    cloud: &CloudSettings,
+    names: &Names,
+    keys: &Keys,
+    functions: &[&'static str],
+) -> Vec<Result<Reach, NoResponse>> {
+    let ask_one = async |function| {
+        let response =
+            ask(cloud.clone(), names.clone(), function, Question::Start(token(keys)).to_json()).await?;
+        serde_json::from_str(&response).map_err(|_| NoResponse::Failed(error_in(response.as_bytes())))
+    };
+
+    // A function of a21105e would raise the alarm about forged events. Its sweeper only takes the question for its timer.
+    if functions.is_empty() || !matches!(ask_one(SWEEPER).await, Ok(Reach::Unreached(_))) {
+        return Vec::new();
+    }
+    join_all(functions.iter().map(|function| ask_one(function))).await
+}
+
+fn token(keys: &Keys) -> String {
+    Scope::new(&[PURPOSE], &[Verb::Status], SystemTime::now() + VALID_FOR).sign(keys).unwrap_or_default()
 }
 
 /// The reason why an invocation was not accepted, in words.
@@ -82,21 +127,41 @@ pub fn error_in(response: &[u8]) -> String {
     text.chars().take(1_000).collect()
 }
 
+impl Question {
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a string is JSON")
+    }
+
+    pub(crate) fn is_signed_with(&self, keys: &Keys) -> bool {
+        let (Question::Reach(token) | Question::Start(token)) = self;
+        let is_valid = |scope: Scope| scope.names(PURPOSE) && !scope.has_expired(SystemTime::now());
+        keys.is_empty() || Scope::of(token, keys).is_some_and(is_valid)
+    }
+}
+
+/// What a function of the workflow tries when it is asked: it loads what it needs, for at most `time`.
+pub(crate) async fn try_start(workflow: AnyWorkflow, function: &str, time: Duration) -> Reach {
+    let Some((_, needed)) = workflow.prerequisites().iter().find(|(name, _)| *name == function) else {
+        return Reach::Unreached(Vec::new());
+    };
+
+    match tokio::time::timeout(time.min(PROBES), needed.prepare()).await {
+        Ok(Ok(())) => Reach::Unreached(Vec::new()),
+        Ok(Err(error)) => Reach::Unreached(vec![("its Python module".to_owned(), format!("{error:?}"))]),
+        Err(_) => Reach::StillStarting {},
+    }
+}
+
 /// What a sweeper tries when it is asked.
 pub(crate) struct Prober {
     pub(crate) client: Client,
-    pub(crate) keys: Keys,
     /// The clouds besides its own, each once.
     pub(crate) others: Vec<(CloudSettings, Backend)>,
     pub(crate) quorum: Option<(Arc<Quorum>, [CloudSettings; 3])>,
 }
 
 impl Prober {
-    pub(crate) async fn answer(&self, question: &Question) -> Reach {
-        let is_valid = |scope: Scope| scope.names(PURPOSE) && !scope.has_expired(SystemTime::now());
-        if !self.keys.is_empty() && !Scope::of(&question.reach, &self.keys).is_some_and(is_valid) {
-            return Reach::OtherSecret {};
-        }
+    pub(crate) async fn answer(&self) -> Reach {
         let (stores, functions) = join(tokio::time::timeout(PROBES, self.stores()), self.functions()).await;
         let stores =
             stores.unwrap_or_else(|_| vec![("its stores".to_owned(), "one does not respond".to_owned())]);

@@ -14,6 +14,7 @@ pub mod failover;
 pub mod family;
 pub mod forged;
 pub mod golden;
+pub mod imaged;
 pub mod instance;
 pub mod kills;
 pub mod lasting;

@@ -1,10 +1,12 @@
-//! What the commands ask deployed functions: whether they exist, and whether they reach all clouds with their own keys.
+//! What the commands ask deployed functions: whether they exist, whether they reach all clouds with their own keys, and
+//! whether their images start.
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use jointlambda_deploy::{
     Names,
-    reach::{self, Reach},
+    reach::{self, NoResponse, Reach},
 };
+use jointlambda_runtime::definition::FunctionDef;
 
 use super::{
     Cli,
@@ -47,7 +49,20 @@ pub(super) async fn findings(at: &Deployed, cli: &Cli) -> Result<Vec<Finding>, T
         clouds.iter().enumerate().filter(|&(at, cloud)| !clouds[..at].contains(cloud) && !cloud.is_lost());
     let asked = distinct.map(async |(_, cloud)| {
         let ask = cli.platforms.iter().find(|platform| platform.provider == cloud.provider)?.ask?;
-        Some(of_cloud(&cloud.name, reach::ask(ask, cloud, &names, keys).await))
+        let is_here =
+            |function: &&FunctionDef| function.placements().any(|at| clouds[usize::from(at)] == *cloud);
+        let functions = deployed.definition.functions.iter().filter(is_here);
+        let images = functions.filter(|function| function.image || function.gpu_gb > 0);
+        let images = Vec::from_iter(images.map(|function| function.name));
+
+        let starts = reach::ask_to_start(ask, cloud, &names, keys, &images);
+        let (sweeper, starts) = join(reach::ask(ask, cloud, &names, keys), starts).await;
+
+        let mut findings = of_cloud(&cloud.name, sweeper);
+        for (function, response) in images.iter().zip(starts) {
+            findings.push(of_image(&format!("`{function}` on {}", cloud.name), response));
+        }
+        Some(findings)
     });
     Ok(join_all(asked).await.into_iter().flatten().flatten().collect())
 }
@@ -73,7 +88,7 @@ fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding
             format!("{functions} do not have the secret of this command"),
             "give both the same JOINTLAMBDA_KEYS: functions drop an event that is not signed with theirs",
         ),
-        Ok(None) => Finding::note(
+        Ok(None | Some(Reach::StillStarting {})) => Finding::note(
             About::Rights,
             format!("{functions} cannot say what they reach"),
             "their binary has an earlier jointlambda: build and apply again",
@@ -85,4 +100,32 @@ fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding
         ),
     };
     vec![finding]
+}
+
+fn of_image(function: &str, response: Result<Reach, NoResponse>) -> Finding {
+    let unknown = |why: &str| {
+        let text = format!("it is not known whether the image of {function} starts: {why}");
+        Finding::note(
+            About::Python,
+            one_line(&text),
+            "run `doctor` again: a new or unused image takes a while",
+        )
+    };
+
+    let failure = match response {
+        Ok(Reach::StillStarting {}) => return unknown("it is still importing its Python module"),
+        Ok(Reach::OtherSecret {}) => return unknown("it has another secret than its sweeper"),
+        Err(NoResponse::NotInvoked(why)) => return unknown(&why),
+        Err(NoResponse::Failed(why)) => Some(why),
+        Ok(Reach::Unreached(all)) => all.into_iter().next().map(|(_, why)| why),
+    };
+
+    match failure {
+        None => Finding::good(About::Python, format!("the image of {function} starts")),
+        Some(why) => Finding::problem(
+            About::Python,
+            one_line(&format!("the image of {function} does not start: {why}")),
+            "its runs wait until you have fixed it, built, pushed and applied; a base that you change needs a new tag in `[image] base`",
+        ),
+    }
 }

@@ -9,8 +9,10 @@ use std::{env, process::ExitCode};
 use jointlambda::private::{PLATFORMS, server::serve};
 use jointlambda_cloud_tests::{
     WORKFLOW,
+    imaged::Imaged,
     mixed::{Mixed, Workers},
     pair::Pair,
+    regions::Regions,
     select,
     shop::{first, second},
     steps::aws::Steps,
@@ -27,6 +29,8 @@ fn main() -> ExitCode {
             return jointlambda::__program!(second::Shop).main();
         }
         Ok(selected) if selected == select::<Mixed>().1 => return jointlambda::__program!(Mixed).main(),
+        Ok(selected) if selected == select::<Imaged>().1 => return jointlambda::__program!(Imaged).main(),
+        Ok(selected) if selected == select::<Regions>().1 => return jointlambda::__program!(Regions).main(),
         Ok(selected) if selected == select::<Workers>().1 => return serve::main::<Mixed>(PLATFORMS),
         _ => {}
     }

@@ -6,6 +6,7 @@ mod contract;
 mod examples;
 mod faults;
 mod frozen;
+mod images;
 mod logs;
 mod refusals;
 mod rights;
