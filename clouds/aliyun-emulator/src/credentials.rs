@@ -53,6 +53,10 @@ struct Issued {
     by_id: HashMap<String, Credentials>,
     /// The last credentials of each role, and when they were issued.
     of_roles: BTreeMap<String, (Credentials, Timestamp)>,
+    /// The role of each key that has one.
+    roles: HashMap<String, String>,
+    /// The functions that a role may invoke, if that is restricted. One `*` stands for any text.
+    invocable: HashMap<String, Vec<String>>,
 }
 
 impl Keys {
@@ -75,7 +79,24 @@ impl Keys {
         }
         let next = issued.issue(now, valid_ms);
         issued.of_roles.insert(role.to_owned(), (next.clone(), now));
+        issued.roles.insert(next.key.id.clone(), role.to_owned());
         next
+    }
+
+    pub(crate) fn restrict(&self, role: &str, functions: Vec<String>) {
+        self.lock().invocable.insert(role.to_owned(), functions);
+    }
+
+    /// Whether the key with this id may invoke a function.
+    pub(crate) fn may_invoke(&self, id: &str, function: &str) -> bool {
+        let is_named = |pattern: &String| match pattern.split_once('*') {
+            Some((start, end)) => function.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+            None => pattern == function,
+        };
+
+        let issued = self.lock();
+        let invocable = issued.roles.get(id).and_then(|role| issued.invocable.get(role));
+        invocable.is_none_or(|patterns| patterns.iter().any(is_named))
     }
 
     /// The key with this id, if `token` is the right one for it.
@@ -124,7 +145,10 @@ impl Issued {
     fn issue(&mut self, now: Timestamp, valid_ms: u64) -> Credentials {
         if self.by_id.len() >= MAX_SETS {
             let first = self.by_id.values().min_by_key(|set| set.expires_ms).map(|set| set.key.id.clone());
-            first.map(|id| self.by_id.remove(&id));
+            if let Some(id) = first {
+                self.by_id.remove(&id);
+                self.roles.remove(&id);
+            }
         }
         let key = AccessKey::new(format!("STS.{}", text::<ID_LENGTH>()), text::<SECRET_LENGTH>())
             .with_token(format!("CAIS{}", STANDARD.encode(random::<TOKEN_BYTES>())));

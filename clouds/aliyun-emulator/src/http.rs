@@ -140,6 +140,11 @@ pub(crate) trait Answers: Send + Sync + 'static {
     /// Checks the head of a request, before its body is read.
     fn sender(&self, head: &Request) -> Sender;
 
+    /// Whether the request goes to the URL of a function, which web pages may use.
+    fn is_public(&self, _head: &Request) -> bool {
+        false
+    }
+
     fn answer(self: Arc<Self>, request: Request) -> impl Future<Output = Option<Response>> + Send;
 
     /// The date of the answers.
@@ -183,10 +188,6 @@ async fn exchange(
     request: hyper::Request<Incoming>,
 ) -> Result<hyper::Response<Sent>, io::Error> {
     let (parts, body) = request.into_parts();
-    if let Some(why) = browser_refusal(&parts.headers) {
-        let refused = Sent { left: Some(Bytes::from(why)), missing: 0 };
-        return hyper::Response::builder().status(403).body(refused).map_err(io::Error::other);
-    }
     let headers = parts
         .headers
         .iter()
@@ -199,6 +200,11 @@ async fn exchange(
         headers,
         body: Bytes::new(),
     };
+    if let Some(why) = browser_refusal(&parts.headers).filter(|_| !service.is_public(&request)) {
+        let refused = Sent { left: Some(Bytes::from(why)), missing: 0 };
+        return hyper::Response::builder().status(403).body(refused).map_err(io::Error::other);
+    }
+
     let longest = match service.sender(&request) {
         Sender::Known => MAX_BODY,
         Sender::Anybody { longest } => longest,

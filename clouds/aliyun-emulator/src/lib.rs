@@ -137,6 +137,11 @@ impl Emulator {
         self.world.faults.add(rule, self.world.clock.now())
     }
 
+    /// Lets a role invoke only these functions. One `*` in a name stands for any text. Other permissions are not checked.
+    pub fn restrict_role(&self, role: &str, functions: Vec<String>) {
+        self.world.keys.restrict(role, functions);
+    }
+
     /// Removes all faults.
     pub fn clear_faults(&self) {
         self.world.faults.clear();

@@ -21,7 +21,7 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     pub(crate) faults: Faults,
     pub(crate) options: Options,
-    keys: Keys,
+    pub(crate) keys: Keys,
     requests: Mutex<Requests>,
 }
 

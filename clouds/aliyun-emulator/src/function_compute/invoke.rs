@@ -45,6 +45,17 @@ impl FunctionCompute {
         request: &Request,
         request_id: &str,
     ) -> Result<Response, Refusal> {
+        let signer = request
+            .header("authorization")
+            .and_then(|text| text.split_once("Credential=")?.1.split(',').next());
+        if !self.world.keys.may_invoke(signer.unwrap_or_default(), name) {
+            return Err(Refusal::new(
+                403,
+                "AccessDenied",
+                "the caller is not authorized to perform 'fc:InvokeFunction'",
+            ));
+        }
+
         let function = self.function(name)?;
         let qualifier = request.query().map_err(|error| invalid(error.to_string()))?;
         let qualifier =

@@ -188,10 +188,14 @@ impl Answers for FunctionCompute {
     fn sender(&self, head: &Request) -> Sender {
         let longest = invoke::MAX_SYNC;
         let of_trigger = self.trigger_of(head).map(|_| Sender::Anybody { longest });
-        admin::sender(head).or(of_trigger).unwrap_or_else(|| match self.check_head(head) {
+        of_trigger.or_else(|| admin::sender(head)).unwrap_or_else(|| match self.check_head(head) {
             Ok(()) => Sender::Known,
             Err(refusal) => Sender::Refused(refused(&refusal, &request_id())),
         })
+    }
+
+    fn is_public(&self, head: &Request) -> bool {
+        self.trigger_of(head).is_some()
     }
 
     fn date(&self) -> Timestamp {
@@ -199,10 +203,14 @@ impl Answers for FunctionCompute {
     }
 
     async fn answer(self: Arc<Self>, request: Request) -> Option<Response> {
-        if let Some(response) = admin::answer(&self.world, &request) {
+        if let Some(response) = self.ask_function(&request).await {
             return Some(response);
         }
-        if let Some(response) = self.ask_function(&request).await {
+        // Its trigger was deleted while its body was read.
+        if request.header("origin").is_some() {
+            return None;
+        }
+        if let Some(response) = admin::answer(&self.world, &request) {
             return Some(response);
         }
         let id = request_id();

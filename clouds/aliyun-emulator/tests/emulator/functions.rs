@@ -255,6 +255,8 @@ async fn everyone_can_ask_a_function_at_the_address_of_its_trigger() {
     // A trigger returns the function's own status. An asynchronous event has none.
     assert_eq!(client.ask(&url, "POST", "/", &json!({ "do": "status" })).await.unwrap().status, 418);
     assert_eq!(client.ask(&url, "GET", "/", &json!({})).await.unwrap().status, 403);
+    let control = client.ask(&url, "POST", "/_emulator/faults", &json!({ "do": "status" })).await.unwrap();
+    assert_eq!(control.status, 418, "web pages may use this URL, so it must not control the emulator");
     let elsewhere = client.ask("http://other.localhost", "POST", "/", &json!({})).await.unwrap();
     assert_eq!(elsewhere.refusal().0, 400, "it is a request to the service, without a signature");
 }

@@ -87,6 +87,18 @@ impl Made<'_> {
         if is_there { Ok(()) } else { Err(format!("there is no {kind} `{name}`")) }
     }
 
+    /// Makes the emulator enforce which functions a policy names. The role has the name of its main policy.
+    fn restrict_invocations(&self, name: &str, policy: &Value) {
+        let statements = policy["Statement"].as_array().into_iter().flatten();
+        for statement in statements.filter(|statement| statement["Action"] == json!(["fc:InvokeFunction"])) {
+            let resources = statement["Resource"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let functions = resources.filter_map(|arn| Some(arn.split_once(":functions/")?.1.to_owned()));
+            self.account
+                .emulator
+                .restrict_role(&format!("acs:ram::{ACCOUNT}:role/{name}"), functions.collect());
+        }
+    }
+
     /// Checks roles and logs, which the emulator does not have.
     fn around(&mut self, kind: &str, fields: &mut Fields) -> Result<(), String> {
         match kind {
@@ -122,6 +134,7 @@ impl Made<'_> {
                 fields.take("tags")?;
                 fields.take("rotate_strategy")?;
                 let name = fields.text("policy_name")?;
+                self.restrict_invocations(&name, &policy);
                 self.add("policy", &name);
             }
             "alicloud_ram_role_policy_attachment" => {
