@@ -1,26 +1,38 @@
-//! A workflow with a schedule and an HTTP API.
+//! A workflow with a stream and an HTTP API.
+
+/// What it streams.
+pub const WORDS: [&str; 6] = ["each ", "word ", "is ", "shown ", "once, ", "一次"];
 
 macro_rules! served {
     ($name:ident $cloud:ident $region:tt) => {
         /// The workflow on this cloud.
         pub mod $name {
-            use jointlambda::{Tick, Topic, prelude::*};
+            use std::time::Duration;
+
+            use jointlambda::{Stream, prelude::*};
 
             jointlambda::workflow! {
                 const $cloud: Cloud = Cloud::$name($region);
-                #[topic]
-                const WORDS: Topic<String> = Topic::named("words");
+                #[stream]
+                const TEXT: Stream<String> = Stream::named("text");
 
-                /// Returns its first message, with the time.
-                #[workflow(http, schedule(every = "1m"))]
-                pub async fn served(tick: Tick) -> String {
-                    let mut words = WORDS.open();
-                    let word = words.next().await;
-                    stamp(word, tick).await
+                /// Streams its words, slowly enough for several responses.
+                #[workflow(http)]
+                pub async fn served() {
+                    say().await;
                 }
 
-                #[function(memory = 256, timeout = "20s")]
-                async fn stamp(word: String, tick: Tick) -> String { format!("{word}@{tick}") }
+                #[function(memory = 256)]
+                async fn say() {
+                    let said = TEXT.write(async |out| {
+                        for word in super::WORDS {
+                            out.emit(word.to_owned());
+                            tokio::time::sleep(Duration::from_millis(700)).await;
+                        }
+                        Ok::<_, ()>(())
+                    });
+                    said.await.expect("it has no error");
+                }
             }
         }
     };

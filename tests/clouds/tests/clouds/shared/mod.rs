@@ -1,5 +1,6 @@
 //! The tests that are the same for both providers. The module above names the account and the workflows.
 
+mod browser;
 mod contract;
 mod forged;
 mod golden;
