@@ -2,6 +2,7 @@
 
 mod budget;
 mod cost;
+mod features;
 mod limits;
 mod outage;
 mod paper;
@@ -67,6 +68,8 @@ enum Section {
     Ways,
     /// One key of a limit under load, on a cloud's table, in virtual time.
     Limits,
+    /// The time and the bill of each feature on each cloud, at two sizes, in virtual time.
+    Features,
     /// The paper's workflows and figures beside ours: as written, as planned, on one cloud, and with a central
     /// orchestrator, in virtual time.
     Paper,
@@ -141,6 +144,7 @@ fn main() {
         Section::Cost => return cost::table(),
         Section::Ways => return ways::table(),
         Section::Limits => return limits::table(),
+        Section::Features => return features::table(),
         Section::Outage => return outage::show(&args.svg),
         Section::Paper => return paper::table(),
     }
