@@ -47,7 +47,10 @@ pub fn resolve_with(
     let each = declared.iter().map(|own| {
         let section = section_of(own.name)?;
         let Some(other) = &section.same_as else { return settings(own, section, place, variables) };
-        let others = || format!("name one of {}", names(declared.iter().filter(|def| def.name != own.name)));
+        let others = || match declared {
+            [_] => "this workflow runs on one cloud, so give that its own settings".to_owned(),
+            _ => format!("name one of {}", names(declared.iter().filter(|def| def.name != own.name))),
+        };
         let refuse = |why: String, hint: String| {
             let what = format!("`[clouds.{}]` in {place} is to be the same as `{other}`, {why}", own.name);
             Err(Mistake::new(what, hint))
