@@ -1,12 +1,7 @@
-//! Replies, series and streams under every single fault, and on a quorum.
+//! Replies, series and streams under every single fault.
 
 use jointlambda::testing::{Conditions, replies, streamed};
-use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
-use jointlambda_quorum::Quorum;
-use jointlambda_trials::{
-    live::{COMMANDS, Command, Tally, WORDS, converses},
-    on_table::with_table,
-};
+use jointlambda_trials::live::{COMMANDS, Command, Tally, WORDS};
 
 #[jointlambda::workflow_mod]
 mod workflow {
@@ -91,16 +86,5 @@ fn a_series_reads_each_message_once_and_keeps_its_state() {
         let text = streamed(&WORDS).concat().concat();
         assert_eq!(replies(&COMMANDS), ["101", "101", "103", &text, "103", "108", "108"]);
         assert_eq!(result.unwrap(), 108);
-    });
-}
-
-#[test]
-fn a_quorum_keeps_the_contract() {
-    virtual_time(0, async {
-        let stores = LocalClouds::new(Config::of(["A", "B", "C"].map(CloudConfig::aws))).unwrap();
-        let quorum = Quorum::new("quorum", stores.backends().try_into().unwrap(), None);
-        quorum.init().await.unwrap();
-        let (_clouds, client) = with_table(|_| quorum.behind(&stores.backends()).remove(0).table);
-        converses(&client).await;
     });
 }

@@ -8,6 +8,7 @@ mod protocol;
 mod release_930fd55;
 mod release_a99bd8b;
 mod runs;
+mod scenarios;
 mod structure;
 mod trace;
 mod upgrade;

@@ -200,13 +200,13 @@ macro_rules! serve_selected {
     ($provider:ident: $first:ty, $($more:ty),+) => {
         fn main() -> std::process::ExitCode {
             use jointlambda::private::{PLATFORMS, $provider::serve};
-            use $crate::{family, receiver, served::$provider::Served, waits::$provider::Waits};
+            use $crate::{receiver, served::$provider::Served, waits::$provider::Waits};
 
             jointlambda::app!(Both = [Waits, Served]);
             let Ok(selected) = std::env::var($crate::WORKFLOW) else { return serve::main::<$first>(PLATFORMS) };
             $crate::serve_selected!(@one_of selected: $first, $($more,)+
                 $crate::approval::$provider::Approval, $crate::lasting::Lasting, $crate::lasting::Crowd, $crate::pair::Pair,
-                $crate::waits::both::Waits, family::Parent, family::Writer, family::Nested,
+                $crate::waits::both::Waits,
                 $crate::shop::first::Shop, $crate::shop::second::Shop,
                 iot_pipeline::IotPipeline, monte_carlo::MonteCarlo, question_answering::QuestionAnswering,
                 video_analytics::VideoAnalytics);

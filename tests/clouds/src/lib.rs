@@ -11,7 +11,6 @@ pub mod disorder;
 pub mod exchange;
 pub mod executions;
 pub mod failover;
-pub mod family;
 pub mod forged;
 pub mod golden;
 pub mod imaged;

@@ -42,6 +42,7 @@ fn main() -> ExitCode {
         "tabs" => tabs(),
         "tally-server" => run!(serve!(jointlambda_trials::live::Tally, server)),
         "two-workflows" => two_workflows(),
+        "verify-server" => run!(serve!(jointlambda_verify::JlVerifyApp, server)),
 
         "iot-pipeline" => run!(main!(iot_pipeline::IotPipeline, iot_pipeline::IotPipelineFlags)),
         "monte-carlo" => run!(main!(monte_carlo::MonteCarlo, monte_carlo::MonteCarloFlags)),

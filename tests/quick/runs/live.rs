@@ -11,7 +11,7 @@ use jointlambda::{
 };
 use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::Schedule;
-use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS, converses};
+use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::workflows::*;
@@ -134,11 +134,6 @@ mod workflows {
 
 fn tally() -> Harness<Tally> {
     deploy(&Schedule::default())
-}
-
-#[tokio::test(start_paused = true)]
-async fn embedded_clouds_keep_the_contract() {
-    converses(&tally().client).await;
 }
 
 #[test]

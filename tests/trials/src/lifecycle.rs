@@ -1,5 +1,4 @@
-//! The contract of contexts, cleanups and interruptions. Each backend must pass [`undoes`] and [`interrupts`], in virtual or in
-//! real time. The functions run in the test's process.
+//! The contract of contexts, cleanups and interruptions. Its functions run in the test's process.
 
 use std::{
     collections::BTreeMap,
@@ -145,7 +144,7 @@ fn account(tenant: &str) -> Account {
 }
 
 /// Checks what becomes of a trip after each end. `sweep` is called while a cleanup is awaited.
-pub async fn undoes(client: &Client<Trip>, sweep: impl AsyncFn()) {
+async fn undoes(client: &Client<Trip>, sweep: impl AsyncFn()) {
     let own = fastrand::Rng::new().u64(..);
     let tenant = |key: &str| format!("{key} {own}");
     let ends = [("value", End::Value), ("err", End::Err), ("cancelled", End::Waits), ("skipped", End::Waits)];
@@ -187,7 +186,7 @@ pub async fn undoes(client: &Client<Trip>, sweep: impl AsyncFn()) {
 }
 
 /// Checks that a cancellation drops a function, long before its timeout.
-pub async fn interrupts(client: &Client<Long>) {
+async fn interrupts(client: &Client<Long>) {
     let tenant = fastrand::Rng::new().u64(..).to_string();
     let run = client.with_context("tenant", &tenant).start("long", ()).await.unwrap();
     eventually("the function runs", async || account(&tenant).long.0 > 0).await;

@@ -1,12 +1,8 @@
-//! What replies, series and streams promise on every backend.
+//! A workflow with replies, a series and a stream, and what its followers show.
 
 use std::collections::BTreeMap;
 
-use futures_util::future::try_join_all;
-use jointlambda::{
-    Client, Status,
-    runs::{Follower, Part, SendError},
-};
+use jointlambda::runs::{Follower, Part};
 use serde::{Deserialize, Serialize};
 
 pub use self::workflow::{COMMANDS, Tally, WORDS, tally};
@@ -125,100 +121,4 @@ impl Texts {
         }
         self
     }
-}
-
-/// Checks each clause on a deployment of [`Tally`].
-///
-/// # Panics
-/// If one does not hold.
-pub async fn converses(client: &Client<Tally>) {
-    a_reply_stays(client).await.expect("the requests succeed");
-    a_series_counts_each_message_once(client).await.expect("the requests succeed");
-    a_series_keeps_its_state(client).await.expect("the requests succeed");
-    a_follower_has_the_text_of_the_reply(client).await.expect("the requests succeed");
-}
-
-async fn a_reply_stays(client: &Client<Tally>) -> jointlambda::Result<()> {
-    let ask = |id, command| client.ask("alone", &COMMANDS, id, command).into_future();
-    client.start("alone", 1).await?;
-    assert_eq!([ask("a", Command::Add(2)).await?, ask("b", Command::Add(4)).await?], ["3", "7"]);
-    assert!(matches!(ask("c", Command::Quit).await, Err(SendError::NoReply(Status::Returned))));
-    assert_eq!(ask("a", Command::Add(2)).await?, "3");
-    assert!(matches!(ask("a", Command::Add(3)).await, Err(SendError::OtherMessage)));
-    Ok(())
-}
-
-async fn a_series_counts_each_message_once(client: &Client<Tally>) -> jointlambda::Result<()> {
-    let series = client.series("ada").or_start(0);
-    let ask = async |id: u32, command| loop {
-        match series.ask(&COMMANDS, &id.to_string(), command).await {
-            Err(SendError::Closing) => {}
-            reply => break reply,
-        }
-    };
-    // Each is sent twice at once, while the series begins and hands over.
-    let commands = [Command::Add(1), Command::HandOver, Command::Add(2), Command::HandOver, Command::Add(4)];
-    let all =
-        || try_join_all((0..).zip(commands).flat_map(|(id, command)| [ask(id, command), ask(id, command)]));
-    let replies = all().await?;
-    assert!(replies.chunks(2).all(|both| both[0] == both[1]), "{replies:?}");
-    assert_eq!(ask(10, Command::End).await?, "7");
-    let ended = series.current().await?.expect("it has a run");
-    assert_eq!(client.result(&client.run_id(&ended)).await?, 7);
-    assert_eq!(all().await?, replies);
-    assert_eq!(series.current().await?.as_ref(), Some(&ended));
-    assert_eq!(ask(11, Command::Add(8)).await?, "8");
-    assert_ne!(series.current().await?, Some(ended));
-    Ok(())
-}
-
-async fn a_series_keeps_its_state(client: &Client<Tally>) -> jointlambda::Result<()> {
-    let series = client.series("bob").or_start(0);
-    let add = |id| series.ask(&COMMANDS, id, Command::Add(1)).into_future();
-    assert_eq!(add("a").await?, "1");
-    let run = client.run_named("bob").await?;
-
-    client.cancel(&run).await?;
-    assert!(matches!(add("b").await, Err(SendError::Held { .. })));
-    assert_eq!(client.held_series().await?, ["bob"]);
-    client.redrive(&run).await?;
-    assert_eq!(add("b").await?, "2");
-
-    client.cancel(&run).await?;
-    client.series("bob").or_start(70).reset().await?;
-    assert_eq!(add("c").await?, "71");
-    Ok(())
-}
-
-async fn a_follower_has_the_text_of_the_reply(client: &Client<Tally>) -> jointlambda::Result<()> {
-    let series = client.series("eve").or_start(0);
-    let key = series.send(&COMMANDS, "first", Command::Add(0)).await?;
-    let mut follower = client.follow(&key, &WORDS, 0).await?.across_runs();
-    let talk = async {
-        let mut replies = Vec::new();
-        for (id, command) in
-            [Command::Say(9), Command::Shout(4), Command::End, Command::Say(2)].into_iter().enumerate()
-        {
-            replies.push(series.ask(&COMMANDS, &id.to_string(), command).await?);
-            if matches!(command, Command::End) {
-                client.result(&client.run_id(&key)).await?;
-            }
-        }
-        Ok::<_, jointlambda::Error>(replies)
-    };
-    let (replies, texts) = tokio::join!(talk, Texts::default().read(&mut follower, 3));
-    let replies = replies?;
-    assert_eq!(
-        [&texts.done[0], &texts.done[1].len().to_string(), &texts.done[2]],
-        [&replies[0], &replies[1], &replies[3]]
-    );
-
-    // A follower that comes back at any index ends with the same.
-    let (mut earlier, mut first) = (Texts::default(), client.follow(&key, &WORDS, 0).await?);
-    while let Some(part) = first.next().await? {
-        earlier.add(&part);
-        let mut rest = client.follow(&key, &WORDS, part.index + 1).await?;
-        assert_eq!(earlier.clone().read(&mut rest, usize::MAX).await.done, texts.done[..2]);
-    }
-    Ok(())
 }

@@ -13,7 +13,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::latencies;
+use crate::{TEXT, latencies};
 
 /// How much memory [`Action::Hog`] takes, in MB: four times that of a function.
 pub const HOG_MB: usize = 1024;
@@ -31,6 +31,12 @@ pub enum Action {
     Fill(usize),
     /// Returns the length of a text.
     Count(String),
+    /// Returns the id of its call.
+    Identify,
+    /// Returns the tenant in the context, and the `traceparent`.
+    Context,
+    /// Streams a few words, each with a padding of so many bytes.
+    Say(usize),
     /// Keeps its thread for longer than a connection may take to open.
     Compute,
     /// Panics.
@@ -52,6 +58,21 @@ impl Action {
             }
             Action::Fill(bytes) => "x".repeat(bytes),
             Action::Count(text) => text.len().to_string(),
+            Action::Identify => jointlambda::call().id().to_owned(),
+            Action::Context => {
+                let tenant = jointlambda::context("tenant").unwrap_or_default();
+                format!("{tenant} {}", jointlambda::call().traceparent())
+            }
+            Action::Say(padding) => {
+                let said = TEXT.write(async |out| {
+                    for word in words(padding) {
+                        out.emit(word);
+                        sleep(Duration::from_millis(100)).await;
+                    }
+                    Ok::<_, ()>(String::new())
+                });
+                said.await.unwrap_or_default()
+            }
             Action::Compute => {
                 tokio::task::block_in_place(|| thread::sleep(CONNECT));
                 String::new()
@@ -78,6 +99,11 @@ impl Action {
             },
         }
     }
+}
+
+/// What [`Action::Say`] streams.
+pub(crate) fn words(padding: usize) -> impl Iterator<Item = String> {
+    (0..4).map(move |number| format!("{number}{} ", "!".repeat(padding)))
 }
 
 async fn is_reached(url: &str) -> bool {

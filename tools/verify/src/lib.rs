@@ -1,16 +1,24 @@
-//! The application that `cargo jointlambda verify` deploys. Each run of its main workflow tries one case on one cloud.
+//! The application that `cargo jointlambda verify` deploys, and the scenarios that try it. Each run of its main workflow tries one
+//! case on one cloud.
 
 mod action;
 mod latencies;
+#[cfg(feature = "scenarios")]
+pub mod scenarios;
 
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
-use jointlambda::{Tick, Topic, child, prelude::*};
+use jointlambda::{
+    Aborted, Limit, Stream, Successor, Tick, Topic, add_compensation, child, prelude::*, select,
+};
 
 pub use self::{
     action::{Action, HOG_MB, STILL_RUNS},
     latencies::Latencies,
 };
+
+/// How long [`Case::Hold`] keeps its permit, unless it is interrupted.
+const HOLDS_FOR: Duration = Duration::from_secs(5 * 60);
 
 /// A cloud of the workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +54,39 @@ pub enum Case {
     Message,
     /// Makes one call.
     Call(Action),
+    /// Appends the results of so many calls to a text.
+    Grow(String, u32),
+    /// Calls a function that needs three attempts.
+    Retries,
+    /// Races a call against a long sleep.
+    Race,
+    /// Makes four calls of a batch function. Returns the number of each, with the size of its batch.
+    Batch,
+    /// Keeps the permit of a key for minutes.
+    Hold(String),
+    /// Makes so many concurrent calls with a key of the limit.
+    Crowd(String, u32),
+    /// Shows two tickets. Returns the signal for the first, unless the second gets one.
+    Signals,
+    /// Sends a message to the trip with this key.
+    Tell(String),
+    /// Streams words with each of these paddings, one call after another.
+    Say(Vec<usize>),
+    /// Takes commands, and replies with its total.
+    Talk(u32),
+}
+
+/// A message for [`Case::Talk`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Command {
+    /// Adds to the total.
+    Add(u32),
+    /// The run reads what is there, and hands its total to a successor.
+    HandOver,
+    /// The run reads what is there, and returns.
+    End,
+    /// The run returns at once, without a reply.
+    Quit,
 }
 
 /// The build script calls this with the regions, which must be literals.
@@ -59,9 +100,20 @@ macro_rules! in_regions {
             #[topic]
             pub const WORDS: Topic<String> = Topic::named("words");
 
+            /// What [`Case::Talk`] takes.
+            #[topic]
+            pub const COMMANDS: Topic<Command, String> = Topic::with_replies("commands");
+
+            /// What [`Case::Say`] writes.
+            #[stream]
+            pub const TEXT: Stream<String> = Stream::named("text");
+
+            const ONE: Limit = Limit::named("one").at_once(1);
+
             /// Tries a case on a cloud.
-            #[workflow(home = AWS, deadline = "1h", http)]
+            #[workflow(home = AWS, deadline = "1h", http, child, context, series = "hold", show(shown))]
             pub async fn jl_verify(on: On, case: Case) -> String {
+                let mut shown = String::new();
                 match case {
                     Case::Chain(mut text, calls) => {
                         for _ in 0..calls {
@@ -108,20 +160,99 @@ macro_rules! in_regions {
                     }
                     Case::Message => {
                         let mut words = WORDS.open();
+                        shown = "waiting".to_owned();
                         let word = words.next().await;
                         act(on, Action::Append(word)).await
                     }
                     Case::Call(action) => act(on, action).await,
+                    Case::Grow(mut text, calls) => {
+                        for number in 0..calls {
+                            text += &act(on, Action::Append(number.to_string())).await;
+                        }
+                        text
+                    }
+                    Case::Retries => flaky().await.unwrap_or_else(|last| format!("gave up at {last}")),
+                    Case::Race => select! {
+                        () = sleep("30m") => "late".to_owned(),
+                        text = act(on, Action::Append("first".to_owned())) => text,
+                    },
+                    Case::Batch => fan_out(0..4_u32, async |number| gather(number).await).await.join(" "),
+                    Case::Hold(key) => catch(hold(key, HOLDS_FOR)).await.unwrap_or_else(|_| "failed".to_owned()),
+                    Case::Crowd(key, calls) => {
+                        fan_out(0..calls, async |_| hold(key.clone(), Duration::from_millis(100)).await).await.concat()
+                    }
+                    Case::Signals => {
+                        let (first, answer) = callback::<String>();
+                        let (second, never) = callback::<String>();
+                        shown = format!("{first} {second}");
+                        let text = act(on, Action::Append(answer.await)).await;
+                        never.within("2s").await.unwrap_or(text)
+                    }
+                    Case::Tell(key) => {
+                        // A function sends it, and not the client.
+                        let word = act(on, Action::Append(String::new())).await;
+                        let sent = WORDS.send::<JlVerifyTrip>(key, word).await;
+                        sent.map_or_else(|why| why.to_string(), |()| "sent".to_owned())
+                    }
+                    Case::Say(paddings) => {
+                        for padding in paddings {
+                            act(on, Action::Say(padding)).await;
+                        }
+                        String::new()
+                    }
+                    Case::Talk(mut total) => {
+                        let mut commands = COMMANDS.open();
+                        let mut ending = None;
+                        loop {
+                            let next = match ending {
+                                Some(_) => commands.next_or_close().await,
+                                None => Some(commands.next().await),
+                            };
+                            match next {
+                                Some(Command::Add(number)) => total += number,
+                                Some(Command::Quit) => return total.to_string(),
+                                Some(last) => ending = Some(last),
+                                None => break,
+                            }
+                            // A function continues the run, and not the sender.
+                            act(on, Action::Count(String::new())).await;
+                            commands.reply(total.to_string()).await;
+                        }
+
+                        if ending == Some(Command::HandOver) {
+                            child::<JlVerify>((on, Case::Talk(total))).detach(Successor).await;
+                        }
+                        total.to_string()
+                    }
                 }
             }
 
+            /// Books two items. Returns its first message, with a dot.
+            #[workflow(home = AWS, deadline = "1h", child, cleanup = JlVerifyUndo, show(shown))]
+            pub async fn jl_verify_trip() -> String {
+                let mut words = WORDS.open();
+                for item in 1..3_u32 {
+                    add_compensation::<JlVerifyUndo>(item).await;
+                }
+
+                let shown = dot().await;
+                words.next().await + &shown
+            }
+
+            /// Returns why a trip has ended, and what it had booked.
+            #[workflow(home = AWS, deadline = "1h", child)]
+            pub async fn jl_verify_undo(aborted: Aborted<u32>) -> String {
+                let end = dot().await;
+                format!("{:?} {:?}{end}", aborted.reason, aborted.compensations)
+            }
+
             /// Returns a dot, as a child and by the clock.
-            #[workflow(home = AWS, deadline = "1h", child, schedule(every = "1m"))]
+            #[workflow(home = AWS, deadline = "1h", child, context, schedule(every = "1m"))]
             pub async fn jl_verify_tick(_tick: Tick) -> String {
                 dot().await
             }
 
-            #[function(on = AWS, failover = [ALI], memory = 256)]
+            #[function(on = AWS, failover = [ALI], memory = 256, timeout = "20s")]
             async fn dot() -> String {
                 ".".to_owned()
             }
@@ -153,6 +284,27 @@ macro_rules! in_regions {
                 crate::action::block()
             }
 
+            /// A duplicate of an event uses up attempts too, so it has some to spare.
+            #[function(on = AWS, memory = 256, retry(attempts = 8, backoff = "1s"))]
+            async fn flaky() -> Result<String, u32> {
+                match jointlambda::call().attempt() {
+                    attempt @ ..3 => Err(attempt),
+                    _ => Ok("retried".to_owned()),
+                }
+            }
+
+            #[function(on = AWS, memory = 256, batch(size = 4, wait = "10s"))]
+            async fn gather(numbers: Vec<u32>) -> Vec<String> {
+                numbers.iter().map(|number| format!("{number}/{}", numbers.len())).collect()
+            }
+
+            #[function(on = AWS, memory = 256, timeout = "6m", limit = ONE.of(&key), interrupt = "1s")]
+            async fn hold(key: String, time: Duration) -> String {
+                eprintln!("holding {key}");
+                tokio::time::sleep(time).await;
+                ".".to_owned()
+            }
+
             /// Returns the cloud that it runs on.
             #[function(on = ALI, failover = [AWS], memory = 256)]
             async fn movable() -> String {
@@ -164,4 +316,4 @@ macro_rules! in_regions {
 
 include!(concat!(env!("OUT_DIR"), "/regions.rs"));
 
-jointlambda::app!(pub JlVerifyApp = [JlVerify, JlVerifyTick]);
+jointlambda::app!(pub JlVerifyApp = [JlVerify, JlVerifyTick, JlVerifyTrip]);

@@ -9,21 +9,10 @@ use std::{
 
 use jointlambda::http::{Scope, Verb};
 use jointlambda_runtime::keys::Keys;
-use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS, converses};
+use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
 use serde_json::Value;
 
-use crate::{prelude::*, shards::schemas};
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_database_shards_and_pgbouncer_keep_the_contract() {
-    let servers = [(); 3].map(|()| Postgres::shared());
-    let pooler = PgBouncer::before(&servers[2], "pool_mode = transaction\ndefault_pool_size = 3");
-    for address in [servers[0].address(), schemas(&servers[1], "abc"), pooler.address()] {
-        let workers = serve::<Tally>(without_repair(&address)).await;
-        in_time(converses(&client(&address))).await;
-        workers.stop().await;
-    }
-}
+use crate::prelude::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_in_another_process_has_the_text_once_after_a_worker_is_killed() {

@@ -102,7 +102,7 @@ impl Accounts {
     /// Accounts on both clouds.
     pub(crate) async fn with_aws() -> Self {
         let mut accounts = Accounts::new(|_| {}).await;
-        let ministack = Emulator::ministack(&[accounts.certificate.variable()]);
+        let ministack = Emulator::ministack(&[accounts.certificate.variable(), ("AUTH", "true")]);
         let front = accounts.certificate.before(&ministack.url);
         // Behind its front, ministack sees plain HTTP.
         let terraform = Terraform::new(accounts.folder.path(), Some(AWS_6))

@@ -6,9 +6,20 @@ use std::{fs, process::Command};
 
 use aliyun_emulator::fault::{Action, Answer, Rule, Service};
 use jointlambda_test_support::eventually_blocking;
+use jointlambda_verify::scenarios::SCENARIOS;
 use serde_json::Value;
 
 use self::accounts::{ALIYUN, Accounts, BOTH};
+
+fn assert_scenarios_pass(report: &str, home: &str) {
+    for scenario in SCENARIOS {
+        assert!(
+            report.contains(&format!("| passed | {home} | {} |", scenario.name)),
+            "{}: {report}",
+            scenario.name
+        );
+    }
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn both_clouds_pass_and_nothing_is_left() {
@@ -21,7 +32,7 @@ async fn both_clouds_pass_and_nothing_is_left() {
             "the bucket keeps",
             "a chain",
             "a map",
-            "a value",
+            "no request of a function is denied",
             "a panic",
             "a function that blocks",
             "a function that takes",
@@ -38,13 +49,11 @@ async fn both_clouds_pass_and_nothing_is_left() {
             );
         }
     }
+    assert_scenarios_pass(&ended.report, "AWS");
     for line in [
-        "| passed | AWS | a delayed event",
-        "| passed | AWS | a child",
-        "| passed | AWS | a schedule",
-        "| passed | AWS | the HTTP API",
         "| passed | AWS | the functions read their keys",
-        "| not checked | Alibaba Cloud | the HTTP API",
+        "| not checked | Alibaba Cloud | the URL",
+        "| not checked |  | the guide's page write/python",
         "| not checked |  | a quorum",
         "| passed | Alibaba Cloud | a call fails over",
         "| passed |  | everything is removed",
@@ -95,14 +104,15 @@ async fn the_report_names_each_broken_assumption_and_no_secret() {
         plans.len() == 1 && plans[0].contains("alicloud_log_store.functions will be updated"),
         "{plans:?}"
     );
+    let (denials, others): (Vec<&str>, Vec<&str>) =
+        others.iter().partition(|line| line.starts_with("no request"));
+    assert!(denials.len() == 1 && denials[0].contains("grant oss:DeleteObject"), "{}", ended.report);
     assert!(events.len() == 1 && !others.is_empty(), "{}", ended.report);
     assert!(
         others.iter().all(|line| line.starts_with("the bucket: ") && line.contains("*** of *** may not")),
         "{others:?}"
     );
-    for check in ["a delayed event", "a child", "a schedule", "the HTTP API"] {
-        assert!(ended.report.contains(&format!("| passed | Alibaba Cloud | {check}")), "{}", ended.report);
-    }
+    assert_scenarios_pass(&ended.report, "Alibaba Cloud");
     accounts.assert_empty().await;
 }
 

@@ -15,7 +15,7 @@ use jointlambda_runtime::{
 };
 use jointlambda_testkit::fault::Schedule;
 use jointlambda_trials::{
-    lifecycle, limits, live,
+    lifecycle, limits,
     on_table::with_table,
     real::{Services, Subject},
     sampling::sample,
@@ -133,12 +133,10 @@ fn survives_single_faults<W: Workflow<Input: Clone, Output: PartialEq + Debug>>(
 single_fault_tests!(survives_single_faults, aliyun);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn limits_conversations_and_cleanups_keep_their_contracts_in_tablestore() {
+async fn limits_and_cleanups_keep_their_contracts_in_tablestore() {
     let account = AliyunAccount::start().await;
     let (_clouds, client) = with_table(|_| account.backend::<Chain>().table);
     limits::keeps_limits(&client).await;
-    let (_clouds, client) = with_table(|_| account.backend::<Chain>().table);
-    live::converses(&client).await;
     lifecycle::holds_in(|_| account.backend::<Chain>().table).await;
 }
 

@@ -10,7 +10,7 @@ use jointlambda_cloud_tests::{Account as _, AwsAccount, exchange};
 use jointlambda_test_support::emulator::Emulator;
 use jointlambda_testkit::fault::Schedule;
 use jointlambda_trials::{
-    lifecycle, limits, live,
+    lifecycle, limits,
     on_table::with_table,
     real::{Services, Subject},
     small::aws::{chain::Chain, fan::Fan, pause::Pause, pick::Pick, turns::Turns},
@@ -45,14 +45,12 @@ fn small_runs_survive_every_single_fault() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn limits_conversations_and_cleanups_keep_their_contracts_in_dynamodb() {
+async fn limits_and_cleanups_keep_their_contracts_in_dynamodb() {
     let emulator = Emulator::dynamodb_local();
     let account = AwsAccount::at(&emulator.url);
     account.create_table(&account.table).await;
     let (_clouds, client) = with_table(|_| account.backend::<Chain>().table);
     limits::keeps_limits(&client).await;
-    let (_clouds, client) = with_table(|_| account.backend::<Chain>().table);
-    live::converses(&client).await;
     lifecycle::holds_in(|_| account.backend::<Chain>().table).await;
 }
 

@@ -1,4 +1,4 @@
-//! Runs with functions that are processes: results, sizes, duplicates, killed processes, and the requests of each hop.
+//! Runs with functions that are processes: failures, duplicates, killed processes, and the requests of each hop.
 
 use std::time::Duration;
 
@@ -37,22 +37,6 @@ async fn run_with_a_kill(account: &Cloud) {
     };
     tokio::join!(run(account, "killed", Job { hops: 2, is_held: true, ..Job::default() }), kill);
     assert!(account.executions().counts()["step 0"] >= 2);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deployed_workflow_gives_what_the_plain_run_gives() {
-    let account = deployed(Deploy::default()).await;
-    let job = Job { hops: 3, branches: 7, bytes: 100, ..Job::default() };
-    run(&account, "once", job.clone()).await;
-    let invocations = account.tap().invocations();
-    run(&account, "once", job).await;
-    assert_eq!(account.tap().invocations(), invocations, "the same key is the same run");
-    // What no envelope takes crosses every hop as an object.
-    for bytes in [1 << 10, 90 << 10, 200 << 10, 900 << 10, 5 << 20] {
-        let job = Job { bytes, ballast: "y".repeat(bytes), ..Job::default() };
-        run(&account, &format!("{bytes} bytes"), job).await;
-    }
-    assert_eq!(account.try_sweep::<Steps>().await.as_deref(), Ok(r#"{"swept":0}"#), "no run is open");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

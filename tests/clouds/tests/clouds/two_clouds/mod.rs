@@ -3,7 +3,6 @@
 
 mod command;
 mod examples;
-mod family;
 mod faults;
 mod moves;
 mod quorum;

@@ -1,5 +1,6 @@
 //! The checks of a deployment. The name of each states what jointlambda assumes.
 
+mod features;
 mod service;
 
 use std::{
@@ -18,7 +19,10 @@ use jointlambda_runtime::{
     keys::Keys,
 };
 use jointlambda_testkit::conformance::{self, Subject};
-use jointlambda_verify::{Action, Case, HOG_MB, JlVerify, JlVerifyTick, STILL_RUNS};
+use jointlambda_verify::{
+    Action, Case, HOG_MB, JlVerify, STILL_RUNS,
+    scenarios::{Runs, SWEEP, retried},
+};
 use tokio::time::sleep;
 
 use crate::{
@@ -26,7 +30,6 @@ use crate::{
     deployment::{Deployment, deployed},
     latencies::{self, Figures},
     report::Report,
-    runs::{Runs, retried},
     say,
 };
 
@@ -38,8 +41,6 @@ const CALLS: u32 = 20;
 const LOGGED: &str = "jointlambdaverifies";
 /// How long an index may be behind its table.
 const LAG: Duration = Duration::from_secs(2);
-/// The time between two sweeps.
-const SWEEP: Duration = Duration::from_secs(60);
 
 /// What was observed, or why the check failed.
 type Verdict = Result<String, String>;
@@ -55,8 +56,7 @@ pub(crate) async fn all(
         (deployed::<JlVerify>(text)?, deployment.keys.parse().expect("it has 64 hexadecimal digits"));
     let (definition, settings) = (own.definition, &own.clouds);
     let backends = backends(PLATFORMS, definition, settings).map_err(|error| error.to_string())?;
-    let (forger, ticks) =
-        (client::<JlVerify>(&own, Keys::default())?, client(&deployed::<JlVerifyTick>(text)?, keys.clone())?);
+    let forger = client::<JlVerify>(&own, Keys::default())?;
     let client = client(&own, keys.clone())?;
     let (names, figures) = (Names::of_deployment(definition, settings), RefCell::new(Figures::new()));
     let each = clouds.iter().map(|cloud| {
@@ -90,17 +90,14 @@ pub(crate) async fn all(
     join_all(each.iter().map(async |checks| {
         // Alone, because a forged run must be looked at before a sweep repairs it.
         checks.events(&forger, &names).await;
-        tokio::join!(
-            checks.contracts(),
-            checks.runs_that_return(),
-            checks.runs_that_fail(),
-            checks.service(&ticks)
-        );
+        tokio::join!(checks.contracts(), checks.runs_that_return(), checks.runs_that_fail());
         checks.unchecked();
     }))
     .await;
     // This also renews the credentials that the functions have for the other cloud.
-    service::second_apply(&each, deployment, &names, &keys).await;
+    let url = service::second_apply(&each, deployment, &names, &keys).await;
+    features::check(&each, text, url.as_deref(), &keys).await?;
+
     NOT_CHECKED.iter().for_each(|(name, why)| report.add("", name, Outcome::NotChecked((*why).to_owned())));
     if let [aws, aliyun] = &each[..] {
         aws.check("a run crosses to the other cloud and back", aws.returns("cross", Case::Cross, "..."))
@@ -162,17 +159,6 @@ impl Checks<'_> {
         !self.is_home
     }
 
-    /// Checks that a run with three waits of its own takes less time than sweeps alone would need for them.
-    async fn returns_without_sweeps(&self, key: &str, case: Case, expected: &str) -> Verdict {
-        let began = Instant::now();
-        let observed = self.returns(key, case, expected).await?;
-        if began.elapsed() < SWEEP * 3 / 2 {
-            Ok(observed)
-        } else {
-            Err(format!("three in a row took {observed}"))
-        }
-    }
-
     fn runs(&self) -> Runs<'_> {
         Runs { client: self.client, on: self.cloud.vendor.on }
     }
@@ -224,30 +210,12 @@ impl Checks<'_> {
     }
 
     async fn runs_that_return(&self) {
-        let texts: Vec<_> = (0..16).map(|branch| branch.to_string()).collect();
-        let joined = texts.join(".") + ".";
-        self.check("a map of 16 branches returns", self.returns("map", Case::Map(texts), &joined)).await;
-        let bytes = 2 << 20;
-        self.check(
-            "a value of 2 MB passes through the bucket",
-            self.returns("large", Case::Large(bytes), &bytes.to_string()),
-        )
-        .await;
         self.check(
             "a function may keep its thread",
             self.returns("compute", Case::Call(Action::Compute), ""),
         )
         .await;
         self.optional_urls().await;
-        const NAMES: [&str; 2] = ["a delayed event ends a precise sleep", "the sweeper's timer ends a sleep"];
-        if self.is_away(&NAMES) {
-            return;
-        }
-        let precise = self.returns_without_sweeps("precise", Case::PreciseSleeps, "");
-        tokio::join!(
-            self.check(NAMES[0], precise),
-            self.check(NAMES[1], self.returns("sleep", Case::Sleep, ""))
-        );
     }
 
     async fn optional_urls(&self) {

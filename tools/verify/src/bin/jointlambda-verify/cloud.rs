@@ -8,9 +8,9 @@ use jointlambda_deploy::{
 use jointlambda_providers::Provider;
 use jointlambda_runtime::definition::CloudDef;
 use jointlambda_testkit::conformance::Subject;
-use jointlambda_verify::{JlVerify, On};
+use jointlambda_verify::{JlVerify, On, scenarios::retried};
 
-use crate::{report::Report, runs::retried, say};
+use crate::{report::Report, say};
 
 /// What differs between providers.
 #[derive(Debug)]

@@ -4,14 +4,14 @@ use std::io;
 
 use jointlambda_deploy::{Deployed, HTTP, Names, SWEEPER};
 use jointlambda_providers::Prices;
-use jointlambda_verify::{JlVerify, JlVerifyTick};
+use jointlambda_verify::{JlVerify, JlVerifyTick, JlVerifyTrip, JlVerifyUndo};
 
 use crate::{cloud::Cloud, deployment::deployed, say};
 
 /// The cost of generous bounds on what the checks use on one cloud, in US dollars. Most of it is the conformance
 /// suite, which writes and scans rows of the largest size.
 fn most_usd(prices: &Prices) -> f64 {
-    let (invocations, seconds, writes, reads, objects, egress_gb) = (1e3, 2e3, 1e5, 1e6, 500.0, 0.5);
+    let (invocations, seconds, writes, reads, objects, egress_gb) = (5e3, 1e4, 1e5, 1e6, 500.0, 0.5);
     let of_requests = invocations * prices.invocations_per_million
         + writes * prices.table_writes_per_million
         + reads * prices.table_reads_per_million
@@ -22,7 +22,12 @@ fn most_usd(prices: &Prices) -> f64 {
 
 /// An error unless the user agrees, or has agreed before.
 pub(crate) fn ask(clouds: &[Cloud], settings: &str, has_agreed: bool) -> Result<(), String> {
-    let workflows = [deployed::<JlVerify>(settings)?, deployed::<JlVerifyTick>(settings)?];
+    let workflows = [
+        deployed::<JlVerify>(settings)?,
+        deployed::<JlVerifyTick>(settings)?,
+        deployed::<JlVerifyTrip>(settings)?,
+        deployed::<JlVerifyUndo>(settings)?,
+    ];
     for cloud in clouds {
         let (own, account) = (
             &workflows[0].clouds[cloud.index],

@@ -58,7 +58,7 @@ impl<'a> Deployment<'a> {
     /// Packages the functions under a new stage. Returns the settings.
     pub(crate) fn build(&self, args: &Args) -> Result<String, String> {
         // Without fusion each call is an invocation.
-        let mut settings = "fusion = false\n".to_owned();
+        let mut settings = "fusion = false\ndeltas = true\n".to_owned();
         if let [only] = self.clouds {
             let others = JlVerify::definition().clouds.iter().filter(|def| def.name != only.def.name);
             settings.extend(

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use jointlambda::runs::InstanceState;
-use jointlambda_verify::{Action, Case, Latencies};
+use jointlambda_verify::{Action, Case, Latencies, scenarios::Runs};
 use serde_json::{Value, json};
 
-use crate::{checks::CHAIN, cloud::Cloud, runs::Runs};
+use crate::{checks::CHAIN, cloud::Cloud};
 
 /// Figures in milliseconds, by their names in `--given`.
 pub(crate) type Figures = Vec<(&'static str, u64)>;

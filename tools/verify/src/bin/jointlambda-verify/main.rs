@@ -6,7 +6,6 @@ mod confirm;
 mod deployment;
 mod latencies;
 mod report;
-mod runs;
 mod terraform;
 
 use std::{

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use jointlambda::{Client, Failure, RunError, RunId};
-use jointlambda_verify::{Case, JlVerify, On, WORDS};
+use jointlambda::{Client, Failure, RunError, RunId, Status};
+
+use super::{request, until};
+use crate::{Case, JlVerify, On, WORDS};
 
 /// How often a request is made before its failure counts.
 const TRIES: u32 = 5;
@@ -11,7 +13,7 @@ const TRIES: u32 = 5;
 const PATIENCE: Duration = Duration::from_secs(12 * 60);
 
 /// Repeats a request a few times while it may have been lost. One lost request breaks no assumption.
-pub(crate) async fn retried<T, F: Future<Output = T>>(
+pub async fn retried<T, F: Future<Output = T>>(
     request: impl Fn() -> F,
     may_be_lost: impl Fn(&T) -> bool,
 ) -> T {
@@ -26,24 +28,27 @@ pub(crate) async fn retried<T, F: Future<Output = T>>(
     request().await
 }
 
-#[derive(Clone, Copy)]
-pub(crate) struct Runs<'c> {
-    pub(crate) client: &'c Client<JlVerify>,
-    pub(crate) on: On,
+/// The runs of the main workflow that make their calls on one cloud.
+#[derive(Clone, Copy, Debug)]
+pub struct Runs<'c> {
+    /// The client.
+    pub client: &'c Client<JlVerify>,
+    /// The cloud.
+    pub on: On,
 }
 
 impl Runs<'_> {
     /// The id of the run with this key.
-    pub(crate) fn id(&self, key: &str) -> RunId {
+    pub fn id(&self, key: &str) -> RunId {
         self.client.run_id(&self.key(key))
     }
 
-    fn key(&self, key: &str) -> String {
+    pub(super) fn key(&self, key: &str) -> String {
         format!("{:?} {key}", self.on)
     }
 
     /// Starts a run. Its key makes it safe to try again after a timeout.
-    pub(crate) async fn start(&self, key: &str, case: Case) -> Result<RunId, String> {
+    pub async fn start(&self, key: &str, case: Case) -> Result<RunId, String> {
         let key = self.key(key);
         let start = || self.client.start(&key, (self.on, case.clone()));
         let started = retried(start, |started| started.is_err()).await;
@@ -51,14 +56,23 @@ impl Runs<'_> {
     }
 
     /// Sends a run its only message.
-    pub(crate) async fn send(&self, key: &str, word: &str) -> Result<(), String> {
+    pub async fn send(&self, key: &str, word: &str) -> Result<(), String> {
         let key = self.key(key);
         let sent = retried(|| self.client.send(&key, &WORDS, "only", word.to_owned()), Result::is_err).await;
         sent.map_err(|error| format!("the message was not sent: {error}"))
     }
 
+    /// Cancels a run, and waits until it has ended.
+    pub(super) async fn cancel(&self, run: &RunId) -> super::Result {
+        request(async || self.client.cancel(run).await).await?;
+        until("a cancellation", async || {
+            (self.client.status(run).await.ok()? == Status::Cancelled).then_some(())
+        })
+        .await
+    }
+
     /// What a run returns, or why it fails.
-    pub(crate) async fn end(&self, key: &str, case: Case) -> Result<Result<String, Failure>, String> {
+    pub async fn end(&self, key: &str, case: Case) -> Result<Result<String, Failure>, String> {
         let run = self.start(key, case).await?;
         match retried(
             || self.client.result_within(&run, PATIENCE),
@@ -74,12 +88,12 @@ impl Runs<'_> {
     }
 
     /// What a run returns.
-    pub(crate) async fn result(&self, key: &str, case: Case) -> Result<String, String> {
+    pub async fn result(&self, key: &str, case: Case) -> Result<String, String> {
         self.end(key, case).await?.map_err(|failure| format!("the run failed: {failure}"))
     }
 
     /// Checks that a run returns this.
-    pub(crate) async fn returns(&self, key: &str, case: Case, expected: &str) -> Result<(), String> {
+    pub async fn returns(&self, key: &str, case: Case, expected: &str) -> Result<(), String> {
         let returned = self.result(key, case).await?;
         if returned == expected {
             Ok(())
@@ -89,7 +103,7 @@ impl Runs<'_> {
     }
 
     /// Why a run fails that must fail.
-    pub(crate) async fn failure(&self, key: &str, case: Case) -> Result<Failure, String> {
+    pub async fn failure(&self, key: &str, case: Case) -> Result<Failure, String> {
         self.end(key, case).await?.err().ok_or_else(|| "the run did not fail".to_owned())
     }
 }

@@ -1,0 +1,84 @@
+//! Runs the list of scenarios on a deployment, and looks for requests that its roles have denied meanwhile.
+
+use jointlambda::{Client, Workflow, private::AnyWorkflow};
+use jointlambda_deploy::{CALLBACKS, HTTP, Names, SWEEPER, account::Outcome, logs::Wanted};
+use jointlambda_runtime::keys::Keys;
+use jointlambda_verify::{
+    JlVerify, JlVerifyTick, JlVerifyTrip, JlVerifyUndo,
+    scenarios::{self, Target, Url, WITHOUT_SCENARIO},
+};
+
+use super::{Checks, Verdict, client};
+use crate::deployment::deployed;
+
+/// What a function logs about a request that its role does not allow, on both clouds.
+const DENIED: &str = "not allowed to";
+
+/// `text` has the settings.
+pub(super) async fn check(
+    each: &[Checks<'_>],
+    text: &str,
+    url: Option<&str>,
+    keys: &Keys,
+) -> Result<(), String> {
+    fn client_of<W: Workflow>(text: &str, keys: &Keys) -> Result<Client<W>, String> {
+        client(&deployed::<W>(text)?, keys.clone())
+    }
+
+    let target = Target {
+        main: client_of(text, keys)?,
+        ticks: client_of(text, keys)?,
+        trips: client_of(text, keys)?,
+        undos: client_of(text, keys)?,
+        url: url.map(|url| Url::remote(url, keys)),
+        clouds: each.iter().map(|checks| checks.cloud.vendor.on).collect(),
+    };
+    target
+        .run_all(|scenario, on, verdict| {
+            let outcome = match verdict {
+                scenarios::Verdict::Passed(took) => Outcome::Passed(format!("{:.1} s", took.as_secs_f64())),
+                scenarios::Verdict::Failed(why) => Outcome::Failed(why),
+                scenarios::Verdict::HasNoUrl => Outcome::NotChecked("the URL does not work".to_owned()),
+            };
+            let checks =
+                each.iter().find(|checks| checks.cloud.vendor.on == on).expect("it is a cloud of the target");
+            checks.add(scenario.name, outcome);
+        })
+        .await;
+
+    for (page, why) in WITHOUT_SCENARIO {
+        each[0].report.add("", &format!("the guide's page {page}"), Outcome::NotChecked((*why).to_owned()));
+    }
+
+    // A sweep repairs what a denied request has left undone, so the scenarios alone would pass.
+    for checks in each {
+        checks.check("no request of a function is denied", checks.denials(text)).await;
+    }
+    Ok(())
+}
+
+impl Checks<'_> {
+    async fn denials(&self, text: &str) -> Verdict {
+        self.denials_of::<JlVerify>(text).await?;
+        self.denials_of::<JlVerifyTick>(text).await?;
+        self.denials_of::<JlVerifyTrip>(text).await?;
+        self.denials_of::<JlVerifyUndo>(text).await
+    }
+
+    async fn denials_of<W: Workflow>(&self, text: &str) -> Verdict {
+        let own = deployed::<W>(text)?;
+        let definition = AnyWorkflow::of::<W>().definition;
+        let is_here = |at| own.clouds[usize::from(at)].provider == self.cloud.provider();
+
+        let functions = definition.functions.iter().filter(|function| function.placements().any(is_here));
+        let functions = functions.map(|function| function.name).chain([SWEEPER, HTTP, CALLBACKS]);
+        let functions = functions.map(str::to_owned).collect();
+        let now = self.backend.table.now();
+        let wanted =
+            Wanted { functions, text: DENIED.to_owned(), times: (now - 3_600_000, now + 60_000), most: 1 };
+
+        let names = Names::of_deployment(definition, &own.clouds);
+        let found = (self.platform().logs)(self.settings.clone(), names, wanted).await?;
+        found.lines.first().map_or(Ok(String::new()), |(_, line)| Err(line.clone()))
+    }
+}
