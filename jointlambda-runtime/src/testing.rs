@@ -206,7 +206,7 @@ pub fn is_repeatable(workflow: AnyWorkflow, function: FunctionIndex, args: &Byte
         else {
             return true;
         };
-        let limit = Duration::from_millis(def.timeout_ms);
+        let limit = Duration::from_millis(def.attempts_ms());
         let once = async || {
             // All copies of a call have the same id.
             let call = CurrentCall::new(About::of_batch(vec!["0".repeat(32)]), 1, Instant::now() + limit);

@@ -170,7 +170,7 @@ impl<'r> Executor<'r> {
             .streaks
             .get(usize::from(index))
             .filter(|_| delivery.attempt == 1 && !function.at_most_once);
-        let end = Instant::now() + Duration::from_millis(function.timeout_ms).min(delivery.remaining);
+        let end = Instant::now() + Duration::from_millis(function.attempts_ms()).min(delivery.remaining);
         // The attempts of this delivery, and those that earlier deliveries recorded, once this one has read
         // them.
         let Attempts { mut made, mut last_err } = earlier;
@@ -290,7 +290,7 @@ impl<'r> Executor<'r> {
                 return Err(Fault::Poison(format!("`{}` runs on one call", def.name)));
             };
             self.pace(def).await;
-            let limit = Duration::from_millis(def.timeout_ms).min(remaining);
+            let limit = Duration::from_millis(def.attempts_ms()).min(remaining);
             let began = Instant::now();
             let has_err = |all: &Vec<Outcome>| all.iter().any(|outcome| outcome.is_err);
             let outcomes = attempt(def, limit, (about, 1), None, || start(args), has_err).await;

@@ -156,12 +156,23 @@ impl FunctionDef {
     /// batch or a permit, and other calls may run after it.
     pub fn delivery_ms(&self) -> u64 {
         let own_ms = self.working_ms();
-        let permit_ms = if self.is_limited { PERMIT_MS } else { 0 };
-        let stop_ms = if self.image { STOP_MS } else { 0 };
 
         // A function that fits a provider without these times must still fit it.
         let bounds = Provider::ALL.iter().map(|provider| u64::from(provider.limits().timeout_s) * 1_000);
-        bounds.filter(|bound| *bound >= own_ms).fold(own_ms + permit_ms + stop_ms, u64::min)
+        bounds.filter(|bound| *bound >= own_ms).fold(own_ms + self.spare_ms(), u64::min)
+    }
+
+    /// How long its attempts may take. Where a delivery can be no longer, the spare time comes out of its `timeout`.
+    pub fn attempts_ms(&self) -> u64 {
+        let gathering_ms = self.batch.map_or(0, |batch| batch.wait_ms);
+        self.timeout_ms.min(self.delivery_ms().saturating_sub(self.spare_ms() + gathering_ms))
+    }
+
+    /// The time that a delivery has beside its work: for a permit, and for Python to stop.
+    pub(crate) fn spare_ms(&self) -> u64 {
+        let permit_ms = if self.is_limited { PERMIT_MS } else { 0 };
+        let stop_ms = if self.image { STOP_MS } else { 0 };
+        permit_ms + stop_ms
     }
 
     /// The part of that time which is not rare: for the function, its batch and its line.

@@ -135,7 +135,7 @@ impl About {
 
     /// The same, for a call whose event waits for its external work. Only some functions are deployed with time for that.
     pub(crate) fn with(self, function: &FunctionDef, external_work: &AllExternalWork) -> Self {
-        let has_time = function.image || function.is_limited;
+        let has_time = function.spare_ms() > 0;
         About { external_work: has_time.then(|| external_work.clone()), ..self }
     }
 

@@ -32,6 +32,7 @@ mod workflow {
             0 => plain().await,
             1 => retried().await,
             2 => limited().await,
+            3 => longest().await,
             _ => once().await,
         }
     }
@@ -48,6 +49,11 @@ mod workflow {
 
     #[function(timeout = "5s", limit = ONE)]
     async fn limited() {
+        pending().await
+    }
+
+    #[function(timeout = "15m", limit = ONE)]
+    async fn longest() {
         pending().await
     }
 
@@ -73,7 +79,7 @@ impl Layer for Distant {
 
 #[test]
 fn a_timeout_fails_its_run_and_is_not_taken_for_an_outage() {
-    for kind in 0..4 {
+    for kind in 0..5 {
         virtual_time(0, async {
             let clouds = LocalClouds::new(config_of(Hanging::definition())).unwrap();
             let backends = layer::over_all(clouds.backends(), |_| Distant);

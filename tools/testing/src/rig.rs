@@ -135,7 +135,7 @@ impl Rig for Around {
         if let Some(mock) = self.mocks.functions.get(function) {
             return ControlFlow::Break(mock.clone());
         }
-        ControlFlow::Continue(Some(Duration::from_millis(def.timeout_ms)))
+        ControlFlow::Continue(Some(Duration::from_millis(def.attempts_ms())))
     }
 
     fn ticket(&self, ticket: &Ticket) {
