@@ -119,10 +119,12 @@ impl Functions {
 
         // An instance that does not start gives 412 (the manual, `02.云函数/04.功能说明/089`).
         let has_failed = answer.header("x-fc-error-type").is_some() || answer.status.as_u16() == 412;
-        match answer.status.is_success() {
+        let refusal = || reach::refusal(self.refusal(&name, bytes, &answer));
+        match answer.status.as_u16() {
             _ if has_failed => Err(NoResponse::Failed(reach::error_in(&answer.body))),
-            true => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
-            false => Err(self.refusal(&name, bytes, &answer).into()),
+            200..300 => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
+            404 => Err(NoResponse::Failed(refusal())),
+            _ => Err(NoResponse::NotInvoked(refusal())),
         }
     }
 

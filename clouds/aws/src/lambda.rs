@@ -25,6 +25,10 @@ use jointlambda_runtime::{
     id::{DeploymentId, RunId},
 };
 
+/// The errors of "Invoke" in Lambda's reference for a function that is missing, or whose image is.
+const MISSING: [&str; 3] =
+    ["ResourceNotFoundException", "CodeArtifactUserDeletedException", "CodeArtifactUserFailedException"];
+
 /// The functions of one region.
 pub(super) struct Functions {
     clients: Arc<Clients>,
@@ -47,7 +51,13 @@ impl Functions {
         let response = tokio::time::timeout(reach::PATIENCE, request.payload(Blob::new(event)).send()).await;
         let response =
             response.map_err(|_| NoResponse::NotInvoked("Lambda did not respond in time".to_owned()))?;
-        let response = response.map_err(|error| NoResponse::from(self.refusal(&name, wrong(&error))))?;
+        let response = response.map_err(|error| {
+            let error = wrong(&error);
+            let is_missing =
+                matches!(&error, RequestError::Refused { code, .. } if MISSING.contains(&code.as_str()));
+            let why = reach::refusal(self.refusal(&name, error));
+            if is_missing { NoResponse::Failed(why) } else { NoResponse::NotInvoked(why) }
+        })?;
 
         let payload = response.payload.map(Blob::into_inner).unwrap_or_default();
         match response.function_error {

@@ -192,9 +192,7 @@ impl Function {
                 function = self.name,
                 "refused an event that is no envelope, and so not signed with the workflow's secret"
             );
-            return Err(Unhandled::not_started(
-                "the event is no envelope: only functions of the workflow invoke this one",
-            ));
+            return Err(Unhandled::not_started(reach::NO_ENVELOPE));
         };
 
         // No platform says which delivery this is.

@@ -33,6 +33,9 @@ const PURPOSE: &str = "jointlambda-doctor";
 /// Clocks may differ.
 const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 
+/// The response of a function to an event that it does not know.
+pub const NO_ENVELOPE: &str = "the event is no envelope: only functions of the workflow invoke this one";
+
 /// The event that asks a function. The response names hosts and roles, so it needs a token. That is empty without a secret.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -46,16 +49,10 @@ pub(crate) enum Question {
 /// Why a function has not responded.
 #[derive(Debug)]
 pub enum NoResponse {
-    /// The platform has tried to run it.
+    /// It has failed, or it or its image is missing.
     Failed(String),
-    /// That says nothing about the function, which may be throttled, or not ours to invoke.
+    /// That says nothing about the function, which may be throttled, still being created, or not ours to invoke.
     NotInvoked(String),
-}
-
-impl From<Invoked> for NoResponse {
-    fn from(refused: Invoked) -> Self {
-        NoResponse::NotInvoked(refusal(refused))
-    }
 }
 
 /// The response of a function.
@@ -85,14 +82,14 @@ pub async fn ask(
     Ok(serde_json::from_str(&response).ok())
 }
 
-/// Asks functions of a cloud whether they start. It asks none if [`ask`] has something to say about the sweeper.
+/// Asks functions of a cloud whether they start. `None` if their sweeper does not take that question.
 pub async fn ask_to_start(
     ask: Ask,
     cloud: &CloudSettings,
     names: &Names,
     keys: &Keys,
     functions: &[&'static str],
-) -> Vec<Result<Reach, NoResponse>> {
+) -> Option<Vec<Result<Reach, NoResponse>>> {
     let ask_one = async |function| {
         let response =
             ask(cloud.clone(), names.clone(), function, Question::Start(token(keys)).to_json()).await?;
@@ -100,10 +97,13 @@ pub async fn ask_to_start(
     };
 
     // A function of a21105e would raise the alarm about forged events. Its sweeper only takes the question for its timer.
-    if functions.is_empty() || !matches!(ask_one(SWEEPER).await, Ok(Reach::Unreached(_))) {
-        return Vec::new();
+    match ask_one(SWEEPER).await {
+        Ok(_) => Some(join_all(functions.iter().map(|function| ask_one(function))).await),
+        Err(NoResponse::NotInvoked(why)) => {
+            Some(functions.iter().map(|_| Err(NoResponse::NotInvoked(why.clone()))).collect())
+        }
+        Err(NoResponse::Failed(_)) => None,
     }
-    join_all(functions.iter().map(|function| ask_one(function))).await
 }
 
 fn token(keys: &Keys) -> String {

@@ -278,7 +278,8 @@ impl AwsAccount {
         aws_sdk_dynamodb::Client::from_conf(config)
     }
 
-    fn lambda(&self) -> aws_sdk_lambda::Client {
+    /// A client of Lambda.
+    pub fn lambda(&self) -> aws_sdk_lambda::Client {
         let config = aws_sdk_lambda::Config::builder()
             .behavior_version(BehaviorVersion::latest())
             .region(Region::new(self.region.clone()))

@@ -1,7 +1,7 @@
 //! What the commands ask deployed functions: whether they exist, whether they reach all clouds with their own keys, and
 //! whether their images start.
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use jointlambda_deploy::{
     Names,
     reach::{self, NoResponse, Reach},
@@ -15,6 +15,7 @@ use super::{
     place::deployed::Deployed,
 };
 
+const EARLIER: &str = "their binary has an earlier jointlambda: build and apply again";
 const CHECK_KEYS: &str =
     "give their key the policy in key-policy.json, and check their secret and their network";
 
@@ -55,12 +56,13 @@ pub(super) async fn findings(at: &Deployed, cli: &Cli) -> Result<Vec<Finding>, T
         let images = functions.filter(|function| function.image || function.gpu_gb > 0);
         let images = Vec::from_iter(images.map(|function| function.name));
 
-        let starts = reach::ask_to_start(ask, cloud, &names, keys, &images);
-        let (sweeper, starts) = join(reach::ask(ask, cloud, &names, keys), starts).await;
-
+        let sweeper = reach::ask(ask, cloud, &names, keys).await;
+        let asks_images = !images.is_empty() && matches!(sweeper, Ok(Some(Reach::Unreached(_))));
         let mut findings = of_cloud(&cloud.name, sweeper);
-        for (function, response) in images.iter().zip(starts) {
-            findings.push(of_image(&format!("`{function}` on {}", cloud.name), response));
+
+        if asks_images {
+            let responses = reach::ask_to_start(ask, cloud, &names, keys, &images).await;
+            findings.extend(of_images(&cloud.name, &images, responses));
         }
         Some(findings)
     });
@@ -88,11 +90,9 @@ fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding
             format!("{functions} do not have the secret of this command"),
             "give both the same JOINTLAMBDA_KEYS: functions drop an event that is not signed with theirs",
         ),
-        Ok(None | Some(Reach::StillStarting {})) => Finding::note(
-            About::Rights,
-            format!("{functions} cannot say what they reach"),
-            "their binary has an earlier jointlambda: build and apply again",
-        ),
+        Ok(None | Some(Reach::StillStarting {})) => {
+            Finding::note(About::Rights, format!("{functions} cannot say what they reach"), EARLIER)
+        }
         Err(why) => Finding::problem(
             About::Sweepers,
             format!("the sweeper on {cloud} cannot be asked: {}", one_line(&why)),
@@ -100,6 +100,23 @@ fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding
         ),
     };
     vec![finding]
+}
+
+fn of_images(
+    cloud: &str,
+    functions: &[&str],
+    responses: Option<Vec<Result<Reach, NoResponse>>>,
+) -> Vec<Finding> {
+    let Some(responses) = responses else {
+        return vec![Finding::note(
+            About::Python,
+            format!("the images on {cloud} cannot say whether they start"),
+            EARLIER,
+        )];
+    };
+
+    let each = functions.iter().zip(responses);
+    each.map(|(function, response)| of_image(&format!("`{function}` on {cloud}"), response)).collect()
 }
 
 fn of_image(function: &str, response: Result<Reach, NoResponse>) -> Finding {
@@ -116,6 +133,10 @@ fn of_image(function: &str, response: Result<Reach, NoResponse>) -> Finding {
         Ok(Reach::StillStarting {}) => return unknown("it is still importing its Python module"),
         Ok(Reach::OtherSecret {}) => return unknown("it has another secret than its sweeper"),
         Err(NoResponse::NotInvoked(why)) => return unknown(&why),
+        Err(NoResponse::Failed(why)) if why.contains(reach::NO_ENVELOPE) => {
+            let text = format!("the image of {function} starts, but has an earlier jointlambda");
+            return Finding::note(About::Python, text, "build it with the new binary, push it, and apply");
+        }
         Err(NoResponse::Failed(why)) => Some(why),
         Ok(Reach::Unreached(all)) => all.into_iter().next().map(|(_, why)| why),
     };

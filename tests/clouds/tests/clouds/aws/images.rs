@@ -29,4 +29,14 @@ async fn doctor_names_the_module_that_an_image_lacks_until_it_has_it() {
 
     fs::write(folder.join("model.py"), "def infer(): return 1").unwrap();
     eventually("its end", async || says(&["the image of `infer` on AWS starts"])).await;
+
+    // An `apply` that replaces a function may fail after it has deleted that.
+    account
+        .lambda()
+        .delete_function()
+        .function_name(account.names::<Imaged>().of("infer"))
+        .send()
+        .await
+        .unwrap();
+    eventually("its absence", async || says(&["PROBLEM", "`infer` on AWS", "there is no function"])).await;
 }
