@@ -19,6 +19,8 @@ pub use self::{
 
 /// How long [`Case::Hold`] keeps its permit, unless it is interrupted.
 const HOLDS_FOR: Duration = Duration::from_secs(5 * 60);
+/// How long each call of [`Case::Crowd`] keeps its permit.
+const TURN: Duration = Duration::from_secs(2);
 
 /// A cloud of the workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +58,7 @@ pub enum Case {
     Call(Action),
     /// Appends the results of so many calls to a text.
     Grow(String, u32),
-    /// Calls a function that needs three attempts.
+    /// Makes a call, and one that needs three attempts. Returns the ids of both.
     Retries,
     /// Races a call against a long sleep.
     Race,
@@ -171,7 +173,10 @@ macro_rules! in_regions {
                         }
                         text
                     }
-                    Case::Retries => flaky().await.unwrap_or_else(|last| format!("gave up at {last}")),
+                    Case::Retries => {
+                        let first = act(on, Action::Identify).await;
+                        flaky().await.map_or_else(|last| format!("gave up at {last}"), |second| format!("{first} retried {second}"))
+                    }
                     Case::Race => select! {
                         () = sleep("30m") => "late".to_owned(),
                         text = act(on, Action::Append("first".to_owned())) => text,
@@ -179,7 +184,7 @@ macro_rules! in_regions {
                     Case::Batch => fan_out(0..4_u32, async |number| gather(number).await).await.join(" "),
                     Case::Hold(key) => catch(hold(key, HOLDS_FOR)).await.unwrap_or_else(|_| "failed".to_owned()),
                     Case::Crowd(key, calls) => {
-                        fan_out(0..calls, async |_| hold(key.clone(), Duration::from_millis(100)).await).await.concat()
+                        fan_out(0..calls, async |_| hold(key.clone(), TURN).await).await.concat()
                     }
                     Case::Signals => {
                         let (first, answer) = callback::<String>();
@@ -289,7 +294,7 @@ macro_rules! in_regions {
             async fn flaky() -> Result<String, u32> {
                 match jointlambda::call().attempt() {
                     attempt @ ..3 => Err(attempt),
-                    _ => Ok("retried".to_owned()),
+                    _ => Ok(jointlambda::call().id().to_owned()),
                 }
             }
 

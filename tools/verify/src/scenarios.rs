@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{LocalBoxFuture, join_all};
+use futures_util::{StreamExt as _, future::LocalBoxFuture, stream};
 use jointlambda::Client;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -50,7 +50,7 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario!("write/concurrency", OnEachCloud, calls::race, "a call wins a race against a timer"),
     scenario!("write/concurrency", AtHome, calls::interrupt, "a cancellation interrupts a function"),
     scenario!("write/batches", AtHome, calls::batch, "calls gather in a batch"),
-    scenario!("write/limits", AtHome, calls::crowd, "all calls of a busy key get their turn"),
+    scenario!("write/limits", AtHome, calls::crowd, "all calls of a busy key get their turn, one at a time"),
     scenario!("write/limits", AtHome, calls::pause, "a paused limit keeps a call waiting"),
     scenario!("write/context", OnEachCloud, calls::context, "a function gets the context of its run"),
     scenario!("write/context", ThroughUrl, url::trace, "a function gets the `traceparent` of a request"),
@@ -163,13 +163,14 @@ impl<E: Display> From<E> for Broken {
 }
 
 impl Target {
-    /// Runs all scenarios concurrently, and reports each as it ends.
-    pub async fn run_all(&self, report: impl Fn(&Scenario, On, Verdict)) {
+    /// Runs all scenarios, at most so many at once, and reports each as it ends.
+    pub async fn run_all(&self, at_once: Option<usize>, report: impl Fn(&Scenario, On, Verdict)) {
         let trials = SCENARIOS.iter().flat_map(|scenario| {
             let count = if scenario.kind == Kind::OnEachCloud { self.clouds.len() } else { 1 };
             self.clouds[..count].iter().map(move |&on| (scenario, on))
         });
-        join_all(trials.map(async |(scenario, on)| report(scenario, on, self.run(scenario, on).await))).await;
+        let run = async |(scenario, on)| report(scenario, on, self.run(scenario, on).await);
+        stream::iter(trials).for_each_concurrent(at_once, run).await;
     }
 
     /// Runs all scenarios, for a test.
@@ -178,7 +179,7 @@ impl Target {
     /// Unless all have passed.
     pub async fn assert_all_pass(&self) {
         let others = std::cell::RefCell::new(Vec::new());
-        self.run_all(|scenario, on, verdict| {
+        self.run_all(None, |scenario, on, verdict| {
             if !matches!(verdict, Verdict::Passed(_)) {
                 others.borrow_mut().push(format!("{} ({on:?}): {verdict:?}", scenario.name));
             }

@@ -9,7 +9,7 @@ use jointlambda::{
 use tokio::time::Instant;
 
 use super::{Result, Runs, Trial, holds, request, retried, same, until};
-use crate::{Action, Case, HOLDS_FOR, ONE};
+use crate::{Action, Case, HOLDS_FOR, ONE, TURN};
 
 pub(super) async fn chain(Trial { runs, .. }: Trial<'_>) -> Result {
     Ok(runs.returns("loop", Case::Chain("a".to_owned(), 3), "a...").await?)
@@ -42,7 +42,8 @@ pub(super) async fn deltas(Trial { runs, .. }: Trial<'_>) -> Result {
 }
 
 pub(super) async fn retries(Trial { runs, .. }: Trial<'_>) -> Result {
-    Ok(runs.returns("retries", Case::Retries, "retried").await?)
+    let result = runs.result("retries", Case::Retries).await?;
+    holds(result.contains(" retried "), result)
 }
 
 pub(super) async fn map(Trial { runs, .. }: Trial<'_>) -> Result {
@@ -79,7 +80,9 @@ pub(super) async fn batch(Trial { runs, .. }: Trial<'_>) -> Result {
 }
 
 pub(super) async fn crowd(Trial { runs, .. }: Trial<'_>) -> Result {
-    Ok(runs.returns("crowd", Case::Crowd("crowd".to_owned(), 6), "......").await?)
+    let began = Instant::now();
+    runs.returns("crowd", Case::Crowd("crowd".to_owned(), 6), "......").await?;
+    holds(began.elapsed() >= 6 * TURN, "calls have had the one permit together")
 }
 
 pub(super) async fn pause(Trial { runs, .. }: Trial<'_>) -> Result {

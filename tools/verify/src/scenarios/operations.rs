@@ -2,7 +2,7 @@
 
 use jointlambda::runs::{Filter, InstanceState, Repair, RepairMode};
 
-use super::{Result, Runs, Trial, calls::until_load, request, same, until, waits::until_shown};
+use super::{Result, Runs, Trial, calls::until_load, holds, request, same, until, waits::until_shown};
 use crate::Case;
 
 pub(super) async fn find(Trial { runs, .. }: Trial<'_>) -> Result {
@@ -45,10 +45,14 @@ pub(super) async fn repair(Trial { runs, .. }: Trial<'_>) -> Result {
 
 pub(super) async fn fork(Trial { runs, .. }: Trial<'_>) -> Result {
     let source = runs.start("source", Case::Retries).await?;
-    runs.returns("source", Case::Retries, "retried").await?;
+    let original = runs.result("source", Case::Retries).await?;
 
     let key = runs.key("fork");
     let reason = Repair::because("it is tried");
     request(async || runs.client.fork(&source, "flaky", &key, &reason, RepairMode::Apply).await).await?;
-    same("the fork's result", request(async || runs.client.result(&runs.id("fork")).await).await?, "retried")
+    let forked = request(async || runs.client.result(&runs.id("fork")).await).await?;
+
+    let [original, forked] = [&original, &forked].map(|ids| ids.split_once(" retried ").unwrap_or_default());
+    same("the id of the call before the fork", forked.0, original.0)?;
+    holds(forked.1 != original.1, "the fork has not made its call")
 }

@@ -87,7 +87,7 @@ impl Url {
         }
     }
 
-    /// Repeats a request while it fails or gets 202, as the guide tells clients. Returns the body of the expected response.
+    /// Repeats a request while it fails or gets 202 or 429, as the guide tells clients. Returns the body of the expected response.
     async fn text(
         &self,
         line: &str,
@@ -96,9 +96,9 @@ impl Url {
         expected: u16,
     ) -> Result<String> {
         loop {
-            let may_be_lost = |sent: &Result<_>| !matches!(sent, Ok((..=428 | 430..500, _)));
+            let may_be_lost = |sent: &Result<_>| !matches!(sent, Ok((..500, _)));
             match retried(|| self.send(line, headers, body), may_be_lost).await? {
-                (202, _) => sleep(POLL).await,
+                (202 | 429, _) => sleep(POLL).await,
                 (status, text) if status == expected => return Ok(text),
                 (status, text) => {
                     return Err(format!("{line} got {status}, and not {expected}: {text}").into());

@@ -85,6 +85,8 @@ pub(crate) struct Cloud {
     pub(crate) vendor: &'static Vendor,
     /// Known once the account is checked.
     pub(crate) identity: Option<Identity>,
+    /// Whether its account may allow only a few executions at once, as a new one does.
+    pub(crate) may_be_small: bool,
 }
 
 impl Cloud {
@@ -94,7 +96,7 @@ impl Cloud {
         let found = clouds.find(|(_, def)| text == format!("{}:{}", def.cloud.provider, def.cloud.region));
         let cloud = found.and_then(|(index, def)| {
             let (_, vendor) = VENDORS.iter().find(|(provider, _)| *provider == def.cloud.provider)?;
-            Some(Cloud { index, def, vendor, identity: None })
+            Some(Cloud { index, def, vendor, identity: None, may_be_small: false })
         });
         cloud.ok_or_else(|| "the binaries are compiled for another cloud: leave out `--compiled`".to_owned())
     }
@@ -135,6 +137,8 @@ impl Cloud {
             }
             Err(why) => report.add(self.name(), IDENTITY, Outcome::Failed(why.clone())),
         }
+
+        self.may_be_small = checks.iter().any(|(_, outcome)| matches!(outcome, Outcome::Noted(_)));
         checks.into_iter().for_each(|(name, outcome)| report.add(self.name(), name, outcome));
         self.identity = identity.ok();
     }

@@ -17,7 +17,13 @@ use crate::say;
 /// How much of Terraform's errors is kept, in bytes.
 const LONGEST_ERRORS: usize = 16 * 1024;
 /// The user's variables for another deployment, which do not suit this one.
-const NOT_INHERITED: [&str; 3] = ["TF_VAR_secret_arn", "TF_VAR_reserved_concurrency", "TF_WORKSPACE"];
+const NOT_INHERITED: [&str; 5] = [
+    "TF_VAR_secret_arn",
+    "TF_VAR_secret_arns",
+    "TF_VAR_secret_key_arns",
+    "TF_VAR_reserved_concurrency",
+    "TF_WORKSPACE",
+];
 
 pub(crate) struct Terraform {
     program: PathBuf,

@@ -13,6 +13,8 @@ use crate::deployment::deployed;
 
 /// What a function logs about a request that its role does not allow, on both clouds.
 const DENIED: &str = "not allowed to";
+/// How many scenarios fit the ten executions of a new account on AWS.
+const AT_ONCE_IF_SMALL: usize = 4;
 
 /// `text` has the settings.
 pub(super) async fn check(
@@ -33,8 +35,12 @@ pub(super) async fn check(
         url: url.map(|url| Url::remote(url, keys)),
         clouds: each.iter().map(|checks| checks.cloud.vendor.on).collect(),
     };
+
+    // Permissions take a while after an `apply`, so earlier denials do not count.
+    let began = each[0].backend.table.now();
+    let at_once = each.iter().any(|checks| checks.cloud.may_be_small).then_some(AT_ONCE_IF_SMALL);
     target
-        .run_all(|scenario, on, verdict| {
+        .run_all(at_once, |scenario, on, verdict| {
             let outcome = match verdict {
                 scenarios::Verdict::Passed(took) => Outcome::Passed(format!("{:.1} s", took.as_secs_f64())),
                 scenarios::Verdict::Failed(why) => Outcome::Failed(why),
@@ -52,20 +58,20 @@ pub(super) async fn check(
 
     // A sweep repairs what a denied request has left undone, so the scenarios alone would pass.
     for checks in each {
-        checks.check("no request of a function is denied", checks.denials(text)).await;
+        checks.check("no request of a function is denied", checks.denials(text, began)).await;
     }
     Ok(())
 }
 
 impl Checks<'_> {
-    async fn denials(&self, text: &str) -> Verdict {
-        self.denials_of::<JlVerify>(text).await?;
-        self.denials_of::<JlVerifyTick>(text).await?;
-        self.denials_of::<JlVerifyTrip>(text).await?;
-        self.denials_of::<JlVerifyUndo>(text).await
+    async fn denials(&self, text: &str, since: u64) -> Verdict {
+        self.denials_of::<JlVerify>(text, since).await?;
+        self.denials_of::<JlVerifyTick>(text, since).await?;
+        self.denials_of::<JlVerifyTrip>(text, since).await?;
+        self.denials_of::<JlVerifyUndo>(text, since).await
     }
 
-    async fn denials_of<W: Workflow>(&self, text: &str) -> Verdict {
+    async fn denials_of<W: Workflow>(&self, text: &str, since: u64) -> Verdict {
         let own = deployed::<W>(text)?;
         let definition = AnyWorkflow::of::<W>().definition;
         let is_here = |at| own.clouds[usize::from(at)].provider == self.cloud.provider();
@@ -74,8 +80,7 @@ impl Checks<'_> {
         let functions = functions.map(|function| function.name).chain([SWEEPER, HTTP, CALLBACKS]);
         let functions = functions.map(str::to_owned).collect();
         let now = self.backend.table.now();
-        let wanted =
-            Wanted { functions, text: DENIED.to_owned(), times: (now - 3_600_000, now + 60_000), most: 1 };
+        let wanted = Wanted { functions, text: DENIED.to_owned(), times: (since, now + 60_000), most: 1 };
 
         let names = Names::of_deployment(definition, &own.clouds);
         let found = (self.platform().logs)(self.settings.clone(), names, wanted).await?;
