@@ -3,6 +3,7 @@
 mod addressed;
 mod bursts;
 mod children;
+mod client_in_function;
 mod filters;
 mod http;
 mod lifecycle;

@@ -31,7 +31,8 @@ use crate::{
 };
 
 tokio::task_local! {
-    static CURRENT: CurrentCall;
+    /// `None` while a client in a function runs the code of another workflow.
+    static CURRENT: Option<CurrentCall>;
 }
 
 /// How often `unwanted` reads whether the call's outcome still matters.
@@ -52,7 +53,7 @@ const LOOKS: Backoff =
 /// }
 /// ```
 pub fn call() -> CurrentCall {
-    CURRENT.try_with(Clone::clone).unwrap_or_else(|_| {
+    CurrentCall::of_this_task().unwrap_or_else(|| {
         let id = format!("{:032x}", random::rng().u128(..));
         CurrentCall {
             about: About::of_none(id),
@@ -68,9 +69,14 @@ pub fn call() -> CurrentCall {
 /// The place of the current call in its run, to label log lines. `None` if this task runs for no call, or for
 /// several calls in a batch.
 pub fn place() -> Option<CallPlace> {
-    let current = CURRENT.try_with(|call| Some((call.about.home.clone()?, call.attempt))).ok()??;
-    let (home, attempt) = current;
+    let home_of = |call: &CurrentCall| Some((call.about.home.clone()?, call.attempt));
+    let (home, attempt) = CURRENT.try_with(|call| call.as_ref().and_then(home_of)).ok()??;
     Some(CallPlace { attempt, ..home.place() })
+}
+
+/// Runs code that is no part of the call that this task may run for.
+pub(super) fn outside_of_calls<T>(code: impl FnOnce() -> T) -> T {
+    CURRENT.sync_scope(None, code)
 }
 
 /// The run whose code between calls this thread runs, to label log lines.
@@ -241,17 +247,17 @@ impl CurrentCall {
 
     /// Runs code for this call.
     pub(crate) fn during(self, code: &mut dyn FnMut()) {
-        CURRENT.sync_scope(self, code);
+        CURRENT.sync_scope(Some(self), code);
     }
 
     /// Runs a user function for this call.
     pub(crate) fn scope<F: Future>(self, function: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, function)
+        CURRENT.scope(Some(self), function)
     }
 
     /// The call that the current task runs for, if there is one.
     pub(crate) fn of_this_task() -> Option<Self> {
-        CURRENT.try_with(Clone::clone).ok()
+        CURRENT.try_with(Clone::clone).ok()?
     }
 
     pub(crate) fn tags(&self) -> Option<NewTags> {

@@ -28,10 +28,10 @@ pub(crate) struct GlueContext {
 }
 
 impl GlueContext {
-    /// Runs code of this run. The code must not panic.
+    /// Runs code of this run, also if a client does that inside a function of another. The code must not panic.
     pub(crate) fn scope<T>(self, code: impl FnOnce() -> T) -> T {
         let before = CURRENT.replace(Some(self));
-        let done = code();
+        let done = super::current::outside_of_calls(code);
         CURRENT.set(before);
         done
     }
