@@ -128,8 +128,9 @@ impl<'r> Gate<'r> {
             }
             return Ok(None);
         };
-        // The sweep of its parent may come later than its own.
-        if child.ended_at().is_some_and(|at| self.is_late(at)) {
+        // The sweep of its parent may come later than its own. But a timeout promises a cleanup, and a child that has returned gets none.
+        let escapes_cleanup = matches!(ended, Ended::Returned(_)) && child.note.cleanup.is_some();
+        if !escapes_cleanup && child.ended_at().is_some_and(|at| self.is_late(at)) {
             return Ok(None);
         }
 

@@ -30,8 +30,8 @@ use crate::{
 /// How long sweeps look for an announced answer, in milliseconds.
 const ANNOUNCED_MS: u64 = 10 * 60 * 1000;
 
-/// A wait that has been over for so many of the shortest pauses was seen by no sweep.
-const LATE_PAUSES: u64 = 2;
+/// A wait is long if it has lasted for more than so many of the shortest pauses between sweeps.
+const LONG_PAUSES: u64 = 2;
 
 pub(crate) const NOT_RESUMED: &str = "signal or message stored; resuming failed, the sweeper will retry";
 
@@ -136,7 +136,7 @@ impl<'r> Waker<'r> {
             if let Some(earlier) = gate.earlier_arm().await? {
                 return self.wake_instead(Gate { waiting: &earlier, ..gate }).await;
             }
-            if self.cancel_if_orphaned(gate, &arrived).await? {
+            if self.cancel_if_orphaned(gate).await? {
                 return Ok(false);
             }
             gate.release(&arrived).await?;
@@ -147,12 +147,11 @@ impl<'r> Waker<'r> {
         })
     }
 
-    /// After a time without sweeps, the timers of a child and of its parent are handled in any order. So a child that is
-    /// late asks its parent before it continues. Returns whether it is being cancelled.
-    async fn cancel_if_orphaned(self, gate: Gate<'_>, arrived: &[Option<Ending>]) -> Result<bool, Fault> {
-        let late_before = self.rows.now().saturating_sub(LATE_PAUSES * self.runtime.pause(0));
-        let is_late = gate.waiting.over_since(arrived).is_some_and(|since| since < late_before);
-        if !is_late || !self.runtime.code.links.is_child {
+    /// A parent may have run out of time while it had no workers, and so has cancelled nothing. So after a long wait a child
+    /// asks its parent before it continues. Returns whether it is being cancelled.
+    async fn cancel_if_orphaned(self, gate: Gate<'_>) -> Result<bool, Fault> {
+        let lasted = self.rows.now().saturating_sub(gate.waiting.since);
+        if !self.runtime.code.links.is_child || lasted <= LONG_PAUSES * self.runtime.pause(0) {
             return Ok(false);
         }
 

@@ -112,8 +112,11 @@ fn a_run_is_no_orphan_while_a_redrive_has_not_reached_its_root() {
 }
 
 macro_rules! impatient {
-    ($name:ident { $($wait:tt)* }) => {
+    ($name:ident { $($wait:tt)* } child { $($of_child:tt)* }) => {
         version!($name {
+            #[topic]
+            const APPROVALS: Topic<()> = Topic::named("approvals");
+
             #[workflow(deadline = "30d")]
             pub(crate) async fn run() -> String {
                 let is_in_time = $($wait)*;
@@ -122,28 +125,55 @@ macro_rules! impatient {
 
             #[workflow(child)]
             pub(crate) async fn booking() {
-                sleep("5 days").await;
+                $($of_child)*
                 note("booked").await;
             }
         });
     };
 }
 
-impatient!(with_within { catch(child::<Booking>(())).within("3 days").await.is_ok() });
-impatient!(with_select { select! { () = child::<Booking>(()) => true, () = sleep("3 days") => false } });
-
-version!(with_idle_child {
-    #[workflow(deadline = "30d")]
-    pub(crate) async fn run() -> String {
-        let is_in_time = catch(child::<Nap>(())).within("1h").await.is_ok();
-        format!("in time: {is_in_time}")
-    }
-
-    #[workflow(child)]
-    pub(crate) async fn nap() {
-        sleep("3605s").await;
-    }
+impatient!(with_within { catch(child::<Booking>(())).within("3 days").await.is_ok() } child { sleep("5 days").await; });
+impatient!(with_select {
+    select! { () = child::<Booking>(()) => true, () = sleep("3 days") => false }
+} child {
+    sleep("5 days").await;
 });
+impatient!(with_topic { catch(child::<Booking>(())).within("3 days").await.is_ok() } child {
+    let mut approvals = APPROVALS.open();
+    _ = approvals.next().within("5 days").await;
+});
+impatient!(with_signal { catch(child::<Booking>(())).within("3 days").await.is_ok() } child {
+    let (_ticket, approval) = callback::<()>();
+    _ = approval.within("5 days").await;
+});
+
+macro_rules! just_late {
+    ($name:ident, $($key:tt)*) => {
+        version!($name {
+            #[workflow(deadline = "30d")]
+            pub(crate) async fn run() -> String {
+                let is_in_time = catch(child::<Nap>(())).within("1m").await.is_ok();
+                format!("in time: {is_in_time}")
+            }
+
+            #[workflow(child, $($key)*)]
+            pub(crate) async fn nap() {
+                doze().await;
+            }
+
+            #[function(timeout = "2m")]
+            async fn doze() {
+                tokio::time::sleep(std::time::Duration::from_secs(65)).await;
+            }
+
+            #[workflow(child)]
+            pub(crate) async fn undo(_: jointlambda::Aborted<()>) {}
+        });
+    };
+}
+
+just_late!(without_cleanup,);
+just_late!(with_cleanup, cleanup = Undo);
 
 /// Lets time pass without workers. Then the child's sweep comes before that of its parent.
 fn after_a_gap(workflows: [AnyWorkflow; 2], gap: Duration) -> (String, Vec<String>) {
@@ -163,6 +193,8 @@ fn a_child_does_not_continue_after_its_parent_has_run_out_of_time() {
     for workflows in [
         [AnyWorkflow::of::<with_within::Run>(), AnyWorkflow::of::<with_within::Booking>()],
         [AnyWorkflow::of::<with_select::Run>(), AnyWorkflow::of::<with_select::Booking>()],
+        [AnyWorkflow::of::<with_topic::Run>(), AnyWorkflow::of::<with_topic::Booking>()],
+        [AnyWorkflow::of::<with_signal::Run>(), AnyWorkflow::of::<with_signal::Booking>()],
     ] {
         assert_eq!(
             after_a_gap(workflows, Duration::from_hours(6 * 24)),
@@ -173,6 +205,12 @@ fn a_child_does_not_continue_after_its_parent_has_run_out_of_time() {
 
 #[test]
 fn a_parent_does_not_take_a_result_that_came_too_late() {
-    let workflows = [AnyWorkflow::of::<with_idle_child::Run>(), AnyWorkflow::of::<with_idle_child::Nap>()];
-    assert_eq!(after_a_gap(workflows, Duration::from_secs(3_610)).0, "in time: false");
+    let workflows = [AnyWorkflow::of::<without_cleanup::Run>(), AnyWorkflow::of::<without_cleanup::Nap>()];
+    assert_eq!(after_a_gap(workflows, Duration::from_secs(70)).0, "in time: false");
+}
+
+#[test]
+fn a_parent_takes_a_late_result_that_no_cleanup_would_undo() {
+    let workflows = [AnyWorkflow::of::<with_cleanup::Run>(), AnyWorkflow::of::<with_cleanup::Nap>()];
+    assert_eq!(after_a_gap(workflows, Duration::from_secs(70)).0, "in time: true");
 }
