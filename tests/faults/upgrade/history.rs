@@ -6,9 +6,11 @@ use jointlambda::{
     Status,
     runs::{Filter, RunReport, Upgraded, ValuesOf, WaitsFor},
 };
+use jointlambda_runtime::untyped::AnyWorkflow;
 
 use crate::upgrade::{
     faults::every_fault,
+    refusals::edited,
     released, version,
     world::{MINUTE, World, effects, settle},
 };
@@ -121,18 +123,23 @@ macro_rules! pair {
             #[workflow(lock = "empty.lock")]
             pub(crate) async fn run() -> String {
                 $($first)*
-                format!("{:?}", race!(slow(), crash(1)))
+                format!("{:?}", race!(slow(), early(1)))
             }
 
             async fn slow() -> Result<u8, u8> {
                 sleep("1h").await;
-                crash(2).await
+                late(2).await
             }
 
             #[function]
-            async fn crash(number: u8) -> Result<u8, u8> {
-                assert!(number == 1 && super::IS_FIXED.get(), "it is broken");
-                Ok(number)
+            async fn early(number: u8) -> Result<u8, u8> {
+                super::once_fixed(number)
+            }
+
+            #[function]
+            async fn late(number: u8) -> Result<u8, u8> {
+                tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+                super::once_fixed(number)
             }
         });
     };
@@ -141,9 +148,14 @@ macro_rules! pair {
 pair!(first_pair {});
 pair!(second_pair { note("skipped").await; });
 
-#[test]
-fn a_redrive_repeats_a_call_that_had_failed_its_branch_before_a_move() {
-    World::run(&released!(first_pair, second_pair), async |world| {
+fn once_fixed(number: u8) -> Result<u8, u8> {
+    assert!(IS_FIXED.get(), "it is broken");
+    Ok(number)
+}
+
+/// One branch fails before a move, and the other after it. Returns the result of the redrive.
+fn redriven_pair(releases: [AnyWorkflow; 2]) -> String {
+    World::run(&releases, async |world| {
         IS_FIXED.set(false);
         world.start(0, ()).await;
         world.after(MINUTE * 10).await;
@@ -152,6 +164,19 @@ fn a_redrive_repeats_a_call_that_had_failed_its_branch_before_a_move() {
 
         IS_FIXED.set(true);
         world.clients[1].redrive(&world.run).await.unwrap();
-        assert_eq!(world.result().await, "Ok(1)");
+        world.result().await
+    })
+}
+
+#[test]
+fn a_redrive_repeats_a_call_that_had_failed_its_branch_before_a_move() {
+    assert_eq!(redriven_pair(released!(first_pair, second_pair)), "Ok(1)");
+}
+
+#[test]
+fn a_failed_call_that_cannot_move_leaves_the_race_to_the_others() {
+    let releases = edited(released!(first_pair, second_pair), |old| {
+        old.moves.insert("early".to_owned(), "stays".to_owned());
     });
+    assert_eq!(redriven_pair(releases), "Ok(2)");
 }

@@ -314,7 +314,7 @@ version!(texts {
 });
 
 /// Edits the entry of the first definition, as a user would.
-fn edited([old, new]: [AnyWorkflow; 2], edit: impl FnOnce(&mut Version)) -> [AnyWorkflow; 2] {
+pub(super) fn edited([old, new]: [AnyWorkflow; 2], edit: impl FnOnce(&mut Version)) -> [AnyWorkflow; 2] {
     let mut file = lock_of(new);
     edit(&mut file.versions[0]);
     [old, new.with_lock(&file.to_string())]

@@ -23,7 +23,7 @@ use crate::{
     error::Fault,
     flow::bounds::check_calls,
     id::Incarnation,
-    recovery::{expiry, redrive::Remainder, walk::OpenSteps},
+    recovery::{branches::is_open, expiry, redrive::Remainder, walk::OpenSteps},
     runtime::{Runtime, actor::Actor},
     store::{
         runs::{EndOfHold, MAX_REDRIVES, Run, Status},
@@ -287,8 +287,22 @@ impl<'a> Planner<'a> {
             check_calls(runtime.definition, &[], &left)?;
         }
 
-        let Reopening { branches: reopened, has_expired } =
-            self.reopen(old, inherited, term, children).await?;
+        // A branch that had failed stays so if it cannot move, as long as another can still win its race.
+        let has_other_way = Status::of(old) != Status::Err && is_open(&left);
+        let mut of_reopened = Vec::new();
+        let Reopening { branches: reopened, has_expired } = match self
+            .reopen(old, inherited, term, &mut of_reopened)
+            .await
+        {
+            Ok(reopening) => {
+                children.append(&mut of_reopened);
+                reopening
+            }
+            Err(error) if matches!(error, RedriveError::Fault(_) | RedriveError::Busy) || !has_other_way => {
+                return Err(error);
+            }
+            Err(_) => Reopening::default(),
+        };
         let adopted = self.adopt_children(source, &mut left, term, children).await?;
 
         // After an upgrade, other code may do something else after a wait.
