@@ -4,7 +4,7 @@
 //! A call or a child inside it is caught by itself, and a failure jumps to the end. A fan-out gets a race with one branch
 //! around it, which a failure at any depth ends.
 
-use proc_macro2::Span;
+use proc_macro2::{Ident, Span};
 use syn::{Expr, ExprMatch, Type, parse_quote, parse_quote_spanned};
 
 use super::{Builder, Dest};
@@ -49,11 +49,14 @@ impl Builder<'_> {
     /// Takes the value out of a `Result` with a failure, or leaves the `catch` with that failure.
     pub(super) fn unless_failed(&mut self, caught: Expr, span: Span) -> Expr {
         let Handler { target, value } = self.handler().expect("it is inside a `catch`");
-        let leave = self.mark(target, Some((value, parse_quote!(::core::result::Result::Err(__failed)))));
+        // Both uses need one hygiene, also if `span` is from another macro than the workflow.
+        let failed = Ident::new("__failed", Span::mixed_site());
+        let leave = self.mark(target, Some((value, parse_quote!(::core::result::Result::Err(#failed)))));
+
         let matched: ExprMatch = parse_quote_spanned! {span=>
             match #caught {
                 ::core::result::Result::Ok(__value) => __value,
-                ::core::result::Result::Err(__failed) => #leave,
+                ::core::result::Result::Err(#failed) => #leave,
             }
         };
         let value = self.set_aside(Expr::Match(matched), None);
