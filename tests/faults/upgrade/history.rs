@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use jointlambda::{
     Status,
-    runs::{Filter, RunReport, Upgraded, ValuesOf, WaitsFor},
+    runs::{Filter, Repair, RepairMode, RunReport, UpgradeMode, Upgraded, ValuesOf, WaitsFor},
 };
 use jointlambda_runtime::untyped::AnyWorkflow;
 
@@ -12,7 +12,7 @@ use crate::upgrade::{
     faults::every_fault,
     refusals::edited,
     released, version,
-    world::{MINUTE, World, effects, settle},
+    world::{MINUTE, World, effects, lock_of, settle},
 };
 
 thread_local! {
@@ -136,7 +136,7 @@ macro_rules! pair {
                 super::once_fixed(number)
             }
 
-            #[function]
+            #[function(retry(attempts = 1))]
             async fn late(number: u8) -> Result<u8, u8> {
                 tokio::time::sleep(std::time::Duration::from_secs(5)).await;
                 super::once_fixed(number)
@@ -179,4 +179,107 @@ fn a_failed_call_that_cannot_move_leaves_the_race_to_the_others() {
         old.moves.insert("early".to_owned(), "stays".to_owned());
     });
     assert_eq!(redriven_pair(releases), "Ok(2)");
+}
+
+#[test]
+fn a_redrive_is_refused_if_all_that_failed_is_in_a_forgotten_version() {
+    let [first, second] = released!(first_pair, second_pair);
+    let mut file = lock_of(second);
+    file.forget(&file.versions[0].hash.to_string()).unwrap();
+
+    let fail_one_branch = async |world: &World| {
+        IS_FIXED.set(false);
+        world.start(0, ()).await;
+        world.after(MINUTE * 10).await;
+    };
+    // After a crash, the move may find the race lost, and the run still open.
+    let fail_other_and_move = async |world: &World| {
+        world.after(MINUTE * 51).await;
+        tokio::time::sleep(MINUTE / 6).await;
+        _ = world.clients[1].upgrade(&world.run, UpgradeMode::Move).await;
+    };
+
+    let releases = [first, second, second.with_lock(&file.to_string())];
+    every_fault(&releases, fail_one_branch, fail_other_and_move, async |world| {
+        assert!(world.result().await.contains("it is broken"));
+        IS_FIXED.set(true);
+
+        if world.clients[2].redrive_upgraded(&world.run).await.is_err() {
+            world.clients[1].redrive_upgraded(&world.run).await.unwrap();
+        }
+        assert!(world.result().await.starts_with("Ok("));
+    });
+}
+
+/// One branch of a race fails at once, and the other returns an `Err` after an hour. Then the run saves that.
+macro_rules! saved_race {
+    ($name:ident, [$($key:tt)*]) => {
+        version!($name {
+            #[workflow(lock = "empty.lock", $($key)*)]
+            pub(crate) async fn run() -> Result<String, String> {
+                prepare().await;
+                let won = race!(slow(), early());
+                note("save").await;
+                Ok(won?.to_string())
+            }
+
+            async fn slow() -> Result<u8, String> {
+                sleep("1h").await;
+                late().await
+            }
+
+            #[function]
+            async fn prepare() {}
+
+            #[function]
+            async fn early() -> Result<u8, String> {
+                Ok(super::once_fixed(1).unwrap())
+            }
+
+            #[function]
+            async fn late() -> Result<u8, String> {
+                Err("never".to_owned())
+            }
+        });
+    };
+}
+
+saved_race!(saved, []);
+saved_race!(saved_later, [version = "2"]);
+
+/// Lets the first branch fail, moves the run to the last release, and lets it end. Returns that release.
+async fn fail_around_a_move(world: &World) -> usize {
+    let last = world.clients.len() - 1;
+    IS_FIXED.set(false);
+    world.start(0, ()).await;
+    world.after(MINUTE * 10).await;
+    assert!(last == 0 || world.upgrade(last).await == Upgraded::Moved);
+
+    assert_eq!(world.outcome().await, "never");
+    IS_FIXED.set(true);
+    last
+}
+
+#[test]
+fn going_back_repeats_a_failed_sibling_also_if_it_failed_before_a_move() {
+    for releases in [&released!(saved)[..], &released!(saved, saved_later)] {
+        World::run(releases, async |world| {
+            let release = fail_around_a_move(world).await;
+            world.repair(release, &Repair::because("it is fixed").back_to("late")).await.unwrap();
+            assert_eq!(world.outcome().await, "1");
+        });
+    }
+}
+
+#[test]
+fn a_fork_repeats_a_branch_that_failed_before_a_move() {
+    World::run(&released!(saved, saved_later), async |world| {
+        let client = &world.clients[fail_around_a_move(world).await];
+        client
+            .fork(&world.run, "prepare", "copy", &Repair::because("again"), RepairMode::Apply)
+            .await
+            .unwrap();
+        world.after(MINUTE).await;
+        assert_eq!(client.status(&client.run_id("copy")).await.unwrap(), Status::Returned);
+    });
 }

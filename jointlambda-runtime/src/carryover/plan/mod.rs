@@ -23,7 +23,12 @@ use crate::{
     error::Fault,
     flow::bounds::check_calls,
     id::Incarnation,
-    recovery::{branches::is_open, expiry, redrive::Remainder, walk::OpenSteps},
+    recovery::{
+        branches::{branch_of, is_open},
+        expiry,
+        redrive::{Branches, Remainder},
+        walk::OpenSteps,
+    },
     runtime::{Runtime, actor::Actor},
     store::{
         runs::{EndOfHold, MAX_REDRIVES, Run, Status},
@@ -287,22 +292,15 @@ impl<'a> Planner<'a> {
             check_calls(runtime.definition, &[], &left)?;
         }
 
-        // A branch that had failed stays so if it cannot move, as long as another can still win its race.
-        let has_other_way = Status::of(old) != Status::Err && is_open(&left);
-        let mut of_reopened = Vec::new();
-        let Reopening { branches: reopened, has_expired } = match self
-            .reopen(old, inherited, term, &mut of_reopened)
-            .await
-        {
-            Ok(reopening) => {
-                children.append(&mut of_reopened);
-                reopening
-            }
-            Err(error) if matches!(error, RedriveError::Fault(_) | RedriveError::Busy) || !has_other_way => {
-                return Err(error);
-            }
-            Err(_) => Reopening::default(),
-        };
+        let Reopening { branches: reopened, has_expired } =
+            match Status::of(old) != Status::Err && is_open(&left) {
+                true => self.reopen_if_possible(old, inherited.clone(), term, children).await?,
+                false => self.reopen(old, inherited.clone(), term, children).await?,
+            };
+        if reopened.is_empty() && has_only_its_old_failure(old, &inherited, &mut left) {
+            return Err(RedriveError::TooLate);
+        }
+
         let adopted = self.adopt_children(source, &mut left, term, children).await?;
 
         // After an upgrade, other code may do something else after a wait.
@@ -360,6 +358,14 @@ impl<'a> Planner<'a> {
         let term = Term { deadline: term.deadline.max(old.record.term.deadline), ..term };
         Ok((continued(runtime, old, term), self.keeps_state && (kept_until < needed_until || is_unfinished)))
     }
+}
+
+/// Whether nothing is left but the ended branches, of which an `inherited` one has failed the run. It would do so again.
+fn has_only_its_old_failure(old: &Run, inherited: &Branches, left: &mut Continuation) -> bool {
+    let Some(Ended::Failed(failure)) = old.state.ended() else { return false };
+    let cause = Continuation::Failed(failure.clone());
+
+    !is_open(left) && inherited.iter().any(|branch| branch_of(left, branch).is_some_and(|end| *end == cause))
 }
 
 /// Makes a term that of the run which continues one. If its row expired first, the old run would count again.

@@ -69,6 +69,25 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Like [`reopen`](Self::reopen), where another branch can still win. Branches that cannot move then stay failed.
+    pub(super) async fn reopen_if_possible(
+        self,
+        run: &Run,
+        inherited: Branches,
+        term: &Term,
+        children: &mut Vec<Plan>,
+    ) -> Result<Reopening, RedriveError> {
+        let mut plans = Vec::new();
+        match self.reopen(run, inherited, term, &mut plans).await {
+            Ok(reopening) => {
+                children.append(&mut plans);
+                Ok(reopening)
+            }
+            Err(error @ (RedriveError::Fault(_) | RedriveError::Busy)) => Err(error),
+            Err(_) => Ok(Reopening::default()),
+        }
+    }
+
     /// What a later redrive may need of a run that has ended: the children of its failed branches, and the runs of its key.
     /// The first of these comes last, so that after a crash the next plan extends all of them again.
     pub(super) async fn needed_later(self, source: &Source<'_>, term: &Term) -> Result<Vec<Run>, Fault> {

@@ -15,7 +15,7 @@ use crate::{
     error::{Fault, StoreError},
     recovery::{
         branches::{Reopened, branch_of, keep_only},
-        redrive::{Branches, Discarded, load_values, without_outcomes},
+        redrive::{Branches, Discarded, Remainder, load_values, without_outcomes},
     },
     runtime::Runtime,
     store::runs::Run,
@@ -106,7 +106,8 @@ impl<'a> Planner<'a> {
         while let Some((run, branches)) = search.taken.pop_last() {
             let source = &search.timeline.sources[run];
             let discarded = search.discarded.remove(&run).unwrap_or_default();
-            let mut left = without_outcomes(source.reader(), source.run, discarded).await?.left;
+            let Remainder { mut left, mut inherited, .. } =
+                without_outcomes(source.reader(), source.run, discarded).await?;
             keep_only(&mut left, &[], &branches);
             search.taken.values().flatten().for_each(|earlier| _ = take(&mut left, earlier));
             load_values(source.reader(), &source.run.actor, &mut left).await?;
@@ -115,7 +116,12 @@ impl<'a> Planner<'a> {
             adopted.accepted?;
             may_end_otherwise |= adopted.has_cause_of_err || left.calls_or_sends();
 
+            // A sibling that has failed begins again, in whichever run it did.
+            inherited.retain(|branch| matches!(branch_of(&mut left, branch), Some(Continuation::Failed(_))));
+            let reopening = self.reopen_if_possible(source.run, inherited, term, children).await?;
+
             let mut left = source.translate(left).await?;
+            reopening.branches.put_into(&mut left);
             parts.0.extend(
                 branches
                     .into_iter()
