@@ -284,6 +284,11 @@ impl RowKey {
         RowKey(format!("{self}/w"))
     }
 
+    /// The row that says that the fan-out of this join row has stopped.
+    pub(crate) fn stop(&self) -> Self {
+        RowKey(format!("{self}/x"))
+    }
+
     /// Whether this is a row where calls gather.
     pub fn is_batch(&self) -> bool {
         self.0.starts_with("b/")

@@ -92,14 +92,15 @@ pub struct Racing {
     pub deployment: DeploymentId,
     /// Its node.
     pub node: NodeIndex,
-    /// The fan-in and the join row of each race around it.
+    /// The fan-in and the join row of each race around it that has a single row.
     pub races: Vec<(NodeIndex, RowKey)>,
 }
 
 /// Describes a call of an envelope, if it is inside a race.
 pub fn racing(envelope: &Envelope, frames: &[Frame], call: &Call) -> Option<Racing> {
     let of = Incarnation::of(&envelope.run, envelope.term.started_at);
-    let races = frames.iter().enumerate().filter(|(_, frame)| frame.fan_in.is_race());
+    let races =
+        frames.iter().enumerate().filter(|(_, frame)| frame.fan_in.is_race() && !frame.fan_in.fails_fast());
     let races = races.map(|(depth, race)| {
         (race.join, RowKey::join(&of, race.join, &path(&frames[..depth], &race.turns), 0, 0))
     });

@@ -167,7 +167,7 @@ impl From<Fork> for FanOut {
 impl From<FanOut> for Continuation {
     fn from(FanOut { frame, branches }: FanOut) -> Self {
         let Frame { join, turns, index: _, of: _, vars, fan_in } = frame;
-        Continuation::Fork(Fork { join, turns, vars, branches, fan_in })
+        Fork { join, turns, vars, branches, fan_in }.readable_by_all().into()
     }
 }
 

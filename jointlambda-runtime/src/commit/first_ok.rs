@@ -14,7 +14,7 @@ use crate::{
         rule::{Counters, Rule, Verdict},
     },
     codec,
-    commit::Decider,
+    commit::{Decider, fail_fast},
     error::{Fault, StoreError},
     runtime::actor::Actor,
     store::instance::{Full, Instance, JoinRows},
@@ -24,12 +24,16 @@ use futures_util::future::BoxFuture;
 
 /// The innermost fan-out around an instance whose branches may fail.
 pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
-    frames.iter().rposition(|frame| frame.fan_in.first().is_some())
+    frames.iter().rposition(|frame| frame.fan_in.counts_ok())
 }
 
 /// Whether a fan-in with these arrivals waits for no other branch.
 pub(crate) fn is_due(fan_in: &FanIn, arrived: &[Option<Ending>]) -> bool {
     let there = || arrived.iter().flatten();
+    if fan_in.fails_fast() && there().any(fail_fast::stops) {
+        return true;
+    }
+
     let (filled, ok) =
         (there().count() as u32, there().filter(|arrived| is_ok(fan_in, arrived)).count() as u32);
     Rule::new(fan_in.first(), arrived.len() as u32).is_due(Counters { filled, ok })
@@ -38,7 +42,9 @@ pub(crate) fn is_due(fan_in: &FanIn, arrived: &[Option<Ending>]) -> bool {
 /// The branches that count, in order: the first `Ok` ones, by the clocks where they ended. If there are too
 /// few, the first branch with an `Err`. If there is no `Err`, the first branch that failed.
 pub(crate) fn that_count(fan_in: &FanIn, arrived: &[Option<Ending>]) -> Vec<Ending> {
-    let Some(first) = fan_in.first() else { return arrived.iter().flatten().cloned().collect() };
+    let Some(first) = fan_in.first().or(fan_in.fails_fast().then_some(arrived.len() as u32)) else {
+        return arrived.iter().flatten().cloned().collect();
+    };
     let there = || arrived.iter().enumerate().filter_map(|(index, one)| Some((index, one.as_ref()?)));
     let mut ok: Vec<_> = there().filter(|(_, one)| is_ok(fan_in, one)).collect();
     if ok.len() >= first as usize {

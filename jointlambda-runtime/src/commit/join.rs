@@ -148,6 +148,9 @@ impl<'r> Decider<'r> {
                 self.cleaner.end_as(actor, arrived).await?;
                 return Ok(None);
             };
+            if frame.fan_in.fails_fast() {
+                self.recognise_err(actor, &mut arrived).await?;
+            }
             self.values.fit_slot(actor, frames, &mut arrived).await?;
             if let Some(first) = frame.fan_in.first() {
                 return self.arrive_first(actor, around, frame, first, arrived).await;
@@ -184,6 +187,12 @@ impl<'r> Decider<'r> {
                 let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
                 let arrival = Arrival { ok: counts, mode, ..arrival };
                 let mut answer = self.fill_row(home, &key, &arrival, &slots).await?;
+                if level == 0
+                    && frame.fan_in.fails_fast()
+                    && let Some(end) = self.stopping_end(&rows, frame, arrived, &mut answer).await?
+                {
+                    return self.stopped_by(actor, around, frame, end, answer.fresh).await;
+                }
                 if counts {
                     if !answer.fresh && answer.row.is_none() {
                         answer.row = self.runtime.rows(home)?.get(&key).await?;
@@ -237,6 +246,9 @@ impl<'r> Decider<'r> {
             let arrived = collect(frame, leaves)?;
             let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
             let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+            if frame.fan_in.fails_fast() {
+                return Ok(Some(self.full_of(join, frame, &Vec::from_iter(arrived.into_iter().map(Some)))));
+            }
             Ok(Some(Full::of(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
         })
     }
@@ -323,12 +335,12 @@ impl<'r> Decider<'r> {
     pub(crate) fn fan_in(self, full: Full) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
         Box::pin(async move {
             let node = self.runtime.node(full.join.node)?;
-            self.close_waits_of_losers(&full).await?;
+            self.stop_losers(&full).await?;
             match without_value(&full) {
                 None => {}
                 Some(_) if self.caught_failure(&full).is_some() => {}
                 // Another copy may have seen one more branch, which has a value.
-                Some(ended) if full.frame.fan_in.first().is_some() => {
+                Some(ended) if full.frame.fan_in.counts_ok() => {
                     let settled = self.commit_end(&full.join, ended.ended).await?;
                     let goes_on = self.should_continue(&full.join, &settled).await?;
                     return Ok(goes_on.then_some((full.join, settled)));
@@ -359,7 +371,7 @@ impl<'r> Decider<'r> {
     /// with a row to decide. Changes nothing.
     pub(crate) async fn undecided_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
         let node = self.runtime.node(full.join.node)?;
-        if full.frame.fan_in.first().is_some() {
+        if full.frame.fan_in.counts_ok() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {
@@ -381,7 +393,7 @@ impl<'r> Decider<'r> {
     /// It returns the call that follows if the glue does not return early.
     pub(crate) fn summarised_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
         let node = self.runtime.node(full.join.node)?;
-        if full.frame.fan_in.first().is_some() {
+        if full.frame.fan_in.counts_ok() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {
@@ -497,8 +509,11 @@ fn collect(frame: &Frame, leaves: Vec<Option<Row>>) -> Result<Vec<Ending>, Fault
 /// The arrivals in the leaves of a fan-in, by branch.
 pub(crate) fn arrivals_in(frame: &Frame, leaves: &[Option<Row>]) -> Result<Vec<Option<Ending>>, Fault> {
     let width = frame.width();
-    let slot = |index: u32| leaves.get((index / width) as usize)?.as_ref()?.slots.get(&(index % width));
-    (0..frame.of)
-        .map(|index| slot(index).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose())
-        .collect()
+    let leaf = |index: u32| leaves.get((index / width) as usize)?.as_ref();
+    (0..frame.of).map(|index| arrival_in(leaf(index), index % width)).collect()
+}
+
+/// The arrival in one slot of a leaf.
+pub(super) fn arrival_in(leaf: Option<&Row>, slot: u32) -> Result<Option<Ending>, Fault> {
+    leaf.and_then(|leaf| leaf.slots.get(&slot)).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose()
 }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     backend::{Arrival, ArrivalMode},
     codec,
-    commit::{Decider, Settled, first_ok, join::arrivals_in},
+    commit::{Decider, Settled, fail_fast, first_ok, join::arrivals_in},
     error::{Fault, chain},
     id::{Digest, Incarnation, RowKey},
     runtime::actor::Actor,
@@ -98,6 +98,11 @@ impl<'r> Decider<'r> {
     {
         let reads = depths.into_iter().map(move |depth| async move {
             let frame = &frames[depth];
+            if frame.fan_in.fails_fast() {
+                let join = JoinRows::of(self.runtime.definition, of, &frames[..depth], frame);
+                return fail_fast::has_lost(self.runtime.rows(join.cloud)?, &join, frame).await;
+            }
+
             let arrived = self.arrived(of, &frames[..depth], frame).await?;
             let own = arrived.get(frame.index as usize).and_then(Option::as_ref);
             let has_value = own.is_some_and(|own| own.ended.value().is_some());
@@ -133,9 +138,16 @@ impl<'r> Decider<'r> {
         }
     }
 
-    /// Cancels the timers in the other branches of a fan-in that is due. A timer that is left does no harm, so the run
-    /// continues if this fails, unless a loser may have a child.
-    pub(crate) async fn close_waits_of_losers(self, full: &Full) -> Result<(), Fault> {
+    /// Tells the other branches of a fan-in that it is due, and cancels their timers. A timer that is left does no harm, so
+    /// the run continues if that fails, unless a loser may have a child.
+    pub(crate) async fn stop_losers(self, full: &Full) -> Result<(), Fault> {
+        if full.frame.fan_in.fails_fast() {
+            if !full.arrived.iter().any(fail_fast::stops) {
+                return Ok(());
+            }
+            self.stop(full).await?;
+        }
+
         if self.runtime.races.has_waits(full.frame.join)
             && let Err(fault) = Box::pin(self.close_enlisted(full)).await
         {
@@ -150,10 +162,13 @@ impl<'r> Decider<'r> {
     async fn close_enlisted(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
         let (rows, actor) = (self.runtime.home_rows(), &join.actor);
         let race = JoinRows::of(self.runtime.definition, &actor.of, &join.frames, frame);
-        let keys = [list_of(&actor.of, &join.frames, frame), race.at(0, 0)];
+        let keys = [vec![list_of(&actor.of, &join.frames, frame)], race.leaves(frame.of)].concat();
         let mut read = match race.cloud == self.runtime.definition.home {
             true => rows.get_many(&keys).await?,
-            false => vec![rows.get(&keys[0]).await?, self.runtime.rows(race.cloud)?.get(&keys[1]).await?],
+            false => {
+                let list = rows.get(&keys[0]).await?;
+                [vec![list], self.runtime.rows(race.cloud)?.get_many(&keys[1..]).await?].concat()
+            }
         };
         let (arrived, list) = (arrivals_in(frame, &read.split_off(1))?, read.remove(0).unwrap_or_default());
         let all = list.slots.values().map(|slot| codec::unpack_row(slot, "a wait in a race"));

@@ -4,6 +4,7 @@
 
 pub(crate) mod cursor;
 pub(crate) mod execute;
+pub(crate) mod fail_fast;
 pub(crate) mod finish;
 pub(crate) mod first_ok;
 pub(crate) mod join;

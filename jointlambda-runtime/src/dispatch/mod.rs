@@ -42,8 +42,8 @@ use crate::{
     wire::{
         continuation,
         envelope::{
-            Call, CloudSet, Continuation, Ended, Ending, Envelope, Failure, Frame, MAX_DEPTH, Relay, Stamp,
-            StoredIn, Task, Value,
+            Call, CloudSet, Continuation, Ended, Ending, Envelope, Failure, FanIn, Frame, MAX_DEPTH, Relay,
+            Stamp, StoredIn, Task, Value,
         },
     },
 };
@@ -212,6 +212,19 @@ impl Tasks {
         self.positions.extend(next.map(|(at, continuation)| Position { at, continuation, mark: () }));
     }
 
+    /// Takes out the failures in a race if a value arrives too. After a move they stand for its losers, and must not decide it.
+    fn take_failures_beside_values(&mut self) -> Vec<(Vec<Frame>, Ending)> {
+        let is_failure = |(frames, end): &(Vec<Frame>, Ending)| {
+            matches!(end.ended, Ended::Failed(_))
+                && frames.last().is_some_and(|frame| frame.fan_in != FanIn::Select)
+        };
+
+        match self.arrivals.iter().all(is_failure) {
+            true => Vec::new(),
+            false => self.arrivals.extract_if(.., |arrival| is_failure(arrival)).collect(),
+        }
+    }
+
     fn is_empty(&self) -> bool {
         let Tasks { positions, outgoing, arrivals, full, waits, short, of_arms } = self;
         positions.is_empty()
@@ -263,7 +276,7 @@ impl Visitor for Dispatch<'_> {
             let mut frame = Frame { index: first as u32, ..fan_out.frame.clone() };
             frame.fan_in.unlimit();
             let later = positions(FanOut { frame, branches }, &at);
-            visit.positions.extend(later.filter(|position| position.continuation.is_end()));
+            visit.positions.extend(later.filter(|position| !position.continuation.takes_a_turn()));
         }
         let here = self.start_branches(&at, fan_out, &mut visit.found).await;
         visit.positions.extend(here.map_err(FaultAt::in_frames(&at.frames))?);
@@ -359,7 +372,8 @@ impl<'a> Dispatch<'a> {
                     }
                     done = done.and(self.open_waits(&mut tasks).await);
                 }
-                let held = tasks.hold_back();
+                let mut held = tasks.hold_back();
+                held.arrivals.append(&mut tasks.take_failures_beside_values());
                 let (outgoing, arrivals) = (mem::take(&mut tasks.outgoing), mem::take(&mut tasks.arrivals));
                 let (sent, (led_to, arrived)) =
                     future::join(self.send_all(outgoing), self.arrive_all(arrivals)).await;
@@ -425,7 +439,7 @@ impl<'a> Dispatch<'a> {
     /// Splits a continuation into messages, arrivals and fan-ins that are full at once.
     async fn split(self, position: Position, tasks: Tasks) -> Result<Tasks, FaultAt> {
         let Position { at: At { frames, since, .. }, continuation, .. } = &position;
-        let is_counted = frames.last().is_some_and(|frame| frame.fan_in.first().is_some());
+        let is_counted = frames.last().is_some_and(|frame| frame.fan_in.counts_ok());
         let checked = continuation.check(self.runtime.definition, frames.len(), is_counted);
         let refused = checked.map_err(|why| Fault::Poison(format!("refused a row: {why}")));
         refused.map_err(FaultAt::in_frames(frames))?;

@@ -10,7 +10,8 @@
 //! place `p` is taken.
 //!
 //! A branch that calls nothing is never under way. It arrives when the fan-out is dispatched, and has no
-//! place. So a redriven run starts with the branches that were left, however many had returned.
+//! place. So a redriven run starts with the branches that were left, however many had returned. Only an `Err`
+//! that stops the fan-out waits for its turn.
 
 use crate::wire::envelope::{AtMost, Continuation, Ended, Ending, Stamp, Value};
 
@@ -24,7 +25,7 @@ struct Order {
 
 impl Order {
     fn of(branches: &[Continuation], at_once: u32, width: u32) -> Self {
-        let callers = (0..).zip(branches).filter(|(_, branch)| !branch.is_end()).map(|(index, _)| index);
+        let callers = (0..).zip(branches).filter(|(_, branch)| branch.takes_a_turn()).map(|(index, _)| index);
         Order { callers: callers.collect(), at_once: at_once as usize, width }
     }
 
@@ -79,7 +80,7 @@ pub(crate) fn find(of: u32, limit: &AtMost, place: u32) -> Option<(&Value, usize
 
 /// How many branches come before the first one that has to wait for its turn.
 pub(crate) fn first(branches: &[Continuation], at_once: u32) -> usize {
-    let mut callers = branches.iter().enumerate().filter(|(_, branch)| !branch.is_end());
+    let mut callers = branches.iter().enumerate().filter(|(_, branch)| branch.takes_a_turn());
     callers.nth(at_once as usize).map_or(branches.len(), |(index, _)| index)
 }
 

@@ -15,7 +15,6 @@ use futures_util::{
     FutureExt,
     stream::{FuturesUnordered, StreamExt},
 };
-use jointlambda_providers::bounds::SLOTS;
 
 use crate::{
     error::Failed,
@@ -33,6 +32,7 @@ pin_project_lite::pin_project! {
     pub struct Construct<F> {
         #[pin]
         future: F,
+        options: Option<Arc<FanOutOptions>>,
     }
 }
 
@@ -67,10 +67,36 @@ impl FanOutOptions {
 
 impl<T, E, F: Future<Output = Result<T, E>>> FanOut<F> {
     /// Returns as soon as a branch of a [`try_fan_out`] returns an `Err`. The other branches then stop like the losers
-    /// of a race. With more than 128 branches none is stopped.
+    /// of a race.
     pub fn fail_fast(self) -> Construct<F> {
         self.options.fails_fast.store(true, Relaxed);
-        Construct { future: self.future }
+        Construct { future: self.future, options: Some(self.options) }
+    }
+}
+
+impl<F: Future> Construct<F> {
+    /// Adds [`FanOut::at_most`] to a fan-out with [`fail_fast`](FanOut::fail_fast).
+    ///
+    /// # Panics
+    /// If `at_once` is 0, or this is no [`try_fan_out`].
+    pub fn at_most(self, at_once: usize) -> Self {
+        self.into_fan_out("at_most").at_most(at_once)
+    }
+
+    /// Adds [`FanOut::fail_fast`] to a fan-out with [`at_most`](FanOut::at_most). After an `Err`, no further branch starts.
+    ///
+    /// # Panics
+    /// If this is no [`try_fan_out`].
+    pub fn fail_fast<T, E>(self) -> Self
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        self.into_fan_out("fail_fast").fail_fast()
+    }
+
+    fn into_fan_out(self, method: &str) -> FanOut<F> {
+        let options = self.options.unwrap_or_else(|| panic!("`{method}` belongs on a `try_fan_out`"));
+        FanOut { future: self.future, options }
     }
 }
 
@@ -90,7 +116,7 @@ impl<F: Future> FanOut<F> {
     pub fn at_most(self, at_once: usize) -> Construct<F> {
         check_at_most(at_once);
         self.options.at_once.store(at_once, Relaxed);
-        Construct { future: self.future }
+        Construct { future: self.future, options: Some(self.options) }
     }
 
     /// Puts `size` branches into one invocation. Their first calls run side by side in one process, and share
@@ -100,7 +126,7 @@ impl<F: Future> FanOut<F> {
     /// If `size` is 0.
     pub fn chunks(self, size: usize) -> Construct<F> {
         check_chunks(size);
-        Construct { future: self.future }
+        Construct { future: self.future, options: Some(self.options) }
     }
 }
 
@@ -143,7 +169,7 @@ where
     F: AsyncFn(I::Item) -> U,
 {
     let items: Vec<_> = items.into_iter().collect();
-    let fails_fast = options.fails_fast.load(Relaxed) && items.len() <= SLOTS as usize;
+    let fails_fast = options.fails_fast.load(Relaxed);
     together(items, options.at_once.load(Relaxed), fails_fast.then_some(is_err), branch).await
 }
 
@@ -169,7 +195,8 @@ impl<T, F: Future<Output = Result<T, Failed>>> Caught<F> {
     pub fn within(self, time: impl Span) -> Construct<impl Future<Output = Result<T, Failed>>> {
         let time = time.span();
         let in_time = within(time, self.future);
-        Construct { future: async move { in_time.await.unwrap_or_else(|| Err(Failed::of_time(time))) } }
+        let future = async move { in_time.await.unwrap_or_else(|| Err(Failed::of_time(time))) };
+        Construct { future, options: None }
     }
 }
 
@@ -249,7 +276,7 @@ where
     I: IntoIterator,
     F: AsyncFn(I::Item) -> Result<U, E>,
 {
-    Construct { future: first(k, items, branch) }
+    Construct { future: first(k, items, branch), options: None }
 }
 
 async fn first<I, F, U, E>(k: usize, items: I, branch: F) -> Result<Vec<U>, E>

@@ -257,7 +257,7 @@ impl Visitor for TakeOver<'_> {
 impl Won {
     fn of(frame: &Frame, arrived: &[Option<Ending>], settled: &Settled) -> Option<Self> {
         let end = match settled {
-            _ if !frame.fan_in.is_race() => return None,
+            _ if !frame.fan_in.is_race() || frame.fan_in.fails_fast() => return None,
             Settled::Next(next) => next.continuation.clone(),
             Settled::Ended(ending) => ends_with(ending.ended.clone())?,
             Settled::Gone => return None,

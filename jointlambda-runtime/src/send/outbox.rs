@@ -52,7 +52,7 @@ fn events(
     if !(1..=MOST).contains(&calls.len()) {
         return None;
     }
-    let is_counted = frames.last().is_some_and(|frame| frame.fan_in.first().is_some());
+    let is_counted = frames.last().is_some_and(|frame| frame.fan_in.counts_ok());
     continuation.check(runtime.definition, frames.len(), is_counted).ok()?;
     let (mut events, mut bytes) = (Vec::with_capacity(calls.len()), 0);
     for (index, call) in (0..).zip(calls) {

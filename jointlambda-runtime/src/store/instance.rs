@@ -167,6 +167,11 @@ impl<'i> JoinRows<'i> {
         (self.at(0, branch / self.width), branch % self.width)
     }
 
+    /// The row that exists once an `Err` or a failure has stopped a fan-out that fails fast.
+    pub(crate) fn stop(&self) -> RowKey {
+        self.at(0, 0).stop()
+    }
+
     /// The leaves for this many branches.
     pub(crate) fn leaves(&self, branches: u32) -> Vec<RowKey> {
         (0..branches.div_ceil(self.width)).map(|leaf| self.at(0, leaf)).collect()
@@ -216,8 +221,7 @@ mod tests {
     fn every_branch_has_a_slot_of_its_own() {
         let of = Incarnation::of(&RunId::derive("w", "k"), 1);
         for width in [None, Some(1), Some(22), Some(128)] {
-            let frame =
-                Frame { of: 1000, fan_in: FanIn::All { launch: Launch::AtOnce, width }, ..Frame::default() };
+            let frame = Frame { of: 1000, fan_in: FanIn::all(Launch::AtOnce, width), ..Frame::default() };
             let rows = JoinRows::of(&Definition::EMPTY, &of, &[], &frame);
             let slots: BTreeSet<_> = (0..1000).map(|branch| rows.of_branch(branch)).collect();
             assert_eq!(slots.len(), 1000);
@@ -230,7 +234,7 @@ mod tests {
     fn a_frame_that_is_not_checked_makes_no_row_without_slots() {
         let of = Incarnation::of(&RunId::derive("w", "k"), 1);
         for (width, slots) in [(Some(0), 1), (Some(u32::MAX), SLOTS), (None, SLOTS)] {
-            let frame = Frame { fan_in: FanIn::All { launch: Launch::AtOnce, width }, ..Frame::default() };
+            let frame = Frame { fan_in: FanIn::all(Launch::AtOnce, width), ..Frame::default() };
             assert_eq!(JoinRows::of(&Definition::EMPTY, &of, &[], &frame).slots(0), slots);
         }
     }

@@ -5,7 +5,7 @@ use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use crate::{
     backend::Row,
-    commit::{first_ok, join::arrivals_in},
+    commit::{fail_fast, first_ok, join::arrivals_in},
     error::Fault,
     id::RowKey,
     runtime::{Runtime, clocks::APART_MS},
@@ -84,8 +84,15 @@ async fn is_too_late(runtime: &Runtime, waiting: &Waiting, gate: &Row) -> Result
 
 async fn has_lost(runtime: &Runtime, parent: &Run, Waiting { frames, .. }: &Waiting) -> Result<bool, Fault> {
     for (depth, race) in frames.iter().enumerate().filter(|(_, frame)| frame.fan_in.is_race()) {
-        let key = JoinRows::of(runtime.definition, &parent.actor.of, &frames[..depth], race).at(0, 0);
-        let mut arrived = arrivals_in(race, &[runtime.home_rows().get(&key).await?])?;
+        let join = JoinRows::of(runtime.definition, &parent.actor.of, &frames[..depth], race);
+        if race.fan_in.fails_fast() {
+            match fail_fast::has_lost(runtime.home_rows(), &join, race).await? {
+                true => return Ok(true),
+                false => continue,
+            }
+        }
+
+        let mut arrived = arrivals_in(race, &[runtime.home_rows().get(&join.at(0, 0)).await?])?;
         // A fence decides no race.
         arrived.iter_mut().for_each(|slot| _ = slot.take_if(|slot| slot.ended == Ended::Cancelled));
         if first_ok::is_due(&race.fan_in, &arrived) && matches!(arrived.get(race.index as usize), Some(None))

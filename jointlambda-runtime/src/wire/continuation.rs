@@ -74,6 +74,7 @@ impl Serialize for Fork {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Fork { join, turns, vars, branches, fan_in } = self;
         let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
+        let vars = fan_in.stored_vars(vars);
         (join, turns, vars, branches, first, wait, limit, fan_in.stored_width(), fan_in.chunk())
             .serialize(serializer)
     }
@@ -81,9 +82,10 @@ impl Serialize for Fork {
 
 impl<'de> Deserialize<'de> for Fork {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (join, turns, vars, branches, first, wait, limit, width, chunk) =
+        let (join, turns, mut vars, branches, first, wait, limit, width, chunk) =
             Deserialize::deserialize(deserializer)?;
-        let fan_in = FanIn::from_fields((first, wait, limit, width, chunk)).map_err(de::Error::custom)?;
+        let fan_in =
+            FanIn::from_stored((first, wait, limit, width, chunk), &mut vars).map_err(de::Error::custom)?;
         Ok(Fork { join, turns, vars, branches, fan_in })
     }
 }
@@ -104,6 +106,9 @@ pub(crate) const SELECTS_SINCE: VarIndex = VarIndex(u16::MAX - 3);
 /// [write](super::write). For a `detach` that has moved, it holds the digests that its input had in earlier definitions.
 /// For a call that a detour passes, it holds the result. That one is never stored.
 pub(crate) const REQUEST: VarIndex = VarIndex(u16::MAX - 4);
+
+/// The variable that marks a stored fan-out that [fails fast](FanIn::fails_fast). It is the last one, and has no value.
+pub(super) const FAILS_FAST: VarIndex = VarIndex(u16::MAX - 5);
 
 /// A part of a continuation.
 #[derive(Clone, Copy, Debug)]
@@ -172,6 +177,20 @@ fn carried<T: de::DeserializeOwned>(vars: &Vars, variable: VarIndex) -> Option<T
 fn carry(vars: &mut Vars, variable: VarIndex, value: &impl Serialize) {
     if let Err(at) = vars.binary_search_by_key(&variable, |(index, _)| *index) {
         vars.insert(at, (variable, Value::Inline(codec::pack(value))));
+    }
+}
+
+impl Fork {
+    /// Writes the `Err`s in a wide fan-out as returned values. The release a21105e would refuse them, and it knows no other
+    /// form of [`FanIn::fails_fast`].
+    pub(crate) fn readable_by_all(mut self) -> Self {
+        let is_wide = self.fan_in.fails_fast() && self.fan_in.limit().is_none();
+        for branch in self.branches.iter_mut().filter(|_| is_wide) {
+            if let Continuation::Err(value) = branch {
+                *branch = Continuation::Return(value.clone());
+            }
+        }
+        self
     }
 }
 
@@ -289,6 +308,12 @@ impl Continuation {
     /// Whether a branch with this continuation ends at once, because it calls nothing.
     pub(crate) fn is_end(&self) -> bool {
         matches!(self, Continuation::Return(_) | Continuation::Err(_) | Continuation::Failed(_))
+    }
+
+    /// Whether a branch with this continuation waits for its turn under `at_most`. An `Err` does, or it would stop the
+    /// branches before it.
+    pub(crate) fn takes_a_turn(&self) -> bool {
+        !matches!(self, Continuation::Return(_) | Continuation::Failed(_))
     }
 
     /// Whether one of its branches has ended with a failure or an `Err`. Its values are in place.
@@ -470,8 +495,7 @@ mod tests {
     fn what_waits_for_its_turn_is_not_started_at_once() {
         let branches = vec![call(1), Continuation::Return(value("end")), call(1), nested(), call(1)];
         let limited = |at_once| {
-            let fan_in =
-                FanIn::All { launch: Launch::Limited(AtMost { at_once, rest: Vec::new() }), width: None };
+            let fan_in = FanIn::all(Launch::Limited(AtMost { at_once, rest: Vec::new() }), None);
             Continuation::from(Fork { branches: branches.clone(), fan_in, ..Fork::default() })
         };
         let widths: Vec<_> = (1..5).map(|at_once| limited(at_once).width()).collect();
@@ -486,7 +510,7 @@ mod tests {
         let of = |first| sizes(&branches, first, Some(2)).collect::<Vec<_>>();
         assert_eq!(of(0), [1, 0, 1, 1, 1, 3]);
         assert_eq!(of(1), [1, 1, 1, 1, 0, 3]);
-        let fan_in = FanIn::All { launch: Launch::Chunks(2), width: None };
+        let fan_in = FanIn::all(Launch::Chunks(2), None);
         let together = Fork { branches, fan_in, ..Fork::default() };
         assert_eq!(Continuation::from(together).width(), 7);
     }

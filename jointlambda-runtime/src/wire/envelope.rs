@@ -185,6 +185,7 @@ impl Serialize for Frame {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Frame { join, turns, index, of, vars, fan_in } = self;
         let (first, wait, limit) = (fan_in.first(), fan_in.wait(), fan_in.limit());
+        let vars = fan_in.stored_vars(vars);
         (join, turns, index, of, vars, first, wait, limit, fan_in.stored_width(), fan_in.chunk())
             .serialize(serializer)
     }
@@ -192,9 +193,10 @@ impl Serialize for Frame {
 
 impl<'de> Deserialize<'de> for Frame {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (join, turns, index, of, vars, first, wait, limit, width, chunk) =
+        let (join, turns, index, of, mut vars, first, wait, limit, width, chunk) =
             Deserialize::deserialize(deserializer)?;
-        let fan_in = FanIn::from_fields((first, wait, limit, width, chunk)).map_err(de::Error::custom)?;
+        let fan_in =
+            FanIn::from_stored((first, wait, limit, width, chunk), &mut vars).map_err(de::Error::custom)?;
         Ok(Frame { join, turns, index, of, vars, fan_in })
     }
 }
@@ -431,7 +433,7 @@ mod tests {
     #[test]
     fn each_kind_of_fan_in_is_five_optional_fields() {
         let (wait, limit) = (Wait { until: Some(9), ..Wait::default() }, AtMost { at_once: 3, rest: vec![] });
-        let all = |launch| FanIn::All { launch, width: Some(8) };
+        let all = |launch| FanIn::all(launch, Some(8));
         let stored = |(first, wait, limit, width, chunk): crate::wire::fan_in::Fields| {
             codec::pack(&(0, [0; 0], 0, 0, [0; 0], first, wait, limit, width, chunk))
         };

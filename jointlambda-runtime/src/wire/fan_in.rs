@@ -1,8 +1,14 @@
 //! The kinds of fan-in. In rows and envelopes a kind is five optional fields, in the order of [`Fields`].
 
+use std::borrow::Cow;
+
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::value::Value;
+use super::{
+    continuation::{FAILS_FAST, Vars},
+    value::Value,
+};
 use crate::{
     id::{Birth, TicketId},
     time::Timestamp,
@@ -18,6 +24,9 @@ pub enum FanIn {
         /// How many branches arrive in one row, if that is fewer than a row can hold: see
         /// `store/payload/leaves.rs`.
         width: Option<u32>,
+        /// Whether the first `Err` or failure stops the others: see `commit/fail_fast.rs`. It is stored as a variable,
+        /// which the release a21105e ignores. So its workers wait for all branches.
+        fails_fast: bool,
     },
     /// This many branches that are `Ok`.
     FirstOk(u32),
@@ -135,22 +144,49 @@ pub(super) type Fields = (Option<u32>, Option<Wait>, Option<AtMost>, Option<u32>
 
 impl Default for FanIn {
     fn default() -> Self {
-        FanIn::All { launch: Launch::AtOnce, width: None }
+        FanIn::all(Launch::AtOnce, None)
     }
 }
 
 impl FanIn {
+    /// Waits for all branches, whatever they end with.
+    pub fn all(launch: Launch, width: Option<u32>) -> Self {
+        FanIn::All { launch, width, fails_fast: false }
+    }
+
     /// Reads the stored form. Refuses a combination that no workflow writes.
     pub(super) fn from_fields(fields: Fields) -> Result<Self, &'static str> {
         Ok(match fields {
-            (None, None, None, width, None) => FanIn::All { launch: Launch::AtOnce, width },
-            (None, None, Some(limit), width, None) => FanIn::All { launch: Launch::Limited(limit), width },
-            (None, None, None, width, Some(size)) => FanIn::All { launch: Launch::Chunks(size), width },
+            (None, None, None, width, None) => FanIn::all(Launch::AtOnce, width),
+            (None, None, Some(limit), width, None) => FanIn::all(Launch::Limited(limit), width),
+            (None, None, None, width, Some(size)) => FanIn::all(Launch::Chunks(size), width),
             (Some(first), None, None, None, None) => FanIn::FirstOk(first),
             (Some(1), None, None, Some(0), None) => FanIn::Select,
             (first, Some(wait), None, None, None) => FanIn::Wait { wait, first },
             _ => return Err("its fan-in is of no known kind"),
         })
+    }
+
+    /// Reads the stored form, and takes its mark out of the variables.
+    pub(super) fn from_stored(fields: Fields, vars: &mut Vars) -> Result<Self, &'static str> {
+        let is_marked = vars.pop_if(|(index, _)| *index == FAILS_FAST).is_some();
+        Ok(FanIn::from_fields(fields)?.failing_fast_if(is_marked))
+    }
+
+    /// The variables of its fan-out, as they are stored.
+    pub(super) fn stored_vars<'v>(&self, vars: &'v Vars) -> Cow<'v, Vars> {
+        let mut vars = Cow::Borrowed(vars);
+        if self.fails_fast() {
+            vars.to_mut().push((FAILS_FAST, Value::Inline(Bytes::new())));
+        }
+        vars
+    }
+
+    pub(super) fn failing_fast_if(mut self, is_so: bool) -> Self {
+        if let FanIn::All { fails_fast, .. } = &mut self {
+            *fails_fast = is_so;
+        }
+        self
     }
 
     /// The stored field `width`. Where it is 0, it marks a `select!`.
@@ -160,7 +196,17 @@ impl FanIn {
 
     /// Whether branches race each other, so that some of them may lose.
     pub fn is_race(&self) -> bool {
-        matches!(self, FanIn::FirstOk(_) | FanIn::Select)
+        matches!(self, FanIn::FirstOk(_) | FanIn::Select) || self.fails_fast()
+    }
+
+    /// Whether it waits for all branches, unless one ends with an `Err` or a failure.
+    pub fn fails_fast(&self) -> bool {
+        matches!(self, FanIn::All { fails_fast: true, .. })
+    }
+
+    /// Whether it tells `Ok` from an `Err` or a failure, and so may continue before all branches have arrived.
+    pub(crate) fn counts_ok(&self) -> bool {
+        self.first().is_some() || self.fails_fast()
     }
 
     /// How many `Ok` branches are enough, if the fan-in does not wait for all.
@@ -195,7 +241,7 @@ impl FanIn {
 
     /// Whether the fan-in may continue while a branch still runs.
     pub(crate) fn may_leave_branches(&self) -> bool {
-        !matches!(self, FanIn::All { .. })
+        !matches!(self, FanIn::All { fails_fast: false, .. })
     }
 
     /// Lifts the limit, if there is one.

@@ -149,6 +149,7 @@ impl Summary {
                 let limit = at_once.map(|at_once| AtMost { at_once, rest: Vec::new() });
                 let fan_in = FanIn::from_fields((*first, *wait, limit, *width, None));
                 let fan_in = fan_in.map_err(|why| Fault::Poison(format!("refused a row: {why}")))?;
+                let fan_in = fan_in.failing_fast_if(definition.first_of(*join).is_some());
                 Fork { join: *join, turns: turns.clone(), vars: Vec::new(), branches: all, fan_in }.into()
             }
         })

@@ -227,7 +227,7 @@ impl Victim {
     fn chunk(&self) -> Task {
         let calls = (0..2).map(|index| (index, self.call_of("square"))).collect();
         Task::Chunk(Chunk {
-            frame: Frame { fan_in: FanIn::All { launch: Launch::Chunks(2), width: None }, ..self.frame(2) },
+            frame: Frame { fan_in: FanIn::all(Launch::Chunks(2), None), ..self.frame(2) },
             calls,
         })
     }

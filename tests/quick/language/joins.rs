@@ -102,17 +102,6 @@ fn the_first_err_stops_the_other_branches() {
 }
 
 #[test]
-fn more_branches_than_one_row_counts_run_to_their_end() {
-    let hours: Vec<u64> = [0; 200].into_iter().chain([5, 1]).collect();
-    for form in [Form::FanOut, Form::JoinAll] {
-        assert_eq!(
-            Conditions::default().same_calls().run::<checks::Stopping>((form, hours.clone())).unwrap(),
-            Err(5)
-        );
-    }
-}
-
-#[test]
 fn each_branch_reads_its_own_topic_and_returns_the_cursor() {
     let legal = [2, 4, 7]
         .into_iter()

@@ -84,6 +84,11 @@ impl Machine {
         self.last_opened().fails_fast = true;
     }
 
+    /// Whether a branch of that fan-out has begun with an `Err`. The direct call never reaches the branches after it.
+    pub fn has_failed_fast(&mut self) -> bool {
+        matches!(self.last_opened().branches.last(), Some(Continuation::Err(_)))
+    }
+
     /// Limits how long the fan-in of the last opened fan-out waits.
     ///
     /// # Errors
@@ -239,17 +244,7 @@ impl Machine {
         let Opening { join, turns, vars, mut branches, first, wait, at_once, chunk, sleeps, fails_fast } =
             self.opening.pop().expect("a fan-out is closed after it is opened");
         self.turns.clone_from(&turns);
-        // Only a fan-in with one row can count its `Ok` branches.
-        let first = first.or(Some(branches.len()).filter(|all| fails_fast && *all <= SLOTS as usize));
-        for branch in branches.iter_mut().filter(|_| fails_fast && first.is_none()) {
-            if let Continuation::Err(value) = branch {
-                *branch = Continuation::Return(value.clone());
-            }
-        }
-        let first = first.map(|first| {
-            check_first(first, branches.len());
-            first as u32
-        });
+
         // If the limit is not below the number of branches, all start at once.
         let at_once = at_once.filter(|&at_once| (at_once as usize) < branches.len());
         let launch = match (at_once, chunk) {
@@ -257,14 +252,22 @@ impl Machine {
             (None, Some(size)) => Launch::Chunks(size),
             (None, None) => Launch::AtOnce,
         };
+
+        // In one row, a fan-out that fails fast is a race that needs all branches.
+        let is_one_race = fails_fast && at_once.is_none() && branches.len() <= SLOTS as usize;
+        let first = first.or(is_one_race.then_some(branches.len())).map(|first| {
+            check_first(first, branches.len());
+            first as u32
+        });
+
         keep_first_sleep(&mut branches, sleeps.unwrap_or_default())?;
         let fan_in = match (wait, first) {
             _ if sleeps.is_some() => FanIn::Select,
             (Some(wait), first) => FanIn::Wait { wait, first },
             (None, Some(first)) => FanIn::FirstOk(first),
-            (None, None) => FanIn::All { launch, width: None },
+            (None, None) => FanIn::All { launch, width: None, fails_fast },
         };
-        Ok(Step::Next(Fork { join, turns, vars, branches, fan_in }.into()))
+        Ok(Step::Next(Fork { join, turns, vars, branches, fan_in }.readable_by_all().into()))
     }
 }
 

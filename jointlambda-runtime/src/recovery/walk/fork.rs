@@ -27,7 +27,7 @@ impl Walker<'_> {
         if let Some(settled) = self.decider.settled(&instance).await? {
             // If the fan-in ends its branch or the run, its slot may show how one part ended, while other
             // parts are still under way. After a wait for answers, nothing is under way.
-            let may_be_late = first.is_some() && fan_out.frame.fan_in.wait().is_none();
+            let may_be_late = fan_out.frame.fan_in.is_race();
             let has_no_value = matches!(&settled, Settled::Ended(end) if end.ended.value().is_none());
             let is_loose = may_be_late || self.loops.branches(instance.node) || has_no_value;
             // There may also have been waits in its branches.
@@ -65,12 +65,12 @@ impl Walker<'_> {
         found.looked_at += arrived.len().div_ceil(frame.width() as usize);
         // A fan-in that is due waits for no branch.
         let is_due = first_ok::is_due(&frame.fan_in, &arrived);
-        let waits = first.is_none() || self.stops_everything() || !is_due;
+        let waits = self.stops_everything() || !is_due;
         let mut done = Ok(());
         // The walk continues from the branches as they were read, and does not fill the rows above them.
         // Otherwise a copy that finds a slot there filled by a sweep would take itself for a repetition, and
         // fire too.
-        let full = (is_due && !is_decided).then(|| self.decider.full_of(instance, &frame, &arrived));
+        let full = (is_due && !is_decided).then(|| self.decider.full_of(instance.clone(), &frame, &arrived));
         // Branches that wait for their turn must be stopped, too, because a copy may be about to start them.
         let limit = frame.fan_in.limit().filter(|_| !self.stops_everything());
         let started = at_most::started(&fan_out.branches, limit, frame.width(), &arrived);
@@ -124,6 +124,9 @@ impl Walker<'_> {
         found.positions.extend(open);
         if let Some(full) = full {
             note(&mut done, self.fire(full, found).await);
+        } else if frame.fan_in.fails_fast() && self.stops_everything() && !is_decided {
+            // A failure in any branch could still make it due.
+            note(&mut done, Box::pin(self.cancel(instance, found)).await);
         }
         done
     }
@@ -134,7 +137,7 @@ impl Walker<'_> {
 
     /// Whether something may still be open in a branch with this end, and has to be stopped.
     fn stops_in(&self, ended: &Ended, frame: &Frame) -> bool {
-        let ends_early = frame.fan_in.first().is_some() && ended.value().is_none();
+        let ends_early = frame.fan_in.counts_ok() && ended.value().is_none();
         self.stops_everything() && (ends_early || self.loops.branches(frame.join))
     }
 

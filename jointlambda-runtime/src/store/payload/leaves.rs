@@ -29,9 +29,7 @@ impl Values<'_> {
     /// Decides in which rows the branches of a fan-out arrive. A fan-in that waits for the first `Ok`
     /// branches, for a time or for answers has a single row, which counts them.
     pub(super) fn lay_out(self, fork: &mut Fork) -> Result<(), Fault> {
-        if fork.fan_in.may_leave_branches() {
-            return Ok(());
-        }
+        let FanIn::All { fails_fast, .. } = fork.fan_in else { return Ok(()) };
         let home = join_home(self.runtime.definition, fork.join);
         let most = self.runtime.cloud(home)?.provider.limits().slots_per_write;
         let calls: BTreeSet<_> = fork.branches.iter().filter_map(called).collect();
@@ -43,7 +41,7 @@ impl Values<'_> {
             None => chunk.map_or(Launch::AtOnce, Launch::Chunks),
         };
         let width = width(self.runtime.prices(home), fork.branches.len(), chunk.unwrap_or(1), slot);
-        fork.fan_in = FanIn::All { launch, width };
+        fork.fan_in = FanIn::All { launch, width, fails_fast };
         Ok(())
     }
 

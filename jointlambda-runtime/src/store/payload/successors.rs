@@ -69,8 +69,9 @@ impl Values<'_> {
             rest.push(Value::Stored(name));
             stored.push((bytes, name));
         }
-        fork.fan_in =
-            FanIn::All { launch: Launch::Limited(AtMost { at_once, rest }), width: fork.fan_in.width() };
+        if let FanIn::All { launch, .. } = &mut fork.fan_in {
+            *launch = Launch::Limited(AtMost { at_once, rest });
+        }
         Ok(())
     }
 }

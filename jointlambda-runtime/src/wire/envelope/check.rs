@@ -123,9 +123,9 @@ impl FanIn {
             Some(Watch::Source(source)) => Some(source),
             _ => None,
         };
-        // A fan-out that fails fast waits for all branches if they need several rows.
-        let counts = first.is_some() && of <= SLOTS as usize;
-        if self.first().is_some() != (counts || waits_for_answers || source.is_some()) {
+        // In the release a21105e, a fan-out that fails fast waits for all branches if they need several rows.
+        let counts = first.is_some() && (of <= SLOTS as usize || self.fails_fast());
+        if self.counts_ok() != (counts || waits_for_answers || source.is_some()) {
             return Err("its fan-in waits for other branches");
         }
         match self {
@@ -153,7 +153,7 @@ impl FanIn {
             }
             _ if kind.is_some() => Err("its fan-in waits for nothing"),
             FanIn::FirstOk(_) | FanIn::Select => Ok(()),
-            FanIn::All { launch, width } => launch.check(width.unwrap_or(SLOTS), of),
+            FanIn::All { launch, width, .. } => launch.check(width.unwrap_or(SLOTS), of),
         }
     }
 }
@@ -211,8 +211,7 @@ impl Continuation {
             Part::Call(call) => call.check(definition),
             Part::End { is_err } => {
                 // An `Err` can only end the run, or a branch whose fan-in counts `Ok` branches.
-                let may_err =
-                    around.last().map_or(is_counted || depth == 0, |fork| fork.fan_in.first().is_some());
+                let may_err = around.last().map_or(is_counted || depth == 0, |fork| fork.fan_in.counts_ok());
                 if is_err && !may_err { Err("it ends in an `Err` that nobody counts") } else { Ok(()) }
             }
             // A move keeps the failure of a branch in a race.
@@ -295,7 +294,7 @@ mod tests {
     }
 
     fn in_rows(launch: Launch, width: u32) -> FanIn {
-        FanIn::All { launch, width: Some(width) }
+        FanIn::all(launch, Some(width))
     }
 
     /// A chunk of a fan-out with 100 branches, which arrive in rows of 24.
