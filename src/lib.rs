@@ -384,11 +384,12 @@ pub mod language {
 pub mod rules {
     pub use jointlambda_runtime::private::{
         AllOk, Amount, AnyTime, Argument, Carried, Claim, ErrorsKeepTheirTypes, Fallible, Fine, FromResidual,
-        InitError, Lend, Machine, Main, NotShared, NotSharedByBranches, Ordered, Owned, PointInTime,
-        Receives, Returned, SameMethod, Scalars, Stays, Stored, Travels, Whole, Wrong, contender, encoded,
-        fail_fast_ok, is_no_cell, is_no_lock, is_not_shared, is_ordered, is_owned, is_program, is_whole,
-        lend, list, make, may_downcast, outcomes, read, receive, returns, right_first, same_method, sends,
-        start, start_batch, start_unless, stays, travels, type_made, var, with_pause, word,
+        Indexed, InitError, Lend, Machine, Main, NotShared, NotSharedByBranches, Ordered, Owned, PointInTime,
+        Receives, Returned, ReturnedAs, SameMethod, Scalars, Stays, Stored, Travels, Whole, Wrong,
+        as_returned, contender, count_elements, encoded, fail_fast_ok, is_no_cell, is_no_lock, is_not_shared,
+        is_ordered, is_owned, is_program, is_whole, lend, list, make, may_downcast, outcomes, read, receive,
+        returns, right_first, same_method, sends, start, start_batch, start_unless, stays, travels,
+        type_made, var, with_pause, word,
     };
 }
 

@@ -407,7 +407,10 @@ fn next_key<'a>(after: &'a [TokenTree], keys: &[Key]) -> Option<&'a Ident> {
         [TokenTree::Ident(word), TokenTree::Group(_)] => Some(word),
         _ => None,
     };
-    after.windows(2).filter_map(begins).find(|word| keys.iter().any(|key| *word == key.name))
+    // A name after `=` or `::` is a part of the value.
+    let is_apart = |tokens: &&'a [TokenTree]| !matches!(tokens[0], TokenTree::Punct(_));
+    let words = after.windows(3).filter(is_apart).filter_map(|tokens| begins(&tokens[1..]));
+    begins(after.get(..2)?).into_iter().chain(words).find(|word| keys.iter().any(|key| *word == key.name))
 }
 
 fn known(

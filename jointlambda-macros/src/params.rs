@@ -125,3 +125,9 @@ pub(crate) fn is_option(ty: &Type) -> bool {
         _ => false,
     }
 }
+
+/// Whether a type is written as a `Result` whose type of error is known.
+pub(crate) fn is_result(ty: &Type) -> bool {
+    let is_named = crate::subroutines::type_name(unwrapped(ty)).is_some_and(|name| name == "Result");
+    is_named && !crate::subroutines::has_word(&ty.to_token_stream(), &["_"])
+}

@@ -1,14 +1,17 @@
-//! Rewrites two kinds of calls in the emitted workflow function and its subroutines. A batch function takes a `Vec`, so
-//! `f(t)` becomes a call with a `Vec` of one element. The argument of `sleep_until` is converted. Everything else stays
-//! as written, token for token.
+//! Rewrites some calls in the emitted workflow function and its subroutines. A batch function takes a `Vec`, so `f(t)`
+//! becomes a call with a `Vec` of one element. The argument of `sleep_until` is converted, and `try_join_all` becomes one
+//! that means the same at any width. Everything else stays as written, token for token.
 //!
 //! This module works on tokens. So it finds calls inside `join!` and other macros, too, and keeps the spans. It reports
 //! nothing.
 
+mod returned;
+mod signals;
+
 use std::collections::HashSet;
 
-use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
-use quote::quote_spanned;
+use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
+use quote::{ToTokens as _, quote, quote_spanned};
 
 use crate::{
     source::{Declares, Item, OtherItem, Role, Source},
@@ -19,7 +22,13 @@ use crate::{
 /// Rewrites the tokens that are emitted for the workflow function and its subroutines.
 pub(crate) fn rewrite(source: &mut Source) {
     let batches = source.functions().filter(|(_, args)| args.batch.is_some());
-    let batches: HashSet<String> = batches.map(|(item, _)| item.sig.ident.to_string()).collect();
+    let declared =
+        source.fns().map(|item| &item.sig.ident).chain(source.declared.iter().map(|one| &one.sig.ident));
+    let rewriter = Rewriter {
+        batches: batches.map(|(item, _)| item.sig.ident.to_string()).collect(),
+        has_own_try_join_all: declared.into_iter().any(|name| name == TRY_JOIN_ALL),
+    };
+
     let inlined = source.workflows().flat_map(|(item, _)| reachable_from(&source.declared, item));
     let inlined =
         inlined.map(|at| &source.declared[at]).map(|one| (one.owner.is_some(), one.sig.ident.to_string()));
@@ -40,25 +49,21 @@ pub(crate) fn rewrite(source: &mut Source) {
             _ => continue,
         };
         let mut trees: Vec<TokenTree> = std::mem::take(tokens).into_iter().collect();
-        if let Some(TokenTree::Group(body)) = trees.last_mut() {
-            let content = if has_methods {
-                in_methods(body.stream(), &inlined, &batches)
-            } else {
-                rewritten(body.stream(), &batches)
-            };
-            *body = regrouped(body, content);
+        if has_methods && let Some(TokenTree::Group(body)) = trees.last_mut() {
+            *body = regrouped(body, in_methods(body.stream(), &inlined, &rewriter));
+        } else if let [head @ .., TokenTree::Group(body)] = &trees[..] {
+            trees = head.iter().cloned().chain(rewriter.body(head, body)).collect();
         }
         *tokens = trees.into_iter().collect();
     }
 }
 
 /// Rewrites the bodies of the methods in an `impl` or a trait that are `inlined`.
-fn in_methods(
-    items: TokenStream,
-    inlined: &HashSet<(bool, String)>,
-    batches: &HashSet<String>,
-) -> TokenStream {
-    let (mut trees, mut is_inlined): (Vec<TokenTree>, _) = (items.into_iter().collect(), false);
+fn in_methods(items: TokenStream, inlined: &HashSet<(bool, String)>, rewriter: &Rewriter) -> TokenStream {
+    let trees: Vec<TokenTree> = items.into_iter().collect();
+    let mut rewritten = TokenStream::new();
+    let mut is_inlined = false;
+
     for at in 0..trees.len() {
         match &trees[at..] {
             [TokenTree::Ident(first), TokenTree::Ident(second), TokenTree::Ident(name), ..]
@@ -70,12 +75,14 @@ fn in_methods(
             [TokenTree::Group(body), ..]
                 if body.delimiter() == Delimiter::Brace && std::mem::take(&mut is_inlined) =>
             {
-                trees[at] = regrouped(body, rewritten(body.stream(), batches)).into();
+                rewritten.extend(rewriter.body(&trees[..at], body));
+                continue;
             }
             _ => {}
         }
+        rewritten.extend([trees[at].clone()]);
     }
-    trees.into_iter().collect()
+    rewritten
 }
 
 /// The argument of `sleep_until`, converted into the type that it takes.
@@ -94,31 +101,96 @@ fn regrouped(group: &Group, content: TokenStream) -> Group {
     new
 }
 
-fn rewritten(tokens: TokenStream, batches: &HashSet<String>) -> TokenStream {
-    let tokens: Vec<TokenTree> = tokens.into_iter().collect();
-    let mut out = TokenStream::new();
-    for (at, token) in tokens.iter().enumerate() {
-        match token {
-            TokenTree::Ident(name) if batches.contains(&name.to_string()) && is_call(&tokens, at) => {
-                let text = name.to_string();
-                out.extend(
-                    quote_spanned!(name.span()=> ::jointlambda::private::one_of_batch(#text, #name).call),
-                );
-            }
-            TokenTree::Group(group) => {
-                let mut content = rewritten(group.stream(), batches);
-                if group.delimiter() == Delimiter::Parenthesis
-                    && is_sleep_until(&tokens[..at])
-                    && between_commas(content.clone()).len() == 1
+const TRY_JOIN_ALL: &str = "try_join_all";
+
+#[derive(Default)]
+struct Rewriter {
+    /// The names of the module's batch functions.
+    batches: HashSet<String>,
+    has_own_try_join_all: bool,
+}
+
+impl Rewriter {
+    /// Rewrites the body of a function. The tokens before it end with its signature.
+    fn body(&self, before: &[TokenTree], body: &Group) -> TokenStream {
+        let start =
+            before.iter().rposition(|token| matches!(token, TokenTree::Ident(word) if word == "async"));
+        let (bounds, statements) = match syn::parse2(before[start.unwrap_or(0)..].iter().cloned().collect()) {
+            Ok(sig) => (signals::bounds(&sig, &body.stream()), returned::converted(&sig, body.stream())),
+            Err(_) => (TokenStream::new(), body.stream()),
+        };
+
+        let body = regrouped(body, self.code(statements));
+        quote!(#bounds #body)
+    }
+
+    fn code(&self, tokens: TokenStream) -> TokenStream {
+        let tokens: Vec<TokenTree> = tokens.into_iter().collect();
+        let mut out = Vec::with_capacity(tokens.len());
+
+        for (at, token) in tokens.iter().enumerate() {
+            match token {
+                TokenTree::Ident(name)
+                    if self.batches.contains(&name.to_string()) && is_call(&tokens, at) =>
                 {
-                    content = converted(&content);
+                    let text = name.to_string();
+                    out.extend(
+                        quote_spanned!(name.span()=> ::jointlambda::private::one_of_batch(#text, #name).call),
+                    );
                 }
-                out.extend([TokenTree::Group(regrouped(group, content))]);
+                TokenTree::Group(group) => {
+                    let mut content = self.code(group.stream());
+                    if group.delimiter() == Delimiter::Parenthesis
+                        && between_commas(content.clone()).len() == 1
+                    {
+                        if is_sleep_until(&tokens[..at]) {
+                            content = converted(&content);
+                        }
+                        self.replace_callee(&mut out);
+                    }
+                    out.push(regrouped(group, content).into());
+                }
+                other => out.push(other.clone()),
             }
-            other => out.extend([other.clone()]),
+        }
+        out.into_iter().collect()
+    }
+
+    /// Replaces the path at the end of the tokens, which is called with one argument.
+    fn replace_callee(&self, tokens: &mut Vec<TokenTree>) {
+        let Some(start) = start_of_path(tokens) else { return };
+        let path = &tokens[start..];
+        let Some(TokenTree::Ident(name)) = path.last() else { return };
+
+        if name == TRY_JOIN_ALL && !(self.has_own_try_join_all && path.len() == 1) {
+            let ours = quote_spanned!(name.span()=> ::jointlambda::private::futures::#name);
+            tokens.splice(start.., ours);
         }
     }
-    out
+}
+
+/// Where the path of a function begins that ends the tokens. `None` for a method, or the name in a declaration.
+fn start_of_path(tokens: &[TokenTree]) -> Option<usize> {
+    let is = |token: &TokenTree, char| matches!(token, TokenTree::Punct(punct) if punct.as_char() == char);
+    let is_segment = |name: &Ident| {
+        ["crate", "self", "super"].iter().any(|root| name == root)
+            || syn::parse2::<Ident>(name.to_token_stream()).is_ok()
+    };
+
+    match tokens {
+        [.., TokenTree::Ident(word), TokenTree::Ident(_)] if word == "fn" => None,
+        [.., before, dot, TokenTree::Ident(_)] if is(dot, '.') && !is(before, '.') => None,
+        [before @ .., TokenTree::Punct(first), second, TokenTree::Ident(_)]
+            if first.as_char() == ':' && first.spacing() == Spacing::Joint && is(second, ':') =>
+        {
+            match before.last() {
+                Some(TokenTree::Ident(segment)) if is_segment(segment) => start_of_path(before),
+                _ => Some(before.len()),
+            }
+        }
+        [before @ .., TokenTree::Ident(_)] => Some(before.len()),
+        _ => None,
+    }
 }
 
 /// Whether the tokens end with the name `sleep_until`, alone or after `prelude::`.
@@ -141,8 +213,8 @@ mod tests {
 
     #[test]
     fn only_calls_by_the_bare_name_are_rewritten() {
-        let batches = HashSet::from(["f".to_owned()]);
-        let rewritten = |text: &str| rewritten(text.parse().unwrap(), &batches).to_string();
+        let rewriter = Rewriter { batches: HashSet::from(["f".to_owned()]), ..Rewriter::default() };
+        let rewritten = |text: &str| rewriter.code(text.parse().unwrap()).to_string();
         let call = ":: jointlambda :: private :: one_of_batch (\"f\" , f) . call";
         for (written, calls) in [
             ("f(x).await", 1),

@@ -6,6 +6,8 @@ mod borrows;
 mod catching;
 mod chunks;
 mod current;
+mod everyday;
+mod fail_fast;
 mod joins;
 mod losers;
 mod methods;

@@ -484,15 +484,19 @@ impl<'a> Context<'a> {
             let label = branch_label(region);
             let body = Context { region, branch: Some(region), ..self }.seq(seq);
             let step = ident("__step");
-            quote! {
+            let start = quote! {
                 let #step = #label: { #body };
                 #m.branch_begins_with(#step)?;
+            };
+            match self.glue.lowered.regions[region].fails_fast {
+                true => quote!(if !#m.has_failed_fast() { #start }),
+                false => start,
             }
         };
         let (mut bound, close) = (self.bound(bound), self.leave(quote!(#m.close())));
         let region_of = |&branch: &SeqId| &self.glue.lowered.regions[self.glue.lowered.seqs[branch].region];
         if over.branches().first().map(region_of).is_some_and(|region| region.fails_fast) {
-            bound = quote!(#m.fail_fast(););
+            bound.extend(quote!(#m.fail_fast();));
         }
         match over {
             Over::Items { items, pat, branch } => {
@@ -610,6 +614,10 @@ impl Exits for Context<'_> {
         let value = stated(region.output.as_ref(), value);
         let counts = region.awaits_ok.then(|| quote!(let __counts = __private::Probe::of(&#name).is_err();));
         quote!(let #name: _ = #value; #counts #leave)
+    }
+
+    fn lowered(&self) -> &Lowered {
+        self.glue.lowered
     }
 
     fn jump(&self, jump: JumpId) -> TokenStream {

@@ -1,7 +1,7 @@
 //! Rewrites the user's glue where it leaves a state: `?` and `return` end the branch, and jumps of lowered
 //! loops go to their states. Macros that were parsed become macros again.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Ident, Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{
     Expr, ExprAsync, ExprClosure, Item, Stmt,
@@ -9,7 +9,7 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use crate::lower::{JUMP, JumpId, Word, is_sleep, jump_of};
+use crate::lower::{JUMP, JumpId, Lowered, Word, is_sleep, jump_of};
 
 /// How a piece of glue leaves its state.
 pub(super) trait Exits {
@@ -17,6 +17,8 @@ pub(super) trait Exits {
     fn return_value(&self, value: TokenStream) -> TokenStream;
     /// Jumps to a state of a lowered loop.
     fn jump(&self, jump: JumpId) -> TokenStream;
+    /// The workflow that the glue belongs to.
+    fn lowered(&self) -> &Lowered;
 }
 
 /// The expression as it is emitted.
@@ -53,7 +55,26 @@ impl Rewriter<'_> {
     }
 }
 
+/// Unreachable code that rustc refuses if the macro declares the variable again: see `lower/shadows.rs`.
+fn guard(stmt: &Stmt, variable: &Ident) -> TokenStream {
+    let span = variable.span();
+    let outer = Ident::new("__outer", span.resolved_at(Span::mixed_site()));
+    quote_spanned!(span=> if false { let #outer; { #stmt #outer = &#variable; } ::core::hint::black_box(#outer); loop {} })
+}
+
 impl VisitMut for Rewriter<'_> {
+    fn visit_stmt_mut(&mut self, stmt: &mut Stmt) {
+        let guarded = self.exits.iter().flat_map(|exits| &exits.lowered().guarded);
+        let variables: Vec<_> =
+            guarded.filter(|given| given.is_in(stmt)).map(|given| given.variable.clone()).collect();
+        visit_mut::visit_stmt_mut(self, stmt);
+
+        if !variables.is_empty() {
+            let guards = variables.iter().map(|variable| guard(stmt, variable));
+            *stmt = Stmt::Expr(Expr::Verbatim(quote!(#(#guards)* #stmt)), None);
+        }
+    }
+
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
         visit_mut::visit_expr_mut(self, expr);
         if let Expr::Call(call) = expr
@@ -72,6 +93,12 @@ impl VisitMut for Rewriter<'_> {
         }
         let Some(exits) = self.exits else { return };
         match expr {
+            Expr::Path(path)
+                if path.path.get_ident().is_some_and(|name| exits.lowered().returned.contains(name)) =>
+            {
+                *expr =
+                    Expr::Verbatim(quote_spanned!(path.span()=> ::jointlambda::private::as_returned(#path)));
+            }
             Expr::Try(tried) => {
                 let inner = &tried.expr;
                 let span = tried.question_token.span();

@@ -13,18 +13,19 @@ use syn::{Block, Expr, ExprMacro, Local, Pat, Stmt, StmtMacro, parse_quote, span
 
 use super::{
     JUMP, Jump, Lowered, Node, NodeId, NodeKind, Op, Outline, Region, RegionId, Seq, SeqId, State, StateId,
-    Subroutine, Target, Var, VarId, VarSet, constructs::selected, format, loans::Loans, mentions::Names,
-    rename::Renamed, unwrapped,
+    Subroutine, Target, Var, VarId, VarSet, constructs::selected, format, is_result_of_child, loans::Loans,
+    mentions::Names, path_ident, rename::Renamed, unwrapped,
 };
 use crate::{
     model::{Model, Param},
-    params,
+    params::{self, is_result},
 };
 
 mod branches;
 mod catching;
 mod choices;
 mod drawn;
+mod elements;
 mod labels;
 mod loops;
 mod operands;
@@ -33,6 +34,7 @@ mod subroutines;
 mod suspends;
 mod waits;
 
+pub(super) use choices::has_let;
 use drawn::drawn_let;
 pub(super) use labels::Labels;
 use loops::Loop;
@@ -417,8 +419,21 @@ impl Builder<'_> {
             Expr::ForLoop(looped) => self.for_(looped, dest),
             other => {
                 let value = self.value(other);
+                if is_result_of_child(other) && self.has_written_type(dest) {
+                    self.out.returned.extend(path_ident(&value).cloned());
+                }
                 self.deliver(value, dest);
             }
+        }
+    }
+
+    /// Whether a value is that of the workflow function or of a subroutine, and its type is written there.
+    fn has_written_type(&self, dest: Dest) -> bool {
+        let body = self.body_around().and_then(|at| self.loops[at].value);
+        match dest {
+            Dest::Return => self.region == RegionId::WORKFLOW && is_result(&self.model.workflow.output),
+            Dest::Var(var) => body == Some(var) && self.out.vars[var].ty.as_ref().is_some_and(is_result),
+            Dest::Discard => false,
         }
     }
 

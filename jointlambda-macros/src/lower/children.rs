@@ -78,3 +78,9 @@ pub(super) fn node_name(workflow: &Type) -> String {
     }
     name
 }
+
+/// Whether an expression is what a child returns.
+pub(crate) fn is_result_of_child(expr: &Expr) -> bool {
+    let Expr::Await(awaited) = unwrapped(expr) else { return false };
+    started(&awaited.base).is_some_and(|child| child.catch.is_none() && child.argument.is_none())
+}

@@ -109,6 +109,8 @@ pub(crate) enum Word {
     JoinAll,
     /// The function of `futures`.
     TryJoinAll,
+    /// `stream::iter` of `futures`.
+    Iter,
 }
 
 impl Word {
@@ -120,6 +122,7 @@ impl Word {
             Word::SleepUntil => "sleep_until",
             Word::JoinAll => "join_all",
             Word::TryJoinAll => "try_join_all",
+            Word::Iter => "iter",
         }
     }
 }

@@ -108,6 +108,8 @@ pub(super) struct PassedName {
     pub(super) ident: Ident,
     /// Whether it is followed by `=`.
     pub(super) has_value: bool,
+    /// Whether no field or method follows it.
+    pub(super) is_whole: bool,
 }
 
 /// The names that a statement passes to an unknown macro. Macros that log declare nothing.
@@ -129,7 +131,9 @@ pub(super) fn given_to_macro(stmt: &Stmt) -> Vec<PassedName> {
     };
     let names = tokens.iter().enumerate().filter_map(|(at, token)| match token {
         TokenTree::Ident(ident) if may_be_variable(&tokens, at) => {
-            Some(PassedName { ident: ident.clone(), has_value: tokens.get(at + 1).is_some_and(is_alone) })
+            let next = tokens.get(at + 1);
+            let is_whole = !matches!(next, Some(TokenTree::Punct(dot)) if dot.as_char() == '.');
+            Some(PassedName { ident: ident.clone(), has_value: next.is_some_and(is_alone), is_whole })
         }
         _ => None,
     });

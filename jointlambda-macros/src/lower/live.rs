@@ -4,6 +4,8 @@
 //! plain function, rustc has checked that a variable is assigned before it is read. This analysis follows the
 //! same paths, so a live variable always has a value.
 
+use std::collections::BTreeSet;
+
 use syn::{
     Block, Expr, Stmt,
     visit::{self, Visit},
@@ -13,6 +15,7 @@ use super::{
     JumpId, Lowered, Op, Over, RegionId, SeqId, StateId, Var, VarId, VarSet,
     format::{self, diverges},
     mentions::{Mentions, Names, jump_of, targets},
+    shadows,
 };
 use crate::diagnostics::Diagnostics;
 
@@ -22,7 +25,7 @@ pub(super) fn analyse(lowered: &mut Lowered) {
     loop {
         let mut changed = false;
         for &state in lowered.order.iter().rev() {
-            let mut live = Live { lowered, names: &names, around: Vec::new() }.seq(lowered.states[state].seq);
+            let mut live = Live::new(lowered, &names).seq(lowered.states[state].seq);
             live.retain(|&var| lowered.vars[var].text.is_none());
             live.extend(&lowered.states[state].shown);
             if let Some(handler) = lowered.states[state].handler {
@@ -40,6 +43,13 @@ pub(super) fn analyse(lowered: &mut Lowered) {
             return;
         }
     }
+}
+
+/// The numbers of the supposed declarations of which a state would lose a variable: see [`shadows`].
+pub(super) fn lost_shadows(lowered: &Lowered) -> BTreeSet<usize> {
+    let mut live = Live::new(lowered, &lowered.names);
+    lowered.order.iter().for_each(|&state| _ = live.seq(lowered.states[state].seq));
+    live.lost_shadows
 }
 
 /// Checks the analysis: no variable is live before the parameters have their values, or outside its scope. An
@@ -94,6 +104,7 @@ struct Live<'a> {
     names: &'a Names,
     /// The loops and labelled blocks of the glue itself, innermost last.
     around: Vec<Around>,
+    lost_shadows: BTreeSet<usize>,
 }
 
 /// The variables that are live at the target of a jump inside the glue.
@@ -104,7 +115,11 @@ struct Around {
     continues_to: Option<VarSet>,
 }
 
-impl Live<'_> {
+impl<'a> Live<'a> {
+    fn new(lowered: &'a Lowered, names: &'a Names) -> Self {
+        Live { lowered, names, around: Vec::new(), lost_shadows: BTreeSet::new() }
+    }
+
     fn seq(&mut self, seq: SeqId) -> VarSet {
         self.seq_before(seq, VarSet::new())
     }
@@ -127,7 +142,10 @@ impl Live<'_> {
                 after.remove(var);
                 after
             }
-            Op::Glue(stmt) => self.stmt(stmt, after),
+            Op::Glue(stmt) => {
+                self.lost_shadows.extend(shadows::number_if_lost(self.lowered, self.names, stmt, &after));
+                self.stmt(stmt, after)
+            }
             Op::LetElse { local, otherwise } => {
                 let otherwise = self.seq(*otherwise);
                 let mut live = self.bound(&self.names.of_pat(&local.pat), after);
@@ -195,7 +213,15 @@ impl Live<'_> {
     }
 
     fn block(&mut self, block: &Block, after: VarSet) -> VarSet {
-        block.stmts.iter().rev().fold(after, |after, stmt| self.stmt(stmt, after))
+        block.stmts.iter().enumerate().rev().fold(after, |after, (at, stmt)| {
+            // Rust ends the scope of this block, unless a jump leaves the state inside it.
+            if let Some(number) = shadows::number_if_lost(self.lowered, self.names, stmt, &after)
+                && block.stmts[at..].iter().any(|later| !self.names.of_stmt(later).jumps.is_empty())
+            {
+                self.lost_shadows.insert(number);
+            }
+            self.stmt(stmt, after)
+        })
     }
 
     fn stmt(&mut self, stmt: &Stmt, after: VarSet) -> VarSet {

@@ -54,13 +54,13 @@ pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
         let (name, branches) =
             (lowered.vars[var].user.as_deref().unwrap_or_default(), between(lowered, region, var));
         let is_lost = |&branch: &RegionId| {
-            let (handler, can_return) = (
-                fork_of(lowered, branch).and_then(|(_, resume)| lowered.states[resume].handler),
-                lowered.regions[branch].can_return_loans,
-            );
-            !can_return && is_read_after(lowered, branch, var)
-                || handler.is_some_and(|handler| lowered.states[handler.target.state].live_in.contains(&var))
+            !lowered.regions[branch].can_return_loans && is_read_after(lowered, branch, var)
         };
+        let is_read_after_catch = |&branch: &RegionId| {
+            let handler = fork_of(lowered, branch).and_then(|(_, resume)| lowered.states[resume].handler);
+            handler.is_some_and(|handler| lowered.states[handler.target.state].live_in.contains(&var))
+        };
+
         let message = if !can_lend(lowered, var, region) {
             format!(
                 "a branch cannot change `{name}`, which other branches use, too: each branch runs on its own\n\
@@ -70,6 +70,11 @@ pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
             format!(
                 "a branch changes `{name}`, and the code after it would not see that: the branch may be stopped, as in a race or with `fail_fast`, or is `move`\n\
                  help: remove `move` if it has one; otherwise change `{name}` outside of the branch, and for a message write `.next()` as an arm of `select!`"
+            )
+        } else if branches.iter().any(is_read_after_catch) {
+            format!(
+                "a branch changes `{name}`, and the code after the `catch` would not see that if a branch fails\n\
+                 help: put a `catch` inside each branch, and not around them; or declare `{name}` inside the `catch`, and return it"
             )
         } else {
             continue;

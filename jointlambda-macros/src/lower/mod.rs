@@ -34,6 +34,7 @@ mod parts;
 mod rename;
 mod restore;
 mod rules;
+mod shadows;
 mod subroutines;
 mod sugar;
 mod topics;
@@ -45,6 +46,7 @@ use proc_macro2::{Ident, Span};
 use syn::{Expr, Item, Local, Pat, Stmt, Type};
 
 pub(crate) use arm::{Arm, arm_of, declared_by, mentioned_in};
+pub(crate) use children::is_result_of_child;
 pub(crate) use constructs::{Bound, Wait, Word, imported_foreign_macros, is_sleep, is_word, slept};
 pub(crate) use downcasts::{downcast, downcasting};
 pub(crate) use format::{captures, evaluates};
@@ -57,8 +59,12 @@ pub(crate) use methods::reading_methods;
 pub(crate) use orders::{advanced, advancing_methods, read_again};
 pub(crate) use parts::partly_moved;
 pub(crate) use restore::restored_names;
+pub(crate) use shadows::Given;
 
-use self::instances::Subroutine;
+use self::{
+    instances::Subroutine,
+    rename::{Renamed, Shadows},
+};
 use crate::{diagnostics::Diagnostics, model::Model};
 
 pub(crate) type VarSet = BTreeSet<VarId>;
@@ -101,6 +107,10 @@ pub(crate) struct Lowered {
     copies: Vec<(VarSet, StateId, Span)>,
     /// The variables of `show(…)`.
     pub(crate) shown: VarSet,
+    /// The results of children that a function returns as they are. It may have another type of error.
+    pub(crate) returned: BTreeSet<Ident>,
+    /// The variables that macros get, and must not declare again.
+    pub(crate) guarded: BTreeSet<Given>,
     /// For a lock file.
     pub(crate) labels: build::Labels,
     /// The longest wait that is written as a literal, in milliseconds.
@@ -407,7 +417,7 @@ pub(crate) enum Outline {
 /// Lowers the workflow function. Returns `None` if it reported an error.
 pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowered> {
     let mut body = model.workflow.body.clone();
-    let mut params: Vec<Pat> = model.workflow.params.iter().map(|param| param.pat.clone()).collect();
+    let params: Vec<Pat> = model.workflow.params.iter().map(|param| param.pat.clone()).collect();
     let instances::Instances { mut subroutines, words, is_resolved } =
         instances::prepare(model, &params, &mut body, diagnostics);
     let functions = model.functions.iter().map(|function| format::unraw(&function.ident));
@@ -435,14 +445,24 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     if !diagnostics.is_empty() {
         return None;
     }
-    let renamed = rename::rename(&mut params, &mut body, &subroutines, &callees, &constants);
-    let is_looked_at = renamed.is_looked_at;
-    let mut lowered =
-        loans::settle(|loans| build::build(model, params.clone(), &body, renamed.clone(), loans));
+
+    let build = |shadows| {
+        let mut params = params.clone();
+        let mut body = body.clone();
+        let renamed = rename::rename(&mut params, &mut body, &subroutines, &callees, &constants, shadows);
+        let lowered =
+            loans::settle(|loans| build::build(model, params.clone(), &body, renamed.clone(), loans));
+        (lowered, renamed, body)
+    };
+    let (mut lowered, Renamed { is_looked_at, given_to_macros, .. }, renamed_body) = build(Shadows::Ignored);
+    if !given_to_macros.is_empty() {
+        lowered.guarded = shadows::guarded(&given_to_macros, &build(Shadows::Supposed).0);
+    }
+
     lowered.words.extend(words);
     lowered.inlined =
         subroutines.iter().filter_map(|subroutine| subroutine.declared).chain(model.named.clone()).collect();
-    lowered.answers = constructs::answers(&subroutines::beside(&body, &subroutines));
+    lowered.answers = constructs::answers(&subroutines::beside(&renamed_body, &subroutines));
     lowered.longest_wait_ms = longest_wait_ms;
     lowered.topics = topics;
     rules::check_shown(model, &lowered, diagnostics);

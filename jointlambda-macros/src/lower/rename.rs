@@ -18,6 +18,7 @@ use super::{
     List, RegionId, Subroutine, Var, VarId,
     constructs::is_glue,
     format::{self, unraw},
+    shadows::{self, Given},
 };
 
 mod closures;
@@ -41,6 +42,15 @@ pub(super) struct Renamed {
     pub(super) is_looked_at: bool,
     /// Each use of a subroutine, by the name that its call has now.
     pub(super) uses: BTreeMap<String, Subroutine>,
+    /// The variables that statement macros get, in source order.
+    pub(super) given_to_macros: Vec<Given>,
+}
+
+/// Whether a statement macro is taken to declare again the variables that it gets: see [`shadows`].
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Shadows {
+    Ignored,
+    Supposed,
 }
 
 /// Renames the variables in the parameters and the body. A call of one of the `callees` always means that
@@ -51,6 +61,7 @@ pub(super) fn rename(
     subroutines: &[Subroutine],
     callees: &BTreeSet<String>,
     constants: &BTreeSet<String>,
+    shadows: Shadows,
 ) -> Renamed {
     let mut written = BTreeSet::new();
     params.iter().for_each(|param| words(param.to_token_stream(), &mut written));
@@ -62,19 +73,21 @@ pub(super) fn rename(
     // This pass finds the names that also mean something other than a variable. A second pass is needed only
     // if a variable has such a name, which is rare.
     let before = (params.to_vec(), body.clone());
-    let mut renamer = Renamer { subroutines, ..Renamer::new(&written, callees, constants, BTreeSet::new()) };
+    let mut renamer =
+        Renamer { subroutines, shadows, ..Renamer::new(&written, callees, constants, BTreeSet::new()) };
     renamer.rename_all(params, body);
     let mut other: BTreeSet<String> = renamer.unresolved.union(&renamer.called).cloned().collect();
     other.extend(renamer.contested());
     if renamer.vars.iter().any(|var| other.contains(&unraw(&var.ident))) {
         params.clone_from_slice(&before.0);
         *body = before.1;
-        renamer = Renamer { subroutines, ..Renamer::new(&written, callees, constants, other) };
+        renamer = Renamer { subroutines, shadows, ..Renamer::new(&written, callees, constants, other) };
         renamer.rename_all(params, body);
     }
     let of_vars: BTreeSet<&String> = renamer.vars.iter().filter_map(|var| var.user.as_ref()).collect();
     let ambiguous = renamer.unresolved.iter().filter(|name| of_vars.contains(name)).cloned().collect();
-    Renamed { ambiguous, is_looked_at: !renamer.looked_at.is_empty(), vars: renamer.vars, uses: renamer.uses }
+    let Renamer { looked_at, vars, uses, given_to_macros, .. } = renamer;
+    Renamed { ambiguous, is_looked_at: !looked_at.is_empty(), vars, uses, given_to_macros }
 }
 
 /// Names that do not mean what later passes take them for.
@@ -143,6 +156,8 @@ struct Renamer<'a> {
     uses: BTreeMap<String, Subroutine>,
     /// The closures that were given to subroutines, by our name of the parameter.
     closures: BTreeMap<String, closures::Given>,
+    shadows: Shadows,
+    given_to_macros: Vec<Given>,
 }
 
 impl<'a> Renamer<'a> {
@@ -170,6 +185,8 @@ impl<'a> Renamer<'a> {
             subroutines: &[],
             uses: BTreeMap::new(),
             closures: BTreeMap::new(),
+            shadows: Shadows::Ignored,
+            given_to_macros: Vec::new(),
         }
     }
 
@@ -337,12 +354,17 @@ impl VisitMut for Renamer<'_> {
         self.scoped(|this| {
             let suspends = super::build::block_suspends(block);
             let last = block.stmts.len().saturating_sub(1);
-            for (at, stmt) in block.stmts.iter_mut().enumerate() {
+            for (at, mut stmt) in std::mem::take(&mut block.stmts).into_iter().enumerate() {
                 // No statement comes after the value of a block.
-                let may_declare = suspends && !(at == last && matches!(stmt, Stmt::Expr(_, None)));
-                let given = if may_declare { format::given_to_macro(stmt) } else { Vec::new() };
-                this.visit_stmt_mut(stmt);
-                this.declared_by_macro(given);
+                let is_value = at == last && matches!(stmt, Stmt::Expr(_, None));
+                let given = if is_value { Vec::new() } else { format::given_to_macro(&stmt) };
+                this.visit_stmt_mut(&mut stmt);
+
+                let supposed = this.note_given(&stmt, &given);
+                block.stmts.extend([stmt].into_iter().chain(supposed));
+                if suspends {
+                    this.declared_by_macro(given);
+                }
             }
         });
     }

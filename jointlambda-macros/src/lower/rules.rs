@@ -6,7 +6,7 @@
 use proc_macro2::Ident;
 use quote::ToTokens;
 use syn::{
-    Attribute, Block, Expr, ExprAsync, ExprAwait, ExprCall, ExprClosure, Item, Local, Stmt, Token,
+    Attribute, Block, Expr, ExprAsync, ExprAwait, ExprCall, ExprClosure, Item, Local, Stmt,
     visit_mut::{self, VisitMut},
 };
 
@@ -209,14 +209,6 @@ impl VisitMut for Checker<'_> {
                 }
                 visit_mut::visit_expr_mut(self, expr);
             }
-            Expr::If(branch) => {
-                self.chain(&branch.cond);
-                visit_mut::visit_expr_mut(self, expr);
-            }
-            Expr::While(branch) => {
-                self.chain(&branch.cond);
-                visit_mut::visit_expr_mut(self, expr);
-            }
             _ => visit_mut::visit_expr_mut(self, expr),
         }
     }
@@ -326,20 +318,6 @@ impl Checker<'_> {
     fn holds_a_call(&self, call: &ExprCall) -> bool {
         matches!(call.args.first(), Some(Expr::Call(inner)) if self.function(&inner.func).is_some())
     }
-
-    /// Refuses `if let … && call().await`: the call would come in the middle of the condition.
-    fn chain(&mut self, cond: &Expr) {
-        let Expr::Binary(binary) = cond else { return };
-        if is_let_chain(cond) {
-            if let Some(at) = first_await(&binary.right) {
-                self.error(
-                    &at,
-                    "in a chain of `let` conditions only the first can have a call in it\nhelp: nest two `if`s, each with the same `else`",
-                );
-            }
-            self.chain(&binary.left);
-        }
-    }
 }
 
 /// The attributes of a statement.
@@ -362,32 +340,4 @@ fn attributes_of(expr: &Expr) -> &[Attribute] {
         Expr::While(expr) => &expr.attrs,
         _ => &[],
     }
-}
-
-fn is_let_chain(cond: &Expr) -> bool {
-    match cond {
-        Expr::Binary(binary) if matches!(binary.op, syn::BinOp::And(_)) => {
-            fn has_let(expr: &Expr) -> bool {
-                match expr {
-                    Expr::Let(_) => true,
-                    Expr::Binary(binary) => has_let(&binary.left) || has_let(&binary.right),
-                    _ => false,
-                }
-            }
-            has_let(cond)
-        }
-        _ => false,
-    }
-}
-
-fn first_await(expr: &Expr) -> Option<Token![await]> {
-    struct First(Option<Token![await]>);
-    impl<'ast> syn::visit::Visit<'ast> for First {
-        fn visit_expr_await(&mut self, awaited: &'ast ExprAwait) {
-            self.0.get_or_insert(awaited.await_token);
-        }
-    }
-    let mut first = First(None);
-    syn::visit::Visit::visit_expr(&mut first, expr);
-    first.0
 }

@@ -11,10 +11,11 @@ use syn::{
 use super::{
     Subroutine, VarId,
     build::suspends,
-    constructs::is_join,
+    children,
+    constructs::{bounded, is_join},
     format::{borrows, macro_name},
     mentions::Names,
-    path_ident,
+    path_ident, topics,
 };
 use crate::{diagnostics::Diagnostics, model::Model};
 
@@ -66,7 +67,7 @@ impl Sizes<'_> {
         if self.open.contains(&subroutine) {
             let message = format!(
                 "`{}` would call itself, and a subroutine is inlined\n\
-                 help: write a loop; keep what is left to do in a `Vec`",
+                 help: make it a `#[workflow(child)]`, which can start itself; or write a loop, and keep what is left to do in a `Vec`",
                 self.subroutines[subroutine].name
             );
             self.diagnostics.error(name, message);
@@ -143,6 +144,15 @@ impl Substitution<'_> {
     }
 }
 
+/// Whether a method call is a form of the language, which later passes would not find inside a block.
+fn is_of_language(call: &Expr) -> bool {
+    children::started(call).is_some()
+        || bounded(call).is_some()
+        || topics::received(call).is_some()
+        || topics::replied(call).is_some()
+        || topics::sent(call).is_some()
+}
+
 /// Puts an expression into a block, after a `let`.
 fn bind(expr: &mut Expr, local: Stmt) {
     let mut block: syn::ExprBlock = parse_quote_spanned!(expr.span()=> { #local });
@@ -168,6 +178,7 @@ impl VisitMut for Substitution<'_> {
         // An argument may borrow what the receiver borrows, but only through the same reference.
         if matches!(expr, Expr::MethodCall(call) if is_read(&call.receiver) && call.args.iter().any(is_read))
             && !suspends(expr)
+            && !is_of_language(expr)
         {
             return bind(expr, parse_quote_spanned!(span=> let #name = &mut #place;));
         }

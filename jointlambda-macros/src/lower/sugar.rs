@@ -1,10 +1,14 @@
-//! Rewrites forms that mean the same as a construct of the language: `join_all` over a `map` of calls, `fail_fast`, and a
-//! time limit on a block or a subroutine.
+//! Rewrites forms that mean the same as a construct of the language: `join_all` over a `map` of calls, `fail_fast`, a time
+//! limit on a block or a subroutine, and the forms in the modules below.
+
+mod adjacent;
+mod chains;
+mod streams;
 
 use proc_macro2::Ident;
 use quote::format_ident;
 use syn::{
-    Block, Expr, ExprAwait, ExprCall, ExprClosure, Item, Pat, Stmt, parse_quote, parse_quote_spanned,
+    Block, Expr, ExprAwait, ExprCall, ExprClosure, Item, Stmt, parse_quote, parse_quote_spanned,
     spanned::Spanned,
     visit_mut::{self, VisitMut},
 };
@@ -81,21 +85,37 @@ impl Rewriter<'_> {
                 call.args = [list, Expr::Closure(branch)].into_iter().collect();
             }
             Expr::MethodCall(fast) if fast.method == "fail_fast" && fast.args.is_empty() => {
-                let Expr::Call(call) = unwrapped(&fast.receiver) else { return };
-                let (mut call, function) = (call.clone(), without_generics(&call.func));
-                if let (Some(FanOut::Try), Expr::Path(path)) = (is_fan_out(&function), &mut *call.func) {
-                    self.words.push((Word::FanOut(FanOut::Try), function));
-                    path.path
-                        .segments
-                        .iter_mut()
-                        .last()
-                        .into_iter()
-                        .for_each(|last| last.ident = Ident::new(FAILING_FAST, last.ident.span()));
-                    *future = Expr::Call(call);
+                let mut fan_out = unwrapped(&fast.receiver).clone();
+                if self.fail_fast(&mut fan_out).is_some() {
+                    *future = fan_out;
                 }
             }
+            Expr::MethodCall(bound) if bound.method == "at_most" => self.future(&mut bound.receiver),
             _ => {}
         }
+    }
+
+    /// Gives a `try_fan_out`, with or without `at_most`, the name of one that fails fast.
+    fn fail_fast(&mut self, fan_out: &mut Expr) -> Option<()> {
+        let call = match fan_out {
+            Expr::MethodCall(bound) if bound.method == "at_most" => {
+                return self.fail_fast(&mut bound.receiver);
+            }
+            Expr::Call(call) if is_fan_out(&call.func) == Some(FanOut::Try) => call,
+            _ => return None,
+        };
+
+        let written = without_generics(&call.func);
+        let Expr::Path(path) = &mut *call.func else { return None };
+        let name = &mut path.path.segments.last_mut()?.ident;
+        *name = Ident::new(FAILING_FAST, name.span());
+        self.words.push((Word::FanOut(FanOut::Try), written));
+        Some(())
+    }
+
+    /// The code that has the value of a future, if that is more than one construct.
+    fn as_block(&mut self, future: &Expr) -> Option<Block> {
+        self.limited(future).or_else(|| self.buffered(future))
     }
 
     /// `catch(…).within(time)` around a block or a subroutine, as a `select!` with a timer.
@@ -115,43 +135,6 @@ impl Rewriter<'_> {
         // Parsed macros would not survive being written out and parsed again.
         Fill(&[("time", time), ("caught", &Expr::Call(caught.clone()))]).visit_block_mut(&mut block);
         Some(block)
-    }
-
-    /// Moves `let futures = list.map(…);` into the `join_all(futures)` that the next statement begins with.
-    fn take_list(&self, first: &Stmt, next: &mut Stmt) -> Option<()> {
-        let Stmt::Local(local) = first else { return None };
-        let Pat::Ident(name) = (if let Pat::Type(typed) = &local.pat { &typed.pat } else { &local.pat })
-        else {
-            return None;
-        };
-        let list = &local.init.as_ref().filter(|init| mapped(&init.expr).is_some())?.expr;
-        let mut head = match next {
-            Stmt::Local(local) => &mut *local.init.as_mut()?.expr,
-            Stmt::Expr(expr, _) => expr,
-            _ => return None,
-        };
-        loop {
-            head = match head {
-                Expr::Call(call) => {
-                    if self.joins_all(call).is_some() && path_ident(&call.args[0]) == Some(&name.ident) {
-                        call.args[0] = (**list).clone();
-                        return Some(());
-                    }
-                    matches!(*call.func, Expr::Path(_)).then(|| call.args.first_mut())??
-                }
-                Expr::Assign(assign) => &mut assign.right,
-                Expr::Await(awaited) => &mut awaited.base,
-                Expr::ForLoop(looped) => &mut looped.expr,
-                Expr::If(branch) => &mut branch.cond,
-                Expr::Let(binding) => &mut binding.expr,
-                Expr::Match(matched) => &mut matched.expr,
-                Expr::MethodCall(call) => &mut call.receiver,
-                Expr::Paren(inner) => &mut inner.expr,
-                Expr::Return(returned) => returned.expr.as_mut()?,
-                Expr::Try(tried) => &mut tried.expr,
-                _ => return None,
-            };
-        }
     }
 }
 
@@ -188,22 +171,18 @@ impl VisitMut for Fill<'_> {
 
 impl VisitMut for Rewriter<'_> {
     fn visit_block_mut(&mut self, block: &mut Block) {
-        for at in (1..block.stmts.len()).rev() {
-            let (before, next) = block.stmts.split_at_mut(at);
-            if self.take_list(&before[at - 1], &mut next[0]).is_some() {
-                block.stmts.remove(at - 1);
-            }
-        }
+        self.move_futures(block);
         visit_mut::visit_block_mut(self, block);
     }
 
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
+        chains::split(expr);
         if let Expr::Await(awaited) = expr
-            && let Some(block) = self.limited(&awaited.base)
+            && let Some(block) = self.as_block(&awaited.base)
         {
             *expr = Expr::Block(syn::ExprBlock { attrs: Vec::new(), label: None, block });
         }
-        for_each_future(expr, &mut |future| match self.limited(future) {
+        for_each_future(expr, &mut |future| match self.as_block(future) {
             Some(block) => *future = Expr::Async(syn::ExprAsync { block, ..parse_quote!(async {}) }),
             None => self.future(future),
         });

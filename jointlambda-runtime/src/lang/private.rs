@@ -2,8 +2,10 @@
 
 mod batch;
 pub(crate) mod each;
+mod elements;
 mod entered;
 mod excerpt;
+pub mod futures;
 mod given;
 mod inlined;
 mod kind;
@@ -68,6 +70,7 @@ pub use crate::{
 pub(crate) use batch::wrong_count;
 pub use batch::{OneOfBatch, one_of_batch, start_batch};
 pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_range, next};
+pub use elements::{Indexed, count_elements};
 #[cfg(feature = "testing")]
 pub use entered::enter;
 pub use entered::in_tests;
@@ -85,7 +88,7 @@ pub use place::{
 };
 pub use program::{Main, is_program};
 pub use race::{Contender, Prize, Race, contender};
-pub use residual::FromResidual;
+pub use residual::{FromResidual, ReturnedAs, as_returned};
 pub use time::{AnyTime, PointInTime, Time};
 
 /// Requires that a type can travel, and returns its shape.

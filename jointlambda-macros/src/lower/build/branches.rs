@@ -160,11 +160,14 @@ impl Builder<'_> {
             self.out.words.push((Word::FanOut(each), without_generics(&call.func)));
         }
         let mut over_text = compact(items);
-        let (name, items, bound) = match (first, bound) {
-            (Some(first), _) => ("first", self.value(&parse_quote!((#first, #items))), None),
-            (None, None) => {
-                (if each == FanOut::FailFast { "try_map" } else { "map" }, self.value(items), None)
-            }
+        let name = match each {
+            FanOut::FirstOk => "first",
+            FanOut::FailFast => "try_map",
+            FanOut::All | FanOut::Try => "map",
+        };
+        let (items, bound) = match (first, bound) {
+            (Some(first), _) => (self.value(&parse_quote!((#first, #items))), None),
+            (None, None) => (self.value(items), None),
             (None, Some((bound, count))) => {
                 let drawn = compact(count);
                 over_text = match bound {
@@ -177,7 +180,7 @@ impl Builder<'_> {
                 let items = parts.pop().expect("the list is the first of them");
                 let items = self.set_aside(items, None);
                 let count = self.set_aside(count, None);
-                ("map", self.path(items), Some((bound, count)))
+                (self.path(items), Some((bound, count)))
             }
         };
         let first = first.map(compact).or((each == FanOut::FailFast).then(|| UNTIL_ERR.to_owned()));

@@ -204,7 +204,7 @@ impl Builder<'_> {
 }
 
 /// Whether a condition has a `let` in it.
-fn has_let(cond: &Expr) -> bool {
+pub(in crate::lower) fn has_let(cond: &Expr) -> bool {
     match cond {
         Expr::Let(_) => true,
         Expr::Binary(binary) => has_let(&binary.left) || has_let(&binary.right),

@@ -144,7 +144,11 @@ impl Builder<'_> {
 
     pub(super) fn for_(&mut self, looped: &ExprForLoop, dest: Dest) {
         let head = format!("for {} in {}", compact(&looped.pat), compact(&looped.expr));
-        let items = self.value(&looped.expr);
+        let lent = self.lent.clone();
+        let by_index = self.by_index(looped);
+        let ExprForLoop { pat, expr: list, body, .. } = by_index.as_ref().unwrap_or(looped);
+
+        let items = self.value(list);
         let each = self.temporary(looped.expr.span());
         self.out.vars[each].mutable = true;
         self.label(each, |label| {
@@ -171,14 +175,15 @@ impl Builder<'_> {
         let args = if how == "each" { quote::quote!(#items, #max) } else { quote::quote!(#items) };
         self.assign(each, parse_quote!(::jointlambda::private::#how(#args)));
         self.begin_loop(&looped.label, None);
-        let (pat, each) = (&looped.pat, self.path(each));
+        let each = self.path(each);
         let cond: Expr =
             parse_quote!(let ::core::option::Option::Some(#pat) = ::jointlambda::private::next(&mut #each));
         self.declare(pat);
         for id in self.names.of_pat(pat).binds {
             self.out.vars[id].is_element = true;
         }
-        self.loop_on(cond, &looped.body, head, Vec::new());
+        self.loop_on(cond, body, head, Vec::new());
+        self.lent = lent;
         self.exit(dest, looped.for_token.span);
         self.loop_unit(dest, looped.for_token.span);
     }

@@ -10,7 +10,7 @@ use syn::{
 use super::{Builder, Dest};
 use crate::{
     lower::{
-        Op, Outline, Subroutine, VarSet, changes::perhaps_changed, constructs::lent, format::unraw,
+        Op, Outline, Subroutine, VarId, VarSet, changes::perhaps_changed, constructs::lent, format::unraw,
         instances::receiver_in, path_ident, subroutines::substitute,
     },
     model::Param,
@@ -90,7 +90,7 @@ impl Builder<'_> {
     }
 
     /// Makes a place mean the same in the whole subroutine: it evaluates its indexes, or stores a temporary value.
-    fn pin_down(&mut self, place: &mut Expr) {
+    pub(super) fn pin_down(&mut self, place: &mut Expr) {
         match place {
             Expr::Path(_) => {}
             Expr::Field(syn::ExprField { base: inner, .. })
@@ -160,14 +160,7 @@ impl Builder<'_> {
         if let (true, Some(place), Pat::Ident(name), Some(&var)) =
             (is_mutable(&ty), lent(&arg), &pat, vars.first())
         {
-            let takes_shared = |callee: &Ident, at: usize| match self.uses.get(&callee.to_string()) {
-                Some(subroutine) => {
-                    subroutine.params.get(at).is_some_and(|param| params::borrowed(&param.ty).is_some())
-                }
-                None => self.model.function(callee).is_some(),
-            };
-            substitute(body, &self.names, (var, &name.ident), place, &takes_shared);
-            self.lent.extend(self.names.of_expr(place).reads);
+            self.lend(body, (var, &name.ident), place);
             return self.push(Op::Glue(Stmt::Expr(typed(&ty, arg), Some(Default::default()))));
         }
         self.label_parameter(&pat, &arg);
@@ -179,6 +172,18 @@ impl Builder<'_> {
             *init.expr = typed(&ty, arg);
         }
         self.push(Op::Glue(local));
+    }
+
+    /// Writes a place wherever a body uses the variable that borrows it mutably.
+    pub(super) fn lend(&mut self, body: &mut Block, borrow: (VarId, &Ident), place: &Expr) {
+        let takes_shared = |callee: &Ident, at: usize| match self.uses.get(&callee.to_string()) {
+            Some(subroutine) => {
+                subroutine.params.get(at).is_some_and(|param| params::borrowed(&param.ty).is_some())
+            }
+            None => self.model.function(callee).is_some(),
+        };
+        substitute(body, &self.names, borrow, place, &takes_shared);
+        self.lent.extend(self.names.of_expr(place).reads);
     }
 
     /// Lowers a block that `return` and `?` leave. Returns an expression for its value.

@@ -1,9 +1,9 @@
 //! Renames variables in macros, and notes the names that a macro may declare.
 
-use proc_macro2::{Group, Literal, TokenStream, TokenTree};
-use syn::{Expr, ExprCall, visit_mut::VisitMut};
+use proc_macro2::{Group, Ident, Literal, TokenStream, TokenTree};
+use syn::{Expr, ExprCall, Stmt, visit_mut::VisitMut};
 
-use super::{Renamer, unraw};
+use super::{Given, Renamer, Shadows, shadows, unraw};
 use crate::lower::{
     format::{self, PassedName},
     path_ident,
@@ -105,9 +105,26 @@ impl Renamer<'_> {
         }
     }
 
+    /// Notes the variables that a statement macro gets. Returns their supposed declarations, if those are wanted.
+    pub(super) fn note_given(&mut self, stmt: &Stmt, given: &[PassedName]) -> Vec<Stmt> {
+        let mut supposed = Vec::new();
+        for PassedName { ident, .. } in given.iter().filter(|given| given.is_whole) {
+            let Some(ours) = self.resolve(&unraw(ident)) else { continue };
+            let variable = if *ours == unraw(ident) { ident.clone() } else { Ident::new(ours, ident.span()) };
+
+            if self.shadows == Shadows::Supposed {
+                let mut declaration = shadows::supposed(self.given_to_macros.len(), ident);
+                self.visit_stmt_mut(&mut declaration);
+                supposed.push(declaration);
+            }
+            self.given_to_macros.extend(Given::new(stmt, variable));
+        }
+        supposed
+    }
+
     /// Notes the names that a macro may have declared, to find uses of them after a call.
     pub(super) fn declared_by_macro(&mut self, given: Vec<PassedName>) {
-        for PassedName { ident, has_value } in given {
+        for PassedName { ident, has_value, .. } in given {
             let name = unraw(&ident);
             match self.resolve(&name) {
                 // The macro may declare another variable of that name. After the block, the name means the

@@ -21,9 +21,6 @@ use crate::{
     suggest,
 };
 
-/// The error for branches that another crate would run.
-pub(super) const OWN_BRANCHES: &str = "a workflow runs branches by constructs of its own\nhelp: write `fan_out(list, async |item| …).await` for all results in order, with `.at_most(n)` to limit how many run at once";
-
 fn waits_for_no_macro(name: &str) -> String {
     format!(
         "a workflow does not wait for what `{name}!` gives\nhelp: write `name(…).await` with one of its functions, and the macro inside that"
@@ -236,7 +233,7 @@ impl Checker<'_> {
                 "a workflow does not spawn\nhelp: run branches with `join!` or `fan_out`; for work that is not awaited, write `child::<…>(input).detach(key).await`"
             }
             "pin" => {
-                "a workflow keeps no future in a box, and a subroutine cannot call itself\nhelp: remove `Box::pin`; for recursion, write a loop; keep what is left to do in a `Vec`"
+                "a workflow keeps no future in a box, and a subroutine cannot call itself\nhelp: remove `Box::pin`; for recursion, start a child run with `child::<…>(input).await`, or write a loop, and keep what is left to do in a `Vec`"
             }
             "block_on" => {
                 "the code between calls does not wait\nhelp: move what waits into a `#[function]` and `.await` it"

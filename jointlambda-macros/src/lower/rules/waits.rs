@@ -8,7 +8,7 @@ use syn::{
     visit_mut::VisitMut as _,
 };
 
-use super::{Checker, awaited::OWN_BRANCHES};
+use super::Checker;
 use crate::lower::{
     children, compensations,
     topics::{self, Read},
@@ -20,6 +20,18 @@ use crate::lower::{
     },
     unwrapped,
 };
+
+const OWN_BRANCHES: &str = "a workflow runs branches by constructs of its own\n\
+    help: write `fan_out(list, async |item| …).await` for all results in order, with `.at_most(n)` to limit how many run at once";
+
+const OWN_BRANCHES_UNTIL_ERR: &str = "a workflow runs branches by constructs of its own\n\
+    help: write `try_fan_out(list, async |item| …).at_most(n).fail_fast().await`, which starts no branch after the first `Err`";
+
+const GROWING_SET: &str = "a workflow keeps no set of futures that can grow\n\
+    help: write a loop of `fan_out`s, each over the items that are known so far";
+
+const NO_ASK: &str = "a workflow cannot wait for the reply of another run\n\
+    help: call `ask` of a `Client` inside a `#[function]`, with `call().id()` as the id of the message";
 
 /// The value that a method is called on.
 enum Receiver {
@@ -104,7 +116,8 @@ impl Checker<'_> {
             }
             (_, Some(_)) if self.model.topics.is_empty() => {
                 self.error(awaited, "a workflow waits for the next item only of a topic, and this module declares none\n\
-                     help: write `#[topic]` above the constant of a `Topic`; read a stream inside a `#[function]`");
+                     help: for `FuturesUnordered`, write a loop of `fan_out`s, each over the items that are known so far; \
+                     read a stream inside a `#[function]`; for messages, write `#[topic]` above the constant of a `Topic`");
                 return true;
             }
             (_, Some((_, Read::Within(time)))) => (vec![time], Some(time)),
@@ -190,7 +203,7 @@ impl Checker<'_> {
                 self.span(&call.args[0]);
                 self.constructed(call);
             }
-            ("at_most", Receiver::FanOut(FanOut::All | FanOut::Try), 1) => {
+            ("at_most", Receiver::FanOut(FanOut::All | FanOut::Try | FanOut::FailFast), 1) => {
                 self.at_least_one(&call.args[0], "at_most", "allow at least one");
                 self.constructed(call);
                 self.leaves_no_calls(&call.receiver);
@@ -205,7 +218,7 @@ impl Checker<'_> {
             ),
             ("fail_fast", ..) | ("at_most" | "chunks", Receiver::FailFast, _) => self.error(
                 &call.method,
-                "`fail_fast` stops the other branches of a `try_fan_out`, which all start at once\nhelp: write `try_fan_out(…).fail_fast().await`; with `at_most` or `chunks`, all branches run to their end",
+                "`fail_fast` stops the other branches of a `try_fan_out`, with or without `at_most`\nhelp: write `try_fan_out(…).fail_fast().await`; with `chunks`, all branches run to their end",
             ),
             ("precise", Receiver::Sleep, 0) => self.future(&mut call.receiver),
             ("at_most", Receiver::FanOut(FanOut::FirstOk), _) => self.error(
@@ -250,7 +263,10 @@ impl Checker<'_> {
                 call.args.iter_mut().for_each(|arg| self.visit_expr_mut(arg));
             }
             // The methods of tokio's `JoinSet`, and of streams.
-            ("join_next" | "join_all" | "collect" | "try_collect" | "for_each_concurrent", ..) => self.error(&call.method, OWN_BRANCHES),
+            ("join_next", ..) => self.error(&call.method, GROWING_SET),
+            ("join_all" | "collect" | "for_each_concurrent", ..) => self.error(&call.method, OWN_BRANCHES),
+            ("try_collect" | "try_for_each_concurrent", ..) => self.error(&call.method, OWN_BRANCHES_UNTIL_ERR),
+            ("ask", ..) if call.turbofish.is_some() || call.args.len() > 1 => self.error(&call.method, NO_ASK),
             _ => self.error(
                 &call.method,
                 format!(

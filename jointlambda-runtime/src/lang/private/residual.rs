@@ -4,6 +4,10 @@
 use std::convert::Infallible;
 
 use super::Nothing;
+use crate::{
+    error::ErrorChain,
+    lang::machine::errors::{AnyError, Errors, Serde},
+};
 
 /// A return type that `?` can leave with `R`.
 #[diagnostic::on_unimplemented(
@@ -36,4 +40,34 @@ impl<T> FromResidual<Nothing> for T {
     fn from_residual(residual: Nothing) -> Self {
         match residual {}
     }
+}
+
+/// What a child returns, as a function with the type `R` returns it. `M` is a marker that rustc infers.
+#[diagnostic::on_unimplemented(
+    message = "the child returns `{Self}`, and this function returns `{R}`",
+    note = "to convert its error, write `Ok(child::<…>(input).await?)`"
+)]
+pub trait ReturnedAs<R, M> {
+    /// Converts its error.
+    fn convert(self) -> R;
+}
+
+#[diagnostic::do_not_recommend]
+impl<R> ReturnedAs<R, Serde> for R {
+    fn convert(self) -> R {
+        self
+    }
+}
+
+/// A run ends with the messages of an error of any type.
+#[diagnostic::do_not_recommend]
+impl<T, E: AnyError> ReturnedAs<Result<T, E>, Errors<()>> for Result<T, ErrorChain> {
+    fn convert(self) -> Result<T, E> {
+        self.map_err(E::from_chain)
+    }
+}
+
+/// The result of a child that is the last expression of a function.
+pub fn as_returned<R, M>(result: impl ReturnedAs<R, M>) -> R {
+    result.convert()
 }

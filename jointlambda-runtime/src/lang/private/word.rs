@@ -6,7 +6,10 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use futures_util::future::{JoinAll, TryFuture, TryJoinAll};
+use futures_util::{
+    future::{JoinAll, TryFuture, TryJoinAll},
+    stream::Iter,
+};
 
 use crate::lang::{
     plain::{Caught, Construct, FanOut},
@@ -17,7 +20,7 @@ use crate::lang::{
 #[diagnostic::on_unimplemented(
     message = "this is not jointlambda's function, but another one of that name",
     label = "in a workflow this name is a word of the language",
-    note = "`fan_out`, `try_fan_out`, `first_ok`, `catch` and `sleep` mean jointlambda's, and `join_all` that of `futures`: give the other one another name, or import ours"
+    note = "`fan_out`, `try_fan_out`, `first_ok`, `catch` and `sleep` mean jointlambda's, and `join_all` and `stream::iter` those of `futures`: give the other one another name, or import ours"
 )]
 pub trait Word {}
 
@@ -27,6 +30,7 @@ impl<F> Word for Caught<F> {}
 impl Word for Sleep {}
 impl<F: Future> Word for JoinAll<F> {}
 impl<F: TryFuture> Word for TryJoinAll<F> {}
+impl<I> Word for Iter<I> {}
 
 type Branch<T> = fn(()) -> Ready<T>;
 type FallibleBranch = Branch<Result<(), ()>>;
@@ -54,5 +58,8 @@ pub fn join_all<R: Word>(_: fn(Vec<Ready<()>>) -> R) {}
 
 /// Accepts `try_join_all`.
 pub fn try_join_all<R: Word>(_: fn(Vec<Fallible>) -> R) {}
+
+/// Accepts `stream::iter`.
+pub fn iter<R: Word>(_: fn(Vec<()>) -> R) {}
 
 type Fallible = Ready<Result<(), ()>>;
