@@ -162,7 +162,7 @@ pub trait Table: Send + Sync {
     async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<(), StoreError>;
 
     /// Keeps the rows whose keys have one of these prefixes at least until a time, those of the last prefix last. Each prefix is
-    /// the key of a run row or a [`RowKey::prefix`]. A row that has expired stays so. It may read the whole table.
+    /// the key of one row or a [`RowKey::prefix`]. A row that has expired stays so. It may read the whole table.
     async fn extend(&self, _prefixes: &[String], _until: Timestamp) -> Result<(), StoreError> {
         Err(StoreError::Denied("this table cannot keep rows beyond their expiry".to_owned()))
     }

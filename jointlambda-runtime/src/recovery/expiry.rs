@@ -4,6 +4,8 @@
 //! row has expired looks as if it had never committed, and a redrive would repeat it. So once that is possible, a step
 //! counts as open only with evidence: a fence, a failure that names it, or a gate that is not due.
 
+use std::collections::BTreeSet;
+
 use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use super::redrive::{self, Branches};
@@ -16,7 +18,7 @@ use crate::{
         instance::Instance,
         parts::RunPart,
         runs::{MAX_REDRIVES, Run},
-        series::Hold,
+        series::{self, Hold},
         topics,
     },
     time::Timestamp,
@@ -69,6 +71,14 @@ pub(crate) async fn extend(runtime: &Runtime, runs: &[Run], until: Timestamp) ->
     let parts = runs.iter().map(|run| RowKey::prefix(&run.actor.of));
     let run_rows = runs.iter().map(|run| RowKey::run(&run.actor.run).to_string());
     let prefixes = Vec::from_iter(parts.chain(run_rows));
+
+    let mut ids = BTreeSet::new();
+    for run in runs {
+        ids.extend(series::ids_of_unread_messages(runtime, run).await?);
+    }
+    if !ids.is_empty() {
+        runtime.home_rows().extend(&Vec::from_iter(ids), until).await?;
+    }
 
     for cloud in runtime.clouds_with_home_last() {
         runtime.rows(cloud)?.extend(&prefixes, until).await?;

@@ -8,7 +8,7 @@ mod hold;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::hold::Hold;
-use super::cell::Cell;
+use super::{cell::Cell, log::Identified, runs::Run, topics};
 use crate::{
     backend::NewRow,
     codec,
@@ -76,6 +76,30 @@ pub(crate) async fn keep(runtime: &Runtime, key: &str, expires_at: Timestamp) ->
     Ok(())
 }
 
+/// The keys of the rows that recognise the messages which a run of a series has yet to read, or has read last.
+pub(crate) async fn ids_of_unread_messages(runtime: &Runtime, run: &Run) -> Result<Vec<String>, Fault> {
+    const PAGE: u32 = 100;
+
+    let Some((key, _)) = Member::of(&run.record.key) else { return Ok(Vec::new()) };
+    let series = SeriesRows { runtime, key };
+    let mut keys = Vec::new();
+
+    for topic in &run.record.relations.topics {
+        let messages = topics::messages(runtime, &run.actor, &topic.name);
+        let (length, _) = messages.end().await?;
+        let (_, reader) = topics::readers(runtime, &run.actor, &topic.name).end().await?;
+
+        let first = reader.map_or(0, |reader| reader.position.saturating_sub(1));
+        for from in (first..length).step_by(PAGE as usize) {
+            let entries = messages.page(from, PAGE).await?;
+            keys.extend(
+                entries.iter().filter_map(Identified::id).map(|id| series.row_of_id(&id).to_string()),
+            );
+        }
+    }
+    Ok(keys)
+}
+
 /// The rows of one series.
 #[derive(Clone, Copy)]
 pub(crate) struct SeriesRows<'r> {
@@ -120,7 +144,7 @@ impl SeriesRows<'_> {
     /// The run at which the first sender of a message id began.
     pub(crate) async fn first_try(self, id: &str, now: Member) -> Result<Member, Fault> {
         let rows = self.runtime.home_rows();
-        let key = RowKey::series(&Digest::of(self.name().as_bytes()), &Digest::of(id.as_bytes()));
+        let key = self.row_of_id(&Digest::of(id.as_bytes()));
         // A message may wait unread for longer than the retention, while its run is held or pauses before a retry.
         let expires_at = match self.runtime.code.links.holds_series {
             true => self.runtime.expiry_of_new_runs(),
@@ -130,6 +154,10 @@ impl SeriesRows<'_> {
         let row = NewRow { body: codec::pack_row(&now), expires_at, ..NewRow::default() };
         let earlier = rows.insert(&key, row, &[]).await?.0.and_then(|row| row.body);
         earlier.map_or(Ok(now), |body| codec::unpack_row(&body, "the id of a message"))
+    }
+
+    fn row_of_id(self, id: &Digest) -> RowKey {
+        RowKey::series(&Digest::of(self.name().as_bytes()), id)
     }
 
     fn name(self) -> String {

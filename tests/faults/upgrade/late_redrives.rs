@@ -26,6 +26,8 @@ const DAY: Duration = Duration::from_hours(24);
 /// For a held run with a deadline of 10 days, and the default retention.
 const OBJECTS_LAST: Duration = Duration::from_hours(23 * 24 + 1);
 const HAND_OVER: u64 = 0;
+/// After this amount, the account reads no message for an hour.
+const PAUSE: u64 = 3;
 
 thread_local! {
     static IS_FIXED: Cell<bool> = const { Cell::new(false) };
@@ -49,8 +51,10 @@ macro_rules! account {
                     note(&format!("book {amount} {}", text.len())).await;
                     balance += amount;
                     amounts.reply(balance).await;
-                    if amount == super::HAND_OVER {
-                        break;
+                    match amount {
+                        super::HAND_OVER => break,
+                        super::PAUSE => sleep("1h").await,
+                        _ => {}
                     }
                 }
                 child::<Run>(balance).detach(Successor).await;
@@ -182,6 +186,23 @@ fn a_message_to_a_redriven_run_is_recognised_for_the_retention() {
         world.after(DAY * 15 / 2).await;
         world.clouds.sweep_expired().await.unwrap();
         assert_eq!(add(world, 20).await.unwrap(), 520);
+    });
+}
+
+#[test]
+fn a_message_that_a_late_redrive_reads_is_still_recognised() {
+    World::run(&released!(account), async |world| {
+        add(world, PAUSE).await.unwrap();
+        ada(&world.clients[0], 0).send(&account::ADD, "20", 20).await.unwrap();
+        cancel(world).await;
+
+        pass(world, 19).await;
+        redrive(world).await;
+        pass(world, 1).await;
+        assert_eq!(add(world, HAND_OVER).await.unwrap(), PAUSE + 20);
+
+        pass(world, 7).await;
+        assert_eq!(add(world, 20).await.unwrap(), PAUSE + 20);
     });
 }
 
