@@ -136,7 +136,8 @@ impl Version {
 
 /// Whether two texts differ only in their format. Each may be cut off with an ellipsis.
 fn is_same_source(one: &str, other: &str) -> bool {
-    let (one, other) = (unformatted(one), unformatted(other));
+    // rustfmt puts a long arm or closure into braces, and a `;` after a jump there.
+    let [one, other] = [one, other].map(|text| unformatted(text).replace(['{', '}', ';'], ""));
     let begins = |cut: &str, whole: &str| cut.strip_suffix('…').is_some_and(|start| whole.starts_with(start));
     one == other || begins(&one, &other) || begins(&other, &one)
 }

@@ -75,6 +75,26 @@ fn a_formatter_and_other_line_ends_in_a_string_keep_the_definition() {
     assert_eq!(check(new.with_lock(&lock_of(new).to_string().replace('\n', "\r\n"))), "");
 }
 
+crate::upgrade::version!(arms_on_one_line {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run(cents: u64) -> (u64, ()) {
+        (match cents { 0 => 1, other => other + 1 }, note("a").await)
+    }
+});
+
+crate::upgrade::version!(arms_in_braces {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run(cents: u64) -> (u64, ()) {
+        (match cents { 0 => { 1 } other => { other + 1 } }, note("a").await)
+    }
+});
+
+#[test]
+fn the_braces_of_a_formatter_keep_the_definition() {
+    let [old, new] = released!(arms_on_one_line, arms_in_braces);
+    assert_eq!(old.definition.hash, new.definition.hash);
+}
+
 #[test]
 fn a_function_for_a_forgotten_definition_is_an_error() {
     let mut file = lock_of(released!(first, new_variable)[1]);
