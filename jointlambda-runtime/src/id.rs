@@ -289,6 +289,11 @@ impl RowKey {
         RowKey(format!("{self}/x"))
     }
 
+    /// A row that numbers the arrivals at the fan-in of this join row.
+    pub(crate) fn turns(&self, row: u32) -> Self {
+        RowKey(format!("{self}/x{row}"))
+    }
+
     /// Whether this is a row where calls gather.
     pub fn is_batch(&self) -> bool {
         self.0.starts_with("b/")

@@ -21,6 +21,7 @@ mod refusals;
 mod repair;
 mod requests;
 mod series;
+mod turns;
 mod undone_children;
 mod units;
 

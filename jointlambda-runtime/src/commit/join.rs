@@ -19,7 +19,8 @@ use crate::{
         Decider, Settled, Successor,
         cursor::At,
         execute::{Loaded, glue},
-        first_ok,
+        fail_fast, first_ok,
+        turns::limit_with_turns,
     },
     definition::{CloudIndex, NodeDef, NodeIndex},
     error::Failed,
@@ -179,13 +180,23 @@ impl<'r> Decider<'r> {
                 (frames.last().map_or(0, |frame| frame.index % width), codec::pack_row(arrived))
             };
             let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
+
+            // The turn comes first. A branch that crashes in between is still open, and takes the same turn again.
+            let turn = match limit_with_turns(frame) {
+                Some(limit) if matches!(arrived.ended, Ended::Returned(_)) => {
+                    Some(Box::pin(self.take_turn(actor, &rows, frame, limit)).await?)
+                }
+                _ => None,
+            };
             let top = loop {
                 let key = rows.at(level, row);
                 let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
                 // Only branches that were in flight are counted.
                 let counts = level == 0 && frame.fan_in.limit().is_some();
                 let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
-                let arrival = Arrival { ok: counts, mode, ..arrival };
+                // An arrival that stops the fan-out starts nothing, so it takes no place either.
+                let has_place = counts && !(frame.fan_in.fails_fast() && fail_fast::stops(arrived));
+                let arrival = Arrival { ok: has_place, mode, ..arrival };
                 let mut answer = self.fill_row(home, &key, &arrival, &slots).await?;
                 if level == 0
                     && frame.fan_in.fails_fast()
@@ -199,7 +210,7 @@ impl<'r> Decider<'r> {
                     }
                     let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
                     *freed = made.map(|(number, at_ms)| {
-                        let place = at_most::place(row, number, width);
+                        let place = turn.unwrap_or(at_most::place(row, number, width));
                         Freed { place, at_ms, objects }
                     });
                 }

@@ -9,6 +9,7 @@ pub(crate) mod finish;
 pub(crate) mod first_ok;
 pub(crate) mod join;
 pub(crate) mod losers;
+mod turns;
 mod write;
 
 use std::mem;

@@ -168,7 +168,7 @@ pub(crate) fn relay<'a>(
             return Err(Fault::Poison("refused an envelope: a part is larger than its fan-out".to_owned()));
         }
         for branch in &branches {
-            let checked = branch.check(runtime.definition, frames.len() + 1, false);
+            let checked = branch.check(runtime.definition, frames.len() + 1, relay.frame.fan_in.counts_ok());
             checked.map_err(|why| Fault::Poison(format!("refused an envelope: {why}")))?;
         }
         let (dispatch, mut tasks) = (Dispatch::new(runtime, actor), Tasks::default());

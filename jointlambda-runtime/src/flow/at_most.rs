@@ -5,6 +5,8 @@
 //! which branch starts. The two together are a *place*. Places are ordered like the branches, leaf after
 //! leaf. The arrival at place `p` starts the branch that is `n` behind the one at `p`.
 //!
+//! A fan-out that fails fast counts all its arrivals together, as if it had one leaf: see `commit/turns.rs`.
+//!
 //! So one arrival starts each branch, and no more than `n` are under way. In the end all are started: if the
 //! first waiting branch is at `p + n`, all branches up to `p` have been started, and when they have arrived,
 //! place `p` is taken.
@@ -197,7 +199,7 @@ mod tests {
             for wanted in 1..=64 {
                 let parts: Vec<_> = cut(&all, wanted).collect();
                 assert!(parts.len() <= wanted);
-                let limit = AtMost { at_once: 5, rest: (0..parts.len()).map(inline).collect() };
+                let limit = AtMost { at_once: 5, rest: (0..parts.len()).map(inline).collect(), idle: 0 };
                 for &place in &all {
                     let (part, within) = find(places as u32 + 5, &limit, place as u32).unwrap();
                     let index = limit.rest.iter().position(|one| one == part).unwrap();
@@ -208,7 +210,7 @@ mod tests {
         }
         // No envelope can make it panic.
         for (of, at_once) in [(0, 1), (5, 5), (5, 2), (u32::MAX, 0)] {
-            assert_eq!(find(of, &AtMost { at_once, rest: Vec::new() }, 0), None);
+            assert_eq!(find(of, &AtMost { at_once, ..AtMost::default() }, 0), None);
         }
     }
 
@@ -225,7 +227,7 @@ mod tests {
 
     /// When each branch was started: `0` with the fan-out, `.` not yet.
     fn when(branches: &[Continuation], at_once: u32, arrived: &[Option<Ending>]) -> String {
-        let limit = AtMost { at_once, rest: Vec::new() };
+        let limit = AtMost { at_once, ..AtMost::default() };
         let started = started(branches, Some(&limit), 128, arrived);
         let one = |one: &Started| match one {
             Started::AtOnce => "0".to_owned(),

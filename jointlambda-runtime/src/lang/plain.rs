@@ -133,7 +133,7 @@ impl<F: Future> FanOut<F> {
 /// # Panics
 /// If `at_once` is 0, so that no branch could start.
 pub(crate) fn check_at_most(at_once: usize) {
-    assert!(at_once > 0, "`at_most(0)` starts no branch: allow at least one");
+    assert!(at_once > 0, "`at_most(0)` starts no branch, and nor does a buffer of 0: allow at least one");
 }
 
 /// # Panics

@@ -190,7 +190,7 @@ impl<'r> Recoverer<'r> {
                 return self.cleaner.end_cancelled(run).await.map(|()| true);
             }
             stopped?;
-            tracing::warn!(run = %actor.run, "not stopped completely: the next sweep continues, and the deadline ends it");
+            tracing::warn!(run = %actor.run, "not stopped completely: the next sweep tries again, and the deadline ends it");
             Ok(false)
         })
     }

@@ -254,7 +254,12 @@ impl Visitor for Report<'_> {
         // The position that was added last is visited next: the branches come first, in their order.
         self.go_on(instance, settled, visit);
         let Mark { order, is_late, .. } = &visit.mark;
-        let started = at_most::started(&fan_out.branches, frame.fan_in.limit(), frame.width(), &arrived);
+        let started = at_most::started(
+            &fan_out.branches,
+            frame.fan_in.limit(),
+            frame.fan_in.numbered_together(),
+            &arrived,
+        );
         let branches = (0..).zip(fan_out.branches(&at)).zip(arrived).zip(started).filter_map(
             |(((index, (mut at, continuation)), arrived), started)| {
                 match started {

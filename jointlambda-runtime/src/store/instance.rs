@@ -172,6 +172,11 @@ impl<'i> JoinRows<'i> {
         self.at(0, 0).stop()
     }
 
+    /// A row that numbers the arrivals across all leaves: see `commit/turns.rs`.
+    pub(crate) fn turns(&self, row: u32) -> RowKey {
+        self.at(0, 0).turns(row)
+    }
+
     /// The leaves for this many branches.
     pub(crate) fn leaves(&self, branches: u32) -> Vec<RowKey> {
         (0..branches.div_ceil(self.width)).map(|leaf| self.at(0, leaf)).collect()

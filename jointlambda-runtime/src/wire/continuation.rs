@@ -495,7 +495,7 @@ mod tests {
     fn what_waits_for_its_turn_is_not_started_at_once() {
         let branches = vec![call(1), Continuation::Return(value("end")), call(1), nested(), call(1)];
         let limited = |at_once| {
-            let fan_in = FanIn::all(Launch::Limited(AtMost { at_once, rest: Vec::new() }), None);
+            let fan_in = FanIn::all(Launch::Limited(AtMost { at_once, ..AtMost::default() }), None);
             Continuation::from(Fork { branches: branches.clone(), fan_in, ..Fork::default() })
         };
         let widths: Vec<_> = (1..5).map(|at_once| limited(at_once).width()).collect();

@@ -432,7 +432,8 @@ mod tests {
 
     #[test]
     fn each_kind_of_fan_in_is_five_optional_fields() {
-        let (wait, limit) = (Wait { until: Some(9), ..Wait::default() }, AtMost { at_once: 3, rest: vec![] });
+        let (wait, limit) =
+            (Wait { until: Some(9), ..Wait::default() }, AtMost { at_once: 3, ..AtMost::default() });
         let all = |launch| FanIn::all(launch, Some(8));
         let stored = |(first, wait, limit, width, chunk): crate::wire::fan_in::Fields| {
             codec::pack(&(0, [0; 0], 0, 0, [0; 0], first, wait, limit, width, chunk))

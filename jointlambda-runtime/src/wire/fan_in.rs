@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use jointlambda_providers::bounds::SLOTS;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -137,6 +138,13 @@ pub struct AtMost {
     /// For each arrival, the branch that it starts, with that branch's continuation: an encoded list, cut
     /// into parts of equal size. See `flow/at_most.rs`.
     pub rest: Vec<Value>,
+    /// How many branches take no turn. It is set only if the fan-out fails fast, which the release a21105e cannot limit.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub idle: u32,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// A fan-in as it is stored: `first`, `wait`, `limit`, `width` and `chunk`.
@@ -232,6 +240,11 @@ impl FanIn {
     /// How many branches arrive in one row, if that is fewer than a row can hold.
     pub fn width(&self) -> Option<u32> {
         if let FanIn::All { width, .. } = *self { width } else { None }
+    }
+
+    /// How many branches in a row have their arrivals numbered together: see `commit/turns.rs`.
+    pub(crate) fn numbered_together(&self) -> u32 {
+        if self.fails_fast() { u32::MAX } else { self.width().map_or(SLOTS, |width| width.clamp(1, SLOTS)) }
     }
 
     /// How many branches one event brings at most, if it brings several.

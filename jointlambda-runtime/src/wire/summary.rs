@@ -146,7 +146,7 @@ impl Summary {
                 }
                 *whole &= all.len() == *of as usize;
                 all.resize(*of as usize, Continuation::Return(nothing()));
-                let limit = at_once.map(|at_once| AtMost { at_once, rest: Vec::new() });
+                let limit = at_once.map(|at_once| AtMost { at_once, ..AtMost::default() });
                 let fan_in = FanIn::from_fields((*first, *wait, limit, *width, None));
                 let fan_in = fan_in.map_err(|why| Fault::Poison(format!("refused a row: {why}")))?;
                 let fan_in = fan_in.failing_fast_if(definition.first_of(*join).is_some());

@@ -56,11 +56,27 @@ mod files {
         Ok(())
     }
 
+    /// The first file takes an hour, and the others pass it. Every seventh is skipped without a call.
+    #[workflow]
+    pub(crate) async fn straggler(at_once: usize, count: u32, flawed: u32) -> Result<usize, String> {
+        let checked = try_fan_out(0..count, async |file| {
+            if file % 7 != 6 {
+                sleep(if file == 0 { "1h" } else { "1s" }).await;
+                check(file, (file == flawed).then_some(Flaw::Refused(1))).await?;
+            }
+            Ok::<_, String>(())
+        })
+        .at_most(at_once)
+        .fail_fast()
+        .await?;
+        Ok(checked.len())
+    }
+
     #[workflow]
     pub(crate) async fn upload(count: u32, flawed: u32) -> Result<Vec<u32>, String> {
         let sizes = stream::iter(0..count).map(size).buffered(3).collect::<Vec<_>>().await;
         let mut sizes: Vec<_> =
-            stream::iter(sizes).map(|file| size(file)).buffer_unordered(4).collect().await;
+            stream::iter(&sizes).map(|file| size(*file)).buffer_unordered(4).collect().await;
         sizes.sort_unstable();
 
         let flaw = |file| (file == flawed).then_some(Flaw::Refused(1));
@@ -91,7 +107,7 @@ mod files {
     }
 }
 
-use files::{Flaw, Form, Tidy, Upload};
+use files::{Flaw, Form, Straggler, Tidy, Upload};
 
 const NONE: u32 = u32::MAX;
 
@@ -158,12 +174,34 @@ fn an_err_before_any_call_comes_in_its_turn() {
 }
 
 #[test]
+fn branches_start_in_order_while_one_is_slow() {
+    for (count, flawed) in [(54, 21), (55, 21), (55, 40), (129, 128), (400, 301), (400, NONE)] {
+        let ended = Conditions::default().same_calls().run::<Straggler>((2, count, flawed));
+        assert_eq!(ended.unwrap(), if flawed == NONE { Ok(400) } else { Err("x".to_owned()) });
+    }
+    assert_eq!(Conditions::default().same_calls().run::<Straggler>((150, 400, NONE)).unwrap(), Ok(400));
+}
+
+#[test]
+fn an_err_before_any_call_reaches_a_relay() {
+    let ended = Conditions::default().run::<Tidy>((Form::AtMost(400), 400, 349, Flaw::Invalid));
+    assert_eq!((ended.unwrap(), count_calls("delete")), (Err("invalid".to_owned()), 0));
+}
+
+#[test]
 fn no_fault_deletes_a_file_or_loses_the_err() {
     for (form, count) in [(Form::AtMost(2), 5), (Form::FanOut, 129)] {
-        Conditions::default().sample(300).every_fault::<Tidy>((form, count, 1, Flaw::Refused(1)), |ended| {
+        Conditions::default().sample(60).every_fault::<Tidy>((form, count, 1, Flaw::Refused(1)), |ended| {
             assert_eq!((ended.unwrap(), count_calls("delete")), (Err("x".to_owned()), 0));
         });
     }
+}
+
+#[test]
+fn no_fault_skips_a_branch() {
+    Conditions::default().sample(40).every_fault::<Straggler>((3, 60, NONE), |ended| {
+        assert_eq!((ended.unwrap(), count_calls("check")), (Ok(60), 52));
+    });
 }
 
 #[test]

@@ -73,7 +73,7 @@ impl Walker<'_> {
         let full = (is_due && !is_decided).then(|| self.decider.full_of(instance.clone(), &frame, &arrived));
         // Branches that wait for their turn must be stopped, too, because a copy may be about to start them.
         let limit = frame.fan_in.limit().filter(|_| !self.stops_everything());
-        let started = at_most::started(&fan_out.branches, limit, frame.width(), &arrived);
+        let started = at_most::started(&fan_out.branches, limit, frame.fan_in.numbered_together(), &arrived);
         let mut open = Vec::new();
         for (((mut at, mut continuation), arrived), started) in
             fan_out.branches(&around).zip(arrived).zip(started)

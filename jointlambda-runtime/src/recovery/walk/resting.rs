@@ -101,7 +101,7 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    async fn reading(runtime: &'a Runtime, run: &'a Run) -> Result<(Self, Position<Mark>), Fault> {
+    pub(super) async fn reading(runtime: &'a Runtime, run: &'a Run) -> Result<(Self, Position<Mark>), Fault> {
         let walk = Walker::new(runtime, &run.actor, Purpose::Find { now: runtime.now() }, None);
         let root = walk.root(&run.record).await?;
         Ok((Walker { needs_variables: true, ..walk }, root))
@@ -109,7 +109,7 @@ impl<'a> Walker<'a> {
 
     /// Follows the commits of one branch. Returns its last step, when that was reached, and its outcome if it has one.
     /// To follow a fan-in without a commit, it needs the run's values.
-    async fn last_step(
+    pub(super) async fn last_step(
         &self,
         at: &At,
         mut step: Continuation,
@@ -239,7 +239,13 @@ impl<'a> Walker<'a> {
             });
             return Ok(Some(Resting { left: FanOut { frame, branches: branches.collect() }.into(), open }));
         }
-        let started = at_most::started(&fan_out.branches, frame.fan_in.limit(), frame.width(), &arrived);
+        let started_by_turns = self.decider.started_by_turns(self.actor, &at.frames, &fan_out).await?;
+        let started = at_most::started(
+            &fan_out.branches,
+            frame.fan_in.limit(),
+            frame.fan_in.numbered_together(),
+            &arrived,
+        );
         let (frame_of_branches, term) = (&frame, self.actor.term.clone());
         let each = fan_out.branches(&at).zip(arrived).zip(started).map(
             |(((at, mut first), arrived), started)| async move {
@@ -249,7 +255,9 @@ impl<'a> Walker<'a> {
                     (None, _) if is_due => return self.rest_of_loser(at, first, frame_of_branches).await,
                     (None, Started::NotYet) => {
                         first.begin_times(self.runtime.now(), term.deadline);
-                        return still(first);
+                        if at.frames.last().is_some_and(|own| own.index as usize >= started_by_turns) {
+                            return still(first);
+                        }
                     }
                     (None, Started::After(stamp)) => {
                         first.begin_times(term.started_at + stamp.at_ms, term.deadline)

@@ -3,7 +3,6 @@
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
-use jointlambda_providers::bounds::SLOTS;
 
 use super::{SHARED_INLINE, Values, named, row_bound};
 use crate::{
@@ -45,8 +44,7 @@ impl Values<'_> {
     /// Records in a fan-out which branch each arrival starts. Adds the parts to store to `stored`.
     fn line_up(self, fork: &mut Fork, stored: &mut Vec<(Bytes, Stored)>) -> Result<(), Fault> {
         let Some(at_once) = fork.fan_in.limit().map(|limit| limit.at_once) else { return Ok(()) };
-        let width = fork.fan_in.width().unwrap_or(SLOTS);
-        let Some(all) = at_most::successors(&fork.branches, at_once, width) else {
+        let Some(all) = at_most::successors(&fork.branches, at_once, fork.fan_in.numbered_together()) else {
             fork.fan_in.unlimit();
             return Ok(());
         };
@@ -69,8 +67,10 @@ impl Values<'_> {
             rest.push(Value::Stored(name));
             stored.push((bytes, name));
         }
-        if let FanIn::All { launch, .. } = &mut fork.fan_in {
-            *launch = Launch::Limited(AtMost { at_once, rest });
+        if let FanIn::All { launch, fails_fast, .. } = &mut fork.fan_in {
+            let idle =
+                fork.branches.iter().filter(|branch| *fails_fast && !branch.takes_a_turn()).count() as u32;
+            *launch = Launch::Limited(AtMost { at_once, rest, idle });
         }
         Ok(())
     }

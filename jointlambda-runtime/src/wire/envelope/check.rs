@@ -167,7 +167,7 @@ impl Launch {
         }
         let is_so = match self {
             Launch::AtOnce => true,
-            Launch::Limited(AtMost { at_once, rest }) => *at_once > 0 && rest.len() <= of,
+            Launch::Limited(AtMost { at_once, rest, .. }) => *at_once > 0 && rest.len() <= of,
             Launch::Chunks(_) => of <= width as usize || width.is_multiple_of(chunk),
         };
         if is_so { Ok(()) } else { Err("it starts its branches in a way that no workflow does") }
