@@ -17,6 +17,7 @@ mod catching;
 mod choices;
 mod encode;
 mod lock;
+mod shown;
 mod waits;
 
 use super::{
@@ -204,24 +205,16 @@ impl<'a> Glue<'a> {
         }
     }
 
-    /// The state that says how to read the variables of `show(…)`, if there are any.
-    fn shown(&self) -> Option<TokenStream> {
-        let shown =
-            self.hoisted.iter().filter(|var| self.lowered.shown.contains(var)).map(|&var| self.witness(var));
-        let step = quote!(__private::Step::Shown(::std::vec![#(__private::shown(&#shown)),*]));
-        (!self.lowered.shown.is_empty())
-            .then(|| quote!(__private::SHOWN => ::core::result::Result::Ok(#step),))
-    }
-
     /// An expression that creates a witness of a variable.
     fn new_witness(&self, var: VarId) -> TokenStream {
         let (def, index) = (&self.lowered.vars[var], self.index(var));
-        let copies = ident_at(&ident("__copies"), def.ident.span());
+        let span = def.reported_at.unwrap_or(def.ident.span());
+        let copies = ident_at(&ident("__copies"), span);
         if def.is_list {
-            return quote_spanned!(def.ident.span()=> __private::list(&#copies, #index));
+            return quote_spanned!(span=> __private::list(&#copies, #index));
         }
         let ty = def.ty.as_ref().map(|ty| quote!(::<#ty, _>));
-        quote_spanned!(def.ident.span()=> __private::var #ty (&#copies, #index))
+        quote_spanned!(span=> __private::var #ty (&#copies, #index))
     }
 
     /// Refuses a downcast, if a function or a variable has an error that loses its type.
@@ -310,7 +303,8 @@ impl<'a> Glue<'a> {
             let (takes, guarded) = (held.iter().copied().map(take), context.guarded(handler, &code));
             code = quote!(#(#takes)* #guarded);
         }
-        let code = names::restore(code, &restored_names(self.lowered, id, arm));
+        let notes = self.stored_notes(state.region);
+        let code = names::restore(quote!(#notes #code), &restored_names(self.lowered, id, arm));
         quote!(#number => { #code })
     }
 }
@@ -614,6 +608,10 @@ impl Exits for Context<'_> {
         let value = stated(region.output.as_ref(), value);
         let counts = region.awaits_ok.then(|| quote!(let __counts = __private::Probe::of(&#name).is_err();));
         quote!(let #name: _ = #value; #counts #leave)
+    }
+
+    fn after_assignment(&self, place: &syn::Expr) -> TokenStream {
+        self.notes(place)
     }
 
     fn lowered(&self) -> &Lowered {

@@ -9,7 +9,7 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use crate::lower::{JUMP, JumpId, Lowered, Word, is_sleep, jump_of};
+use crate::lower::{JUMP, JumpId, Lowered, Word, is_compound, is_sleep, jump_of};
 
 /// How a piece of glue leaves its state.
 pub(super) trait Exits {
@@ -17,6 +17,8 @@ pub(super) trait Exits {
     fn return_value(&self, value: TokenStream) -> TokenStream;
     /// Jumps to a state of a lowered loop.
     fn jump(&self, jump: JumpId) -> TokenStream;
+    /// The statements that publish a shown variable, if an assignment to this place changes one.
+    fn after_assignment(&self, place: &Expr) -> TokenStream;
     /// The workflow that the glue belongs to.
     fn lowered(&self) -> &Lowered;
 }
@@ -62,6 +64,15 @@ fn guard(stmt: &Stmt, variable: &Ident) -> TokenStream {
     quote_spanned!(span=> if false { let #outer; { #stmt #outer = &#variable; } ::core::hint::black_box(#outer); loop {} })
 }
 
+/// The left side of an assignment, also of a compound one.
+fn assigned(expr: &Expr) -> Option<&Expr> {
+    match expr {
+        Expr::Assign(assignment) => Some(&assignment.left),
+        Expr::Binary(binary) if is_compound(&binary.op) => Some(&binary.left),
+        _ => None,
+    }
+}
+
 impl VisitMut for Rewriter<'_> {
     fn visit_stmt_mut(&mut self, stmt: &mut Stmt) {
         let guarded = self.exits.iter().flat_map(|exits| &exits.lowered().guarded);
@@ -98,6 +109,12 @@ impl VisitMut for Rewriter<'_> {
             {
                 *expr =
                     Expr::Verbatim(quote_spanned!(path.span()=> ::jointlambda::private::as_returned(#path)));
+            }
+            _ if let Some(place) = assigned(expr) => {
+                let notes = exits.after_assignment(place);
+                if !notes.is_empty() {
+                    *expr = Expr::Verbatim(quote!({ #expr; #notes }));
+                }
             }
             Expr::Try(tried) => {
                 let inner = &tried.expr;

@@ -27,6 +27,7 @@ mod choices;
 mod drawn;
 mod elements;
 mod labels;
+mod loans;
 mod loops;
 mod operands;
 mod select;
@@ -232,6 +233,8 @@ impl Builder<'_> {
             is_element: false,
             is_list: false,
             text: None,
+            is_str: false,
+            reported_at: None,
         })
     }
 

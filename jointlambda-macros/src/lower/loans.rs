@@ -3,7 +3,7 @@
 //! If no other branch uses such a variable, it is *lent* to the branch, whose states then hold it. If later code reads it,
 //! the branch returns it beside its value. That needs a fan-in that waits for the branch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use proc_macro2::Ident;
 
@@ -50,6 +50,7 @@ pub(super) fn settle(build: impl Fn(&Loans) -> Lowered) -> Lowered {
 
 /// Refuses changes that other branches or later code would not see, and those that they must not see.
 pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
+    let mut reported = HashSet::new();
     for (ident, var, region) in changes(lowered) {
         let (name, branches) =
             (lowered.vars[var].user.as_deref().unwrap_or_default(), between(lowered, region, var));
@@ -79,7 +80,10 @@ pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
         } else {
             continue;
         };
-        diagnostics.error(&ident, message);
+        // The branches around a change repeat it. Those of one fan-out each get their error.
+        if reported.insert((var, message.clone())) || !can_lend(lowered, var, region) {
+            diagnostics.error(&ident, message);
+        }
     }
     for (changed, after, span) in &lowered.copies {
         if let Some(&var) = changed.intersection(&lowered.states[*after].live_in).next() {

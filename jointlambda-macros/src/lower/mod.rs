@@ -269,7 +269,6 @@ pub(crate) const JUMP: &str = "__jointlambda_jump";
 
 impl Region {
     fn new(parent: Option<RegionId>, output: Option<Type>, span: Span) -> Self {
-        let loans = VarSet::new();
         Region {
             parent,
             output,
@@ -277,7 +276,8 @@ impl Region {
             awaits_ok: false,
             only_sleeps: None,
             fails_fast: false,
-            loans,
+            loans: VarSet::new(),
+            returned_loans: VarSet::new(),
             can_return_loans: false,
         }
     }
@@ -309,6 +309,10 @@ pub(crate) struct Var {
     /// The text that it always is. Such a variable does not travel: the text is written again where it is
     /// used.
     pub(crate) text: Option<syn::Lit>,
+    /// Whether its first value is a string literal.
+    pub(crate) is_str: bool,
+    /// Where to report its type, if not at its name. In a method, the name of a temporary may be at the caller's `self`.
+    pub(crate) reported_at: Option<Span>,
 }
 
 impl Var {
@@ -333,6 +337,8 @@ pub(crate) struct Region {
     pub(crate) fails_fast: bool,
     /// The variables from outside that this branch changes.
     pub(crate) loans: VarSet,
+    /// Those of them that it returns beside its value, in order.
+    pub(crate) returned_loans: VarSet,
     /// Whether it can return them, because the code after its fan-in runs only when it has ended.
     can_return_loans: bool,
 }
@@ -530,7 +536,7 @@ pub(crate) fn unwrapped(expr: &Expr) -> &Expr {
 }
 
 /// Whether an operator assigns: `+=` and the like.
-fn is_compound(op: &syn::BinOp) -> bool {
+pub(crate) fn is_compound(op: &syn::BinOp) -> bool {
     use syn::BinOp::*;
     matches!(
         op,

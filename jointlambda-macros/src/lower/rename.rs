@@ -281,6 +281,8 @@ impl<'a> Renamer<'a> {
             is_element: false,
             is_list: false,
             text: None,
+            is_str: false,
+            reported_at: None,
         });
         self.scopes.last_mut().expect("there is a scope").insert(name, ours);
     }
@@ -395,6 +397,7 @@ impl VisitMut for Renamer<'_> {
         if let [var] = self.vars.since_mut(before) {
             var.borrows |= borrows;
             var.borrows_mutably |= is_mutable;
+            var.is_str = matches!(text, Some(syn::Lit::Str(_)));
             var.text = text.filter(|_| !var.mutable);
         }
     }

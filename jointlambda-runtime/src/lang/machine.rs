@@ -11,6 +11,7 @@ pub(crate) mod borrows;
 mod catching;
 pub(crate) mod errors;
 mod opening;
+pub(crate) mod shown;
 pub(crate) mod var;
 
 use std::any::Any;
@@ -170,7 +171,7 @@ pub enum Step {
     /// The answer in the state [`SHAPES`].
     Types(Types),
     /// The answer in the state [`SHOWN`].
-    Shown(Vec<var::Shown>),
+    Shown(Vec<shown::Shown>),
     /// The answer in the state [`STORED`](super::lock::STORED).
     Stored(StoredTypes),
 }
@@ -233,6 +234,8 @@ pub struct Machine {
     input: Option<Input>,
     turns: Vec<u32>,
     vars: Vec<(VarIndex, Held)>,
+    /// The values of shown variables in the current branch.
+    notes: Vars,
     frames: Vec<Vars>,
     opening: Vec<Opening>,
     /// Whether the innermost fan-in tells an `Err` from other values, or there is none.
@@ -254,6 +257,7 @@ impl Machine {
             input: Some(input),
             turns: Vec::new(),
             vars: Vec::new(),
+            notes: Vec::new(),
             frames: Vec::new(),
             opening: Vec::new(),
             counts_errs: true,
@@ -481,6 +485,7 @@ impl Machine {
             }
             vars.push((index, held.into_value(self.name(index))?));
         }
+        self.add_notes(&mut vars);
         vars.sort_unstable_by_key(|(index, _)| *index);
         Ok(vars)
     }

@@ -1,6 +1,7 @@
 //! The visitor that resumes or stops an open run. It goes from the root to the first undecided instances, and
 //! finds each row by a name that is derived from what is committed. It scans nothing.
 
+mod branches;
 mod children;
 mod fork;
 mod loops;
@@ -16,6 +17,7 @@ use std::{
 
 use tokio::time::Instant;
 
+pub(crate) use branches::Reached;
 pub(crate) use resting::{OpenSteps, Reach, Resting};
 pub(crate) use waits::Waits;
 

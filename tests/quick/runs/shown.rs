@@ -1,9 +1,11 @@
 //! `show(…)` publishes variables.
 
+use std::time::Duration;
+
 use jointlambda_testkit::fault::Schedule;
 use serde_json::json;
 
-use self::workflow::{NUMBERS, Tally};
+use self::workflow::{NUMBERS, Order, Tally};
 use crate::runs::{deploy, settle};
 
 #[jointlambda::workflow_mod]
@@ -29,6 +31,34 @@ mod workflow {
                 number => sum += number,
             }
         }
+    }
+
+    #[workflow(show(paid, parcels, title, tries))]
+    pub(crate) async fn order(title: String) {
+        let mut paid = "pending";
+        let mut parcels = Vec::new();
+        let mut tries = 0;
+        let pay = async {
+            sleep("1h").await;
+            paid = "reserved";
+            tries += 1;
+            sleep("1h").await;
+            tries += 1;
+            sleep("1h").await;
+            paid = "paid";
+            tries = 0;
+        };
+        let ship = async {
+            catch(async { join!(sleep("1s"), sleep("2s")) }).await.ok();
+            let nested = async {
+                for parcel in 1..=2 {
+                    sleep("2h").await;
+                    parcels.push(parcel);
+                }
+            };
+            join!(nested, sleep("5h"));
+        };
+        join!(pay, ship, sleep("1 day"));
     }
 }
 
@@ -59,4 +89,33 @@ async fn the_newest_values_are_shown_without_a_write() {
 
     client.send("k", &NUMBERS, "end", 0).await.unwrap();
     assert_eq!(json!(client.report(&run).await.unwrap().shown), json!({ "stage": "adding", "sum": 125_250 }));
+}
+
+#[test]
+fn a_variable_is_shown_as_the_branch_has_it_that_changes_it() {
+    jointlambda_local::virtual_time(0, async {
+        let clouds = jointlambda::Embedded::<Order>::in_memory();
+        let client = clouds.client();
+        let run = client.start("k", "books".to_owned()).await.unwrap();
+        let started_at = client.report(&run).await.unwrap().started_at;
+
+        tokio::time::sleep(Duration::from_mins(30)).await;
+        let hours = [
+            ("pending", 0, vec![]),
+            ("reserved", 1, vec![]),
+            ("reserved", 2, vec![1]),
+            ("paid", 0, vec![1]),
+            ("paid", 0, vec![1, 2]),
+            ("paid", 0, vec![1, 2]),
+        ];
+        for (paid, tries, parcels) in hours {
+            let report = client.report(&run).await.unwrap();
+            assert_eq!(
+                json!(report.shown),
+                json!({ "paid": paid, "tries": tries, "parcels": parcels, "title": "books" })
+            );
+            assert_eq!(report.shown_as_of, Some(started_at));
+            tokio::time::sleep(Duration::from_hours(1)).await;
+        }
+    });
 }

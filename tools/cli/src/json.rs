@@ -135,6 +135,8 @@ pub(super) struct Instances<'r> {
     other_children: Vec<Document<'r, Instances<'r>>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     shown: &'r BTreeMap<String, serde_json::Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shown_as_of: Option<u64>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unread: &'r BTreeMap<String, u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -205,6 +207,7 @@ impl<'r> Instances<'r> {
             children: report.children.iter().map(child).collect::<Result<_, _>>()?,
             other_children: report.other_children.iter().map(child).collect::<Result<_, _>>()?,
             shown: &report.shown,
+            shown_as_of: report.shown_as_of,
             unread: &report.unread,
             has_no_worker: report.has_no_worker,
             values: [("input", &report.input), ("result", &report.result)]

@@ -6,7 +6,7 @@ use jointlambda_local::embedded::Embedded;
 use jointlambda_runtime::{
     ChildReport, CleanupReport, CleanupState, RunReport, Which, id::RunId, untyped::AnyWorkflow,
 };
-use jointlambda_text::cut;
+use jointlambda_text::{cut, time};
 
 use crate::exit::{one_line, say};
 
@@ -25,7 +25,10 @@ pub(super) fn state(report: &RunReport) -> String {
         .unread
         .iter()
         .map(|(topic, count)| format!("  unread messages of `{}`: {count}\n", one_line(topic)));
-    shown.chain(unread).collect()
+    let as_of = report
+        .shown_as_of
+        .map(|at| format!("  unless a branch changes them, these are as of {}\n", time::text(at)));
+    shown.chain(as_of).chain(unread).collect()
 }
 
 /// The children of a run, indented. `text` describes one of them.

@@ -35,6 +35,9 @@ fn state(report: &RunReport) -> Markup {
             @for (name, value) in &report.shown {
                 div { dt { (name) } dd { code { (cut(&value.to_string())) } } }
             }
+            @if let Some(at) = report.shown_as_of {
+                div { dt { "as of" } dd { (jointlambda_text::time::text(at)) ", unless a branch changes them" } }
+            }
             @for (name, value) in &report.context {
                 div { dt { "context " (name) } dd { code dir="auto" { (value) } } }
             }

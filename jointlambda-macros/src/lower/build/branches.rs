@@ -9,7 +9,7 @@ use crate::lower::{
     Bound, NodeId, NodeKind, Op, Outcomes, Outline, Over, Region, RegionId, SeqId, StateId, VarId, Wait,
     children,
     constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep, without_generics},
-    path_ident, topics, unwrapped,
+    topics, unwrapped,
 };
 use crate::model::Param;
 
@@ -50,7 +50,7 @@ impl Builder<'_> {
         if let Some(subroutine) = self.subroutine(call) {
             return self.inline(call, subroutine, false);
         }
-        let function = path_ident(&call.func).and_then(|ident| self.model.function(ident));
+        let function = self.model.callee(&call.func);
         match function {
             Some(function) => {
                 let (is_caught, span) = (self.handler().is_some(), call.func.span());
@@ -87,7 +87,7 @@ impl Builder<'_> {
         let Some(Expr::Call(call)) = caught.args.first().map(unwrapped) else {
             unreachable!("`rules` has checked it")
         };
-        let function = path_ident(&call.func).and_then(|ident| self.model.function(ident));
+        let function = self.model.callee(&call.func);
         (function.expect("`rules` has checked it"), call)
     }
 
@@ -283,35 +283,6 @@ impl Builder<'_> {
         self.path(values)
     }
 
-    /// The variables that a branch returns beside its value.
-    fn returned_loans(&self, region: RegionId) -> Vec<Expr> {
-        self.loans
-            .get(&region)
-            .into_iter()
-            .flat_map(|loan| &loan.returned)
-            .map(|&var| self.path(var))
-            .collect()
-    }
-
-    /// What this branch returns with this value.
-    pub(super) fn with_loans(&self, value: Expr) -> Expr {
-        match &self.returned_loans(self.region)[..] {
-            [] => value,
-            loans => parse_quote!((#value, (#(#loans,)*))),
-        }
-    }
-
-    /// Gives the variables that a branch has returned their new values. Returns an expression for its own value.
-    pub(super) fn without_loans(&mut self, region: RegionId, returned: Expr) -> Expr {
-        match &self.returned_loans(region)[..] {
-            [] => returned,
-            loans => {
-                self.push(Op::Glue(parse_quote!((#(#loans,)*) = #returned.1;)));
-                parse_quote!(#returned.0)
-            }
-        }
-    }
-
     /// Lowers the body of a branch, in a region of its own.
     pub(super) fn branch(
         &mut self,
@@ -331,6 +302,9 @@ impl Builder<'_> {
             self.push(Op::Glue(parse_quote!(_ = &#name;)));
             self.out.regions[region].loans.insert(var);
         }
+        self.out.regions[region]
+            .returned_loans
+            .extend(self.loans.get(&region).into_iter().flat_map(|loan| &loan.returned));
         body(self);
         let drawn = std::mem::take(&mut self.outline);
         (self.cursor, self.region, self.loops, self.outline) = around;

@@ -224,6 +224,9 @@ impl Builder<'_> {
                     && !(may_change && matches!(used, Use::Compared | Use::Receiver)) => {}
             other => {
                 let var = self.temporary(other.span());
+                if let Expr::MethodCall(call) = other {
+                    self.out.vars[var].reported_at = Some(call.method.span());
+                }
                 self.assign(var, other.clone());
                 *other = self.path(var);
             }

@@ -91,6 +91,9 @@ pub struct RunReport {
     /// The variables of `show(…)`, as in [`Shown::variables`](crate::client::Shown::variables).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shown: BTreeMap<String, serde_json::Value>,
+    /// Set while the run waits for a fan-out: see [`Shown::as_of`](crate::client::Shown::as_of).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown_as_of: Option<Timestamp>,
     /// How many messages the run has not read, for each topic that has some.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unread: BTreeMap<String, u32>,
@@ -185,9 +188,7 @@ impl Core {
                 }));
             }
             let (shown, unread) = match reader.filter(|_| unseen.is_empty()) {
-                Some(reader) => {
-                    (self.shown(&reader, latest).await?.variables, unread(&reader, latest).await?)
-                }
+                Some(reader) => (self.shown(&reader, latest).await?, unread(&reader, latest).await?),
                 None => Default::default(),
             };
             let has_repairs =
@@ -216,7 +217,8 @@ impl Core {
                 has_no_worker: false,
                 input: None,
                 result: None,
-                shown,
+                shown_as_of: shown.as_of.filter(|_| !shown.variables.is_empty()),
+                shown: shown.variables,
                 unread,
                 repairs,
                 status: Status::of(latest),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -9,14 +10,15 @@ use crate::client::{Core, RunError};
 use crate::{
     backend::StoreError,
     commit::Decider,
-    definition::StateIndex,
+    definition::{NodeIndex, StateIndex},
     error::Fault,
     id::RunId,
-    lang::machine::{Input, Machine, SHOWN, Step},
-    recovery::walk::Walker,
+    lang::machine::{Input, Machine, SHOWN, Step, shown},
+    recovery::walk::{Reached, Walker},
     runtime::Runtime,
     store::{payload::Values, runs::Run},
-    wire::envelope::{Continuation, Frame},
+    time::Timestamp,
+    wire::envelope::{Continuation, Fork, Frame, Value, Vars},
 };
 
 /// The state that a run publishes.
@@ -24,11 +26,14 @@ use crate::{
 #[non_exhaustive]
 pub struct Shown {
     /// The variables of `show(…)` by name, as they were when the workflow function last reached a call, a fan-out or a
-    /// wait. One that is not declared yet is missing. So is a large one, once the run has ended.
+    /// wait. One that a branch of `join!` changes is as that branch has it. One that is not declared yet is missing. So is a large one, once the run has ended.
     pub variables: BTreeMap<String, serde_json::Value>,
     /// The fan-out that the workflow function waits for, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fan_out: Option<OpenFanOut>,
+    /// When that fan-out began, in milliseconds since the epoch. Variables that no branch changes are as they were then.
+    #[serde(skip)]
+    pub as_of: Option<Timestamp>,
 }
 
 /// The progress of a fan-out.
@@ -54,46 +59,112 @@ impl Core {
 
     /// `runtime` reads the run. The variables of another definition are found by their names.
     pub(in crate::client) async fn shown(&self, runtime: &Runtime, run: &Run) -> Result<Shown, Fault> {
-        let (own, mut shown) = (&self.runtime, Shown::default());
+        let own = &self.runtime;
         let mut machine =
             Machine::new(own.definition, own.code, StateIndex(SHOWN), Input::Branches(Vec::new()));
-        let Ok(Step::Shown(published)) = (own.code.glue)(&mut machine) else { return Ok(shown) };
-        let vars = match unless_deleted(Walker::newest(runtime, run).await)?.map(|(newest, _)| newest) {
-            Some(Continuation::Call(call)) => call.vars,
-            Some(Continuation::Fork(fork)) => {
-                if run.is_open() && fork.fan_in.wait().is_none() {
-                    let frame = Frame::of_first(&fork);
-                    let arrived = Decider::of(runtime)
-                        .arrived(&run.actor.of, &[], &frame)
-                        .await?
-                        .iter()
-                        .flatten()
-                        .count() as u32;
-                    shown.fan_out = Some(OpenFanOut {
-                        node: runtime.node(fork.join)?.name.to_owned(),
-                        arrived,
-                        of: frame.of,
-                    });
+        let Ok(Step::Shown(published)) = (own.code.glue)(&mut machine) else { return Ok(Shown::default()) };
+
+        let mut reader = Reader { own, runtime, run, published, shown: Shown::default() };
+        match unless_deleted(Walker::newest(runtime, run).await)? {
+            Some((Continuation::Call(call), _)) => reader.read(call.vars).await?,
+            Some((Continuation::Fork(fork), at_ms)) => {
+                reader.read(fork.vars.clone()).await?;
+                if fork.fan_in.wait().is_none() {
+                    reader.read_progress(&fork, at_ms).await?;
+                    reader.read_branches(fork).await?;
                 }
-                fork.vars
             }
-            _ => Vec::new(),
-        };
-        // A variable comes after one that it shadows.
+            _ => {}
+        }
+        Ok(reader.shown)
+    }
+}
+
+struct Reader<'a> {
+    /// The definition of this client.
+    own: &'a Runtime,
+    /// That of the run.
+    runtime: &'a Runtime,
+    run: &'a Run,
+    published: Vec<shown::Shown>,
+    shown: Shown,
+}
+
+impl Reader<'_> {
+    /// Reads the shown ones among the variables of a step. A variable comes after one that it shadows.
+    async fn read(&mut self, vars: Vars) -> Result<(), Fault> {
+        let is_own = self.own.owns(self.run);
         for (index, value) in vars {
-            let (name, is_own) = (runtime.code.vars.get(usize::from(index)), own.owns(run));
-            let is_it = |at| if is_own { at == index } else { own.code.vars.get(usize::from(at)) == name };
-            if let Some((variable, name)) = published.iter().find(|variable| is_it(variable.index)).zip(name)
-                && let Some(bytes) = unless_deleted(Values::of(runtime).fetch(&run.actor.of, &value).await)?
+            let name = self.runtime.code.vars.get(usize::from(index));
+            let is_it =
+                |at| if is_own { at == index } else { self.own.code.vars.get(usize::from(at)) == name };
+            if let Some((variable, name)) =
+                self.published.iter().find(|variable| is_it(variable.index)).zip(name)
+                && let Some(bytes) = self.fetch(&value).await?
             {
                 match (variable.to_json)(&bytes) {
                     // Its type has changed.
                     Err(_) if !is_own => {}
-                    json => _ = shown.variables.insert((*name).to_owned(), json?),
+                    json => _ = self.shown.variables.insert((*name).to_owned(), json?),
                 }
             }
         }
-        Ok(shown)
+        Ok(())
+    }
+
+    async fn read_progress(&mut self, fork: &Fork, at_ms: u64) -> Result<(), Fault> {
+        if !self.run.is_open() {
+            return Ok(());
+        }
+
+        let frame = Frame::of_first(fork);
+        let slots = Decider::of(self.runtime).arrived(&self.run.actor.of, &[], &frame).await?;
+        let node = self.runtime.node(fork.join)?.name.to_owned();
+        self.shown.fan_out =
+            Some(OpenFanOut { node, arrived: slots.iter().flatten().count() as u32, of: frame.of });
+        self.shown.as_of = Some(self.run.actor.term.started_at.saturating_add(at_ms));
+        Ok(())
+    }
+
+    /// Follows the branches that shown variables are lent to. Only the run's own glue knows these.
+    async fn read_branches(&mut self, fork: Fork) -> Result<(), Fault> {
+        let loans = self.published.iter().flat_map(|variable| &variable.loans);
+        let wanted: Vec<_> = loans.map(|loan| (loan.join, loan.branch)).collect();
+        if wanted.is_empty() || !self.own.owns(self.run) {
+            return Ok(());
+        }
+
+        let is_wanted = |join, branch| wanted.contains(&(join, branch));
+        let reached = unless_deleted(Walker::in_branches(self.runtime, self.run, fork, &is_wanted).await)?;
+        for reached in reached.into_iter().flatten() {
+            match reached {
+                Reached::Step(vars) => self.read(vars).await?,
+                Reached::End { join, branch, returned } => {
+                    self.read_returned(join, branch, &returned).await?
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the variables that a branch has returned beside its value.
+    async fn read_returned(&mut self, join: NodeIndex, branch: u32, returned: &Value) -> Result<(), Fault> {
+        let Some(bytes) = self.fetch(returned).await? else { return Ok(()) };
+        for variable in &self.published {
+            let loan = variable.loans.iter().find(|loan| loan.join == join && loan.branch == branch);
+            if let Some((to_json, pointer)) = loan.and_then(|loan| loan.returned)
+                && let Some(value) = to_json(&bytes)?.pointer_mut(pointer)
+            {
+                self.shown
+                    .variables
+                    .insert(self.own.code.vars[usize::from(variable.index)].to_owned(), value.take());
+            }
+        }
+        Ok(())
+    }
+
+    async fn fetch(&self, value: &Value) -> Result<Option<Bytes>, Fault> {
+        unless_deleted(Values::of(self.runtime).fetch(&self.run.actor.of, value).await)
     }
 }
 

@@ -21,6 +21,11 @@ pub struct Copies<'a> {
 }
 
 impl Copies<'_> {
+    /// Keeps a text that a branch has returned until the state ends.
+    pub fn keep_text(&self, text: String) -> &str {
+        self.keep(text).as_str()
+    }
+
     /// Keeps a value until the state ends.
     pub(super) fn keep<T: 'static>(&self, value: T) -> &T {
         self.values.keep(Box::new(value)).downcast_ref().expect("it was stored as this type")

@@ -38,6 +38,7 @@ impl Machine {
         let (turns, opened) = (self.turns.clone(), self.opening.len());
         catch_unwind(AssertUnwindSafe(|| code(self))).map_err(|panic| {
             (self.vars, self.turns) = (vars, turns);
+            self.notes.clear();
             self.opening.truncate(opened);
             Failed::of_panic(&*panic)
         })

@@ -222,6 +222,7 @@ impl Machine {
         let continuation = self.follow(step?)?;
         self.turns.clear();
         self.vars.clear();
+        self.notes.clear();
         let max = self.definition.max_branches;
         let name = self.definition.name;
         let opening = self.opening.last_mut().expect("a branch is started between `open` and `close`");
@@ -248,7 +249,7 @@ impl Machine {
         // If the limit is not below the number of branches, all start at once.
         let at_once = at_once.filter(|&at_once| (at_once as usize) < branches.len());
         let launch = match (at_once, chunk) {
-            (Some(at_once), _) => Launch::Limited(AtMost { at_once, rest: Vec::new() }),
+            (Some(at_once), _) => Launch::Limited(AtMost { at_once, ..AtMost::default() }),
             (None, Some(size)) => Launch::Chunks(size),
             (None, None) => Launch::AtOnce,
         };

@@ -74,21 +74,6 @@ impl<T, M> Witness<'_, T, M> {
     pub fn is_like(&self, _: &Self) {}
 }
 
-/// A variable of `show(…)`.
-pub struct Shown {
-    pub(crate) index: VarIndex,
-    pub(crate) to_json: fn(&[u8]) -> Result<serde_json::Value, Fault>,
-}
-
-/// Says how to read a variable as JSON.
-pub fn shown<'a, T: Carried<'a, M>, M>(var: &Witness<'a, T, M>) -> Shown {
-    fn to_json<W: Travel>(bytes: &[u8]) -> Result<serde_json::Value, Fault> {
-        let json = serde_json::to_value(codec::decode::<W>(bytes, "a shown variable")?);
-        Ok(json.unwrap_or_else(|why| format!("cannot be shown as JSON: {why}").into()))
-    }
-    Shown { index: var.index, to_json: to_json::<T::Wire> }
-}
-
 impl<'a, T, M> Deref for Witness<'a, T, M> {
     type Target = Var<'a, T>;
 

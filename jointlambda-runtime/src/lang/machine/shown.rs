@@ -1,0 +1,81 @@
+//! The variables of `show(…)`, and how a branch that changes one publishes it.
+//!
+//! A branch stores a variable only while its own code still reads it. So it also *notes* each value of a shown variable,
+//! and its next steps carry that. No glue reads a note, so workers that write none can serve the same run.
+
+use super::{
+    Machine, Travel,
+    var::{Carried, Held, Var, Witness},
+};
+use crate::{
+    codec,
+    definition::{NodeIndex, VarIndex},
+    error::Fault,
+    wire::envelope::Vars,
+};
+
+type ToJson = fn(&[u8]) -> Result<serde_json::Value, Fault>;
+
+/// A variable of `show(…)`.
+pub struct Shown {
+    pub(crate) index: VarIndex,
+    pub(crate) to_json: ToJson,
+    /// The branches that it is lent to.
+    pub(crate) loans: Vec<Loan>,
+}
+
+/// A branch that changes a shown variable.
+pub struct Loan {
+    pub(crate) join: NodeIndex,
+    pub(crate) branch: u32,
+    /// How to read what the branch returns, and the JSON pointer to the variable in that.
+    pub(crate) returned: Option<(ToJson, &'static str)>,
+}
+
+/// Says how to read a variable as JSON.
+pub fn shown<'a, T: Carried<'a, M>, M>(var: &Witness<'a, T, M>, loans: Vec<Loan>) -> Shown {
+    Shown { index: var.index, to_json: to_json::<T::Wire>, loans }
+}
+
+/// Describes a branch. `returned` is the witness of what it returns.
+pub fn lent<'a, T: Carried<'a, M>, M>(
+    _returned: &Witness<'a, T, M>,
+    join: u16,
+    branch: u32,
+    pointer: Option<&'static str>,
+) -> Loan {
+    let to_json: ToJson = to_json::<T::Wire>;
+    Loan { join: NodeIndex(join), branch, returned: pointer.map(|pointer| (to_json, pointer)) }
+}
+
+fn to_json<W: Travel>(bytes: &[u8]) -> Result<serde_json::Value, Fault> {
+    let json = serde_json::to_value(codec::decode::<W>(bytes, "a shown variable")?);
+    Ok(json.unwrap_or_else(|why| format!("cannot be shown as JSON: {why}").into()))
+}
+
+impl Machine {
+    /// Notes the new value of a shown variable. One that cannot be encoded fails the run where it has to travel.
+    pub fn note<T>(&mut self, var: &Var<'_, T>, value: &T) {
+        self.notes.retain(|(index, _)| *index != var.index);
+        self.notes.extend((var.encode)(value, self.name(var.index)).ok().map(|value| (var.index, value)));
+    }
+
+    /// Notes the value that a shown variable has come with, unless it has a newer one.
+    pub fn note_stored(&mut self, var: u16) {
+        let stored = self.vars.iter().find(|(index, _)| index.0 == var);
+        if let Some((index, Held::Encoded(value))) = stored
+            && self.notes.iter().all(|(noted, _)| noted != index)
+        {
+            self.notes.push((*index, value.clone()));
+        }
+    }
+
+    /// Adds the notes of the variables that do not travel anyway.
+    pub(super) fn add_notes(&mut self, vars: &mut Vars) {
+        for (index, value) in std::mem::take(&mut self.notes) {
+            if vars.iter().all(|(stored, _)| *stored != index) {
+                vars.push((index, value));
+            }
+        }
+    }
+}
