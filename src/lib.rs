@@ -168,6 +168,7 @@ pub use jointlambda_macros::workflow;
 /// | `const NAME: Cloud = Cloud::server("name")`, `Cloud::aws("region")`, `Cloud::aliyun("region")` | a cloud: PostgreSQL workers, AWS or Alibaba Cloud |
 /// | `#[workflow] async fn order` | a workflow. The macro adds the type `Order`, which implements [`Workflow`]. Keys: `deadline`, `lock`, `child`, `series`, `show(…)`, `schedule(…)`, `http`, `callbacks`, `home`, `version`, `max_turns`, `max_branches`, `max_calls` |
 /// | `#[function] async fn` | a function, whose outcome is committed once for each call. Keys: `on`, `failover`, `timeout`, `memory`, `cpu`, `gpu`, `retry(…)`, [`limit`](Limit), `at_most_once`, `transaction`, `dedupe`, `pure`, `isolate`, `batch(…)`, `image`, `python` |
+/// | `use path::name;` | a [`macro@function`] or a cloud of another module or crate |
 /// | `#[topic] const NAME: Topic<T>` | a [`Topic`] of messages |
 /// | `#[stream] const NAME: Stream<T>` | a [`Stream`] of chunks, which functions write while they run |
 /// | `#[upgrade(…)] fn` | translates a value of an open run for new code |
@@ -198,6 +199,41 @@ pub use jointlambda_macros::workflow;
 /// A distributed run gives the values and effects of the direct call, or the compiler refuses the code.
 pub use jointlambda_macros::workflow_mod;
 
+/// Marks a function that runs separately, in any module or crate. A workflow imports it with `use`, or calls it by its path.
+///
+/// It takes the same keys as beside a workflow. `docs/write/larger-projects.md` has the rules.
+///
+/// ```
+/// mod billing {
+///     use std::time::Duration;
+///
+///     const SLOW: Duration = Duration::from_secs(120);
+///
+///     #[jointlambda::function(timeout = SLOW, retry(attempts = 3))]
+///     pub async fn charge(cents: u64) -> Result<String, String> {
+///         Ok(format!("receipt for {cents}"))
+///     }
+/// }
+///
+/// #[jointlambda::workflow_mod]
+/// mod orders {
+///     use jointlambda::prelude::*;
+///
+///     use super::billing::charge;
+///
+///     const AWS: Cloud = Cloud::aws("us-east-1");
+///
+///     #[workflow]
+///     pub async fn order(cents: u64) -> bool {
+///         charge(cents).await.is_ok()
+///     }
+/// }
+/// # fn main() {
+/// let definition = <orders::Order as jointlambda::Workflow>::definition();
+/// assert_eq!(definition.functions[0].timeout_ms, 120_000);
+/// # }
+/// ```
+pub use jointlambda_macros::function;
 /// Marks the `async fn() -> Result<T>` that creates the one `T` of a process, for [`state`]: a connection
 /// pool, a client, or a model.
 ///
@@ -249,7 +285,7 @@ pub use jointlambda_runtime::{
     id::RunId,
     keys::{Keys, NoSecret},
     select,
-    state::state,
+    state::{provide, state},
     stream::{Emitter, Stream},
     tags::tag,
     topic::{Messages, Topic},

@@ -4,6 +4,7 @@
 //! `validate` checks what a provider offers.
 
 mod limit;
+mod replacing;
 mod schedule;
 
 use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
@@ -11,6 +12,7 @@ use quote::ToTokens;
 
 pub(crate) use self::{
     limit::Limit,
+    replacing::{check_replacing, clouds_in, names, without},
     schedule::{Schedule, Times},
 };
 use crate::{
@@ -46,6 +48,17 @@ pub(crate) struct FunctionArgs {
     pub(crate) batch: Option<BatchArgs>,
     pub(crate) limit: Option<Limit>,
     pub(crate) interrupt_ms: Option<WithSpan<u64>>,
+    /// The word `shared`, or the attribute of a function without a workflow beside it.
+    pub(crate) shared: Option<Ident>,
+    /// The keys whose values only rustc can evaluate. Their fields here are `None`.
+    pub(crate) constants: Vec<Constant>,
+}
+
+/// `timeout`, or a key of `retry(…)`, with a constant expression.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Constant {
+    pub(crate) key: &'static str,
+    pub(crate) value: syn::Expr,
 }
 
 /// The keys of `retry(…)`.
@@ -153,6 +166,7 @@ const FUNCTION: &[Key] = &[
     key("interrupt", "interrupt = \"2s\""),
     key("image", "image"),
     key("python", "python = MODEL"),
+    key("shared", "shared"),
 ];
 
 const RETRY: &[Key] = &[
@@ -203,6 +217,7 @@ pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> Func
     let mut function = FunctionArgs::default();
     for entry in entries(args, "#[function]", FUNCTION, diagnostics) {
         match entry.key.name {
+            "timeout" if let Some(constant) = entry.constant() => function.constants.push(constant),
             "on" => (function.on, function.choices) = entry.places(diagnostics),
             "failover" => function.failover = entry.clouds(diagnostics),
             "memory" => function.memory_mb = entry.value("a whole number of MB", value::whole, diagnostics),
@@ -212,7 +227,8 @@ pub(crate) fn function(args: TokenStream, diagnostics: &mut Diagnostics) -> Func
                 function.cpu_milli = entry.value(expected, value::thousandths, diagnostics);
             }
             "gpu" => function.gpu_gb = entry.value("a whole number of GB", value::whole, diagnostics),
-            "retry" => function.retry = retry(&entry, diagnostics),
+            "retry" => function.retry = retry(&entry, &mut function.constants, diagnostics),
+            "shared" => function.shared = entry.flag(diagnostics),
             "dedupe" => function.dedupe_before = entry.value("`before`", value::before, diagnostics),
             "at_most_once" => function.at_most_once = entry.flag(diagnostics),
             "transaction" => function.transaction = entry.flag(diagnostics),
@@ -274,7 +290,7 @@ pub(crate) fn upgrade(args: TokenStream, diagnostics: &mut Diagnostics) -> Vec<(
     all.collect()
 }
 
-fn retry(entry: &Entry, diagnostics: &mut Diagnostics) -> RetryArgs {
+fn retry(entry: &Entry, constants: &mut Vec<Constant>, diagnostics: &mut Diagnostics) -> RetryArgs {
     let mut retry = RetryArgs { word: Some(entry.word.clone()), ..RetryArgs::default() };
     let Shape::List(list) = &entry.shape else {
         entry.wrong(
@@ -293,6 +309,9 @@ fn retry(entry: &Entry, diagnostics: &mut Diagnostics) -> RetryArgs {
     }
     for entry in entries {
         match entry.key.name {
+            "attempts" | "backoff" | "longest" | "per_attempt" if let Some(constant) = entry.constant() => {
+                constants.push(constant);
+            }
             "attempts" => retry.attempts = entry.value("a whole number", value::whole, diagnostics),
             "backoff" => retry.backoff_ms = entry.value(value::DURATION, value::duration, diagnostics),
             "jitter" => {
@@ -448,6 +467,14 @@ impl Entry {
         None
     }
 
+    /// Reads `key = CONSTANT`, or any other expression that is no literal.
+    fn constant(&self) -> Option<Constant> {
+        let Shape::Value(tokens) = &self.shape else { return None };
+        let value = syn::parse2(tokens.clone()).ok()?;
+        let is_literal = matches!(crate::lower::unwrapped(&value), syn::Expr::Lit(_) | syn::Expr::Unary(_));
+        (!is_literal).then_some(Constant { key: self.key.name, value })
+    }
+
     /// Reads a `key` that takes no value.
     fn flag(&self, diagnostics: &mut Diagnostics) -> Option<Ident> {
         let extra = match &self.shape {
@@ -570,6 +597,17 @@ impl CloudName {
 }
 
 impl FunctionArgs {
+    /// The clouds that `on` and `failover` name.
+    pub(crate) fn clouds(&self) -> Vec<Ident> {
+        let others = self.choices.named().iter().skip(1).chain(&self.failover);
+        self.on.ident().into_iter().chain(others).cloned().collect()
+    }
+
+    /// The value of a key, if it is a constant.
+    pub(crate) fn constant(&self, key: &str) -> Option<&syn::Expr> {
+        self.constants.iter().find(|constant| constant.key == key).map(|constant| &constant.value)
+    }
+
     /// The key that only a call of its own can keep.
     pub(crate) fn guarantee(&self) -> Option<&'static str> {
         let keys = [

@@ -41,12 +41,19 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
     let args = params.iter().map(|(name, ty)| params::sending(ty, quote_spanned!(here=> &#name)));
     let mocked = private("mocked", here);
     let call = call_of_mock(&mocked, &params, here);
-    let (name, running) = (LitStr::new(&item.sig.ident.to_string(), here), private("_running", here));
-    let (alias, nested) = unless_nested(item, keys, &params, here);
+    let running = private("_running", here);
+    let is_shared = keys.shared.is_some();
+    let (callee, alias) = own_name(item, here);
+    let nested = unless_nested(item, keys, &callee, &params, here);
     let first = quote_spanned! {here=>
         #nested
         ::jointlambda::private::in_tests! {
-            let #running = match ::jointlambda::private::enter(#name, &|| {
+            let #running = match ::jointlambda::private::enter({
+                use ::jointlambda::private::{Known as __Known, inventory as __inventory};
+                const __KNOWN: __Known = __Known { path: || ::core::any::type_name_of_val(&#callee), is_shared: #is_shared };
+                __inventory::submit! { __KNOWN }
+                &__KNOWN
+            }, &|| {
                 #[allow(unused_imports)]
                 use ::jointlambda::private::AnyArgs as _;
                 ::jointlambda::private::Args((#(#args,)*)).encoded()
@@ -68,21 +75,32 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
     quote!(#attributes #vis #sig #new #alias)
 }
 
-/// The statement that makes a nested call begin again, inside a future of the runtime. If the function's name has another
-/// meaning in its body, this also returns the import of another name.
+/// A name for the function inside its own body. If its name has another meaning there, this also returns the import of
+/// another name.
+fn own_name(item: &FnItem, here: Span) -> (Ident, Option<TokenStream>) {
+    let text = item.sig.ident.to_string();
+    let mut own = item.sig.ident.clone();
+    own.set_span(here.resolved_at(item.sig.ident.span()));
+
+    let is_hidden = has_word(&item.sig.inputs.to_token_stream(), &[&text])
+        || has_word(&item.body.to_token_stream(), &[&text, "use"]);
+    if !is_hidden {
+        return (own, None);
+    }
+    let callee = format_ident!("__{}", own.unraw(), span = here);
+    let alias = quote!(#[allow(unused_imports)] use #own as #callee;);
+    (callee, Some(alias))
+}
+
+/// The statement that makes a nested call begin again, inside a future of the runtime.
 fn unless_nested(
     item: &FnItem,
     keys: &FunctionArgs,
+    callee: &Ident,
     params: &[(Ident, Type)],
     here: Span,
-) -> (TokenStream, TokenStream) {
+) -> TokenStream {
     let (text, body) = (item.sig.ident.to_string(), item.body.to_token_stream());
-    let mut own = item.sig.ident.clone();
-    own.set_span(here.resolved_at(item.sig.ident.span()));
-    let is_hidden =
-        has_word(&item.sig.inputs.to_token_stream(), &[&text]) || has_word(&body, &[&text, "use"]);
-    let callee = if is_hidden { format_ident!("__{}", own.unraw(), span = here) } else { own.clone() };
-    let alias = is_hidden.then(|| quote!(#[allow(unused_imports)] use #own as #callee;));
     let guarantee = match keys.guarantee().map(|key| LitStr::new(key, here)) {
         Some(key) => quote_spanned!(here=> ::core::option::Option::Some(#key)),
         None => quote_spanned!(here=> ::core::option::Option::None),
@@ -102,14 +120,13 @@ fn unless_nested(
         }
         _ => None,
     });
-    let statement = quote_spanned! {here=>
+    quote_spanned! {here=>
         let #level = match ::jointlambda::private::begin(&::jointlambda::private::Declared { name: #text, guarantee: #guarantee }) {
             ::core::ops::ControlFlow::Break(#nested) => return #nested.run(#callee(#(#names),*)).await,
             ::core::ops::ControlFlow::Continue(#level) => #level,
         };
         #(#unused)*
-    };
-    (alias.unwrap_or_default(), statement)
+    }
 }
 
 /// Calls the mock with the arguments. For a borrowed one it gets a borrow of a copy.

@@ -39,6 +39,8 @@ fn items(source: &Source, without_body: bool) -> TokenStream {
                     Role::Workflow(_) if without_body => without_its_body(function),
                     _ => written_fn(function),
                 };
+                let exported = function.shared().map(|_| crate::shared::broken(function));
+                let written = quote!(#written #exported);
                 (written, repeated_fns.iter().any(|(_, at)| at + 1 == fns))
             }
             Item::Broken(broken) => (confined(&broken.tokens), false),

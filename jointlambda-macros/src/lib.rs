@@ -2,7 +2,7 @@
 //!
 //! `scan` and `parse` give a `Source`, `validate` checks it against the rules, `resolve` makes the `Model`,
 //! and `lower` and `expand` turn that into tables and glue. Each step finishes before the next begins, so
-//! `expand` cannot fail. Nothing here does IO.
+//! `expand` cannot fail. `shared` adds the functions and clouds of other modules to the source. Nothing here does IO.
 
 use std::{
     collections::HashSet,
@@ -26,6 +26,7 @@ mod parse;
 mod plain;
 mod resolve;
 mod scan;
+mod shared;
 mod source;
 mod subroutines;
 mod suggest;
@@ -37,6 +38,8 @@ mod value;
 mod tests;
 
 use diagnostics::Diagnostics;
+use source::Source;
+use validate::Scope;
 
 /// Declares a workflow: its clouds, its functions, and the function that calls them.
 ///
@@ -59,17 +62,23 @@ pub fn init(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> pro
     init::expand(&args.into(), item.into()).into()
 }
 
-/// Marks a function that runs separately. It has a meaning only inside a `#[workflow_mod]`, which removes it.
+/// Marks a function that runs separately, and exports it to the workflows of other modules.
 #[proc_macro_attribute]
-pub fn function(_: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
-    let mut diagnostics = Diagnostics::new();
-    diagnostics.error(
-        Span::call_site(),
-        "`#[function]` is outside of the module with `#[workflow_mod]`, or in a module inside it\n\
-         help: move the function directly into that module; its body may call code from anywhere",
-    );
-    let (item, errors) = (TokenStream::from(item), diagnostics.into_errors());
-    quote!(#item #(#errors)*).into()
+pub fn function(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    let args = TokenStream::from(args);
+    let expand = |item| {
+        let mut diagnostics = Diagnostics::new();
+        let source = parse::parse(quote!(#[function(#args)] #item), &mut diagnostics);
+        shared::library(source, diagnostics)
+    };
+    guarded(item.into(), expand).into()
+}
+
+/// The last macro of the chain by which a workflow learns about the functions of other modules.
+#[doc(hidden)]
+#[proc_macro]
+pub fn __link(state: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    guarded(TokenStream::new(), |_| shared::link(state.into())).into()
 }
 
 /// How the items are given.
@@ -128,31 +137,50 @@ fn expand_items(input: TokenStream, mut diagnostics: Diagnostics) -> TokenStream
         let errors = diagnostics.into_errors();
         return quote!(#input #(#errors)*);
     }
-    let mut source = parse::parse(input, &mut diagnostics);
-    plain::rewrite(&mut source);
-    if !validate::validate(&source, &mut diagnostics) {
-        return fallback::fallback(&source, diagnostics);
+
+    let mut source = parse::parse(input.clone(), &mut diagnostics);
+    if shared::is_library(&source) {
+        return shared::library(source, diagnostics);
     }
-    if !diagnostics.is_empty() {
-        // A wrong key does not hide the mistakes in the body.
-        if let Ok(Err(more)) = catch_unwind(AssertUnwindSafe(|| expand_valid(&source))) {
-            diagnostics.add(more);
-        }
-        return fallback::fallback(&source, diagnostics);
+    validate::a_workflow(&source, &mut diagnostics);
+
+    let questions = shared::Questions::of(&source);
+    if !questions.is_empty() {
+        return shared::ask(&input, source, &questions, diagnostics);
     }
-    // From here on the items are known. So after a panic they are emitted without our attributes.
-    let expanded = catch_unwind(AssertUnwindSafe(|| expand_valid(&source)));
-    match expanded.unwrap_or_else(|panic| Err(internal_error(&*panic))) {
+
+    plain::rewrite(&mut source, &shared::Direct::default());
+    match generate(&source, diagnostics) {
         Ok(generated) => {
             let items = source.items.iter().map(source::Item::emitted);
-            quote! { #(#items)* #generated }
+            let declared = source.workflows().map(|(item, args)| expand::declare(&source, item, args));
+            quote! { #(#items)* #(#declared)* #generated }
         }
         Err(diagnostics) => fallback::fallback(&source, diagnostics),
     }
 }
 
+/// Checks a source that has all its functions and clouds, and generates the code for its workflows.
+fn generate(source: &Source, mut diagnostics: Diagnostics) -> Result<TokenStream, Diagnostics> {
+    if !validate::validate(source, Scope::Whole, &mut diagnostics) {
+        return Err(diagnostics);
+    }
+
+    // From here on the items are known. So after a panic they are emitted without our attributes.
+    let expanded = catch_unwind(AssertUnwindSafe(|| expand_valid(source)));
+    if diagnostics.is_empty() {
+        return expanded.unwrap_or_else(|panic| Err(internal_error(&*panic)));
+    }
+
+    // A wrong key does not hide the mistakes in the body.
+    if let Ok(Err(more)) = expanded {
+        diagnostics.add(more);
+    }
+    Err(diagnostics)
+}
+
 /// Generates the code for a valid source, or returns the errors in the bodies of its workflows.
-fn expand_valid(source: &source::Source) -> Result<TokenStream, Diagnostics> {
+fn expand_valid(source: &Source) -> Result<TokenStream, Diagnostics> {
     let (mut generated, mut errors) = (TokenStream::new(), None::<Diagnostics>);
     for workflow in 0..source.workflows().count() {
         match expand_workflow(source, workflow) {
@@ -164,7 +192,7 @@ fn expand_valid(source: &source::Source) -> Result<TokenStream, Diagnostics> {
 }
 
 /// Generates the code for one workflow. It is the same as in a module without the others.
-fn expand_workflow(source: &source::Source, workflow: usize) -> Result<TokenStream, Diagnostics> {
+fn expand_workflow(source: &Source, workflow: usize) -> Result<TokenStream, Diagnostics> {
     let (mut diagnostics, mut left_out, mut is_parent) = (Diagnostics::new(), HashSet::new(), false);
     loop {
         let Some(model) = resolve::resolve(source, workflow, &left_out, is_parent) else {

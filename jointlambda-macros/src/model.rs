@@ -7,18 +7,24 @@ use jointlambda_providers::Provider;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use proc_macro2::Ident;
-use syn::{Block, LitStr, Pat, Signature, Type, Visibility};
+use syn::{Block, Expr, LitStr, Pat, Signature, Type};
+
+use crate::{
+    attr::Constant,
+    params,
+    shared::{Import, text_of},
+};
 
 /// One workflow: its clouds and functions in source order.
 #[derive(Debug)]
 pub(crate) struct Model {
     pub(crate) clouds: Vec<Cloud>,
-    /// The names of clouds in the attributes, as written.
-    pub(crate) clouds_named: Vec<Ident>,
     pub(crate) functions: Vec<Function>,
     pub(crate) workflow: Workflow,
-    /// The functions' positions by name: to compare two `Ident`s writes both out.
+    /// The functions' positions by the paths that call them. Comparing two `Ident`s would write both out.
     pub(crate) by_name: HashMap<String, usize>,
+    /// The paths that are awaited, and are no shared functions.
+    pub(crate) missing: Vec<String>,
     /// The names of the constants that are declared beside them, clouds left out.
     pub(crate) constants: Vec<String>,
     /// Those with `#[topic]`.
@@ -54,6 +60,17 @@ impl Model {
     pub(crate) fn function(&self, name: &Ident) -> Option<usize> {
         self.by_name.get(&name.to_string()).copied()
     }
+
+    /// The position of the function that a callee names. That of another module may have a path.
+    pub(crate) fn callee(&self, callee: &Expr) -> Option<usize> {
+        let Expr::Path(syn::ExprPath { qself: None, path, .. }) = crate::lower::unwrapped(callee) else {
+            return None;
+        };
+        match path.get_ident() {
+            Some(name) => self.function(name),
+            None => self.by_name.get(&text_of(path)).copied(),
+        }
+    }
 }
 
 /// `const AWS: Cloud = Cloud::aws("region");`
@@ -65,7 +82,7 @@ pub(crate) struct Cloud {
 }
 
 /// A `#[function]`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Function {
     pub(crate) ident: Ident,
     /// The first line of the doc comment; empty when there is none.
@@ -75,7 +92,18 @@ pub(crate) struct Function {
     pub(crate) params: Vec<Param>,
     /// The type of a call's value: the return type, or `()`. For a batch function, the element of its `Vec`.
     pub(crate) output: Type,
+    /// The types that travel, as the function's own module writes them.
+    pub(crate) written_types: Vec<Type>,
     pub(crate) placement: Placement,
+    /// Set for a function of another module. Its `params` and its `output` then have aliases.
+    pub(crate) import: Option<Import>,
+}
+
+impl Function {
+    /// The types that are sent for its parameters, and then that of its output.
+    pub(crate) fn travelling(&self) -> Vec<Type> {
+        self.params.iter().map(|param| params::sent(&param.ty)).chain([self.output.clone()]).collect()
+    }
 }
 
 /// One parameter; never `self`.
@@ -122,6 +150,8 @@ pub(crate) struct Placement {
     pub(crate) batch: Option<Batch>,
     pub(crate) limit: Option<crate::attr::Limit>,
     pub(crate) interrupt_ms: Option<u64>,
+    /// The keys whose values replace the ones here when the definition is built.
+    pub(crate) constants: Vec<Constant>,
 }
 
 /// `batch(size, wait)`.
@@ -138,12 +168,14 @@ pub(crate) struct Batch {
 pub(crate) struct Retry {
     /// 1 means no retry.
     pub(crate) attempts: u32,
-    /// Whether `attempts = 1` is written. A panic then fails the call, and its event is not delivered again.
-    pub(crate) is_once: bool,
+    /// Whether `retry(…)` is written. With `attempts = 1`, a panic then fails the call, and its event is not delivered again.
+    pub(crate) is_declared: bool,
     pub(crate) backoff_ms: u64,
     /// 0 to 100.
     pub(crate) jitter_percent: u8,
     pub(crate) longest_ms: u64,
+    /// Whether `longest` is written as a literal.
+    pub(crate) has_longest: bool,
     pub(crate) per_attempt_ms: Option<u64>,
     pub(crate) unless: Option<syn::Expr>,
     pub(crate) after: Option<syn::Expr>,
@@ -152,7 +184,6 @@ pub(crate) struct Retry {
 /// The `#[workflow]` function.
 #[derive(Debug)]
 pub(crate) struct Workflow {
-    pub(crate) vis: Visibility,
     pub(crate) ident: Ident,
     /// The generated type: the name in CamelCase, with the span of the name.
     pub(crate) type_ident: Ident,

@@ -86,7 +86,11 @@ pub(crate) fn any_error(ty: &Type) -> Option<&Type> {
         (_, Some(Type::TraitObject(object))) => {
             object.bounds.len() >= 3 && object.bounds.iter().any(is_error)
         }
-        (Type::Path(path), _) => is_path(path, &["anyhow", "Error"]),
+        (Type::Path(path), _) => {
+            let is_alias =
+                |last: &syn::PathSegment| last.ident.to_string().starts_with(crate::shared::ANY_ERROR);
+            is_path(path, &["anyhow", "Error"]) || path.path.segments.last().is_some_and(is_alias)
+        }
         _ => false,
     };
     is_one.then_some(ty)
@@ -109,7 +113,7 @@ pub(crate) fn argument_of<'t>(name: &str, ty: &'t Type) -> Option<&'t Type> {
     }
 }
 
-fn unwrapped(ty: &Type) -> &Type {
+pub(crate) fn unwrapped(ty: &Type) -> &Type {
     match ty {
         Type::Group(group) => unwrapped(&group.elem),
         Type::Paren(paren) => unwrapped(&paren.elem),

@@ -16,29 +16,48 @@ use crate::{
     attr,
     diagnostics::Diagnostics,
     scan::{self, Head, RawAttribute, RawItem},
+    shared::Marked,
     source::{BrokenItem, BrokenKind, CloudItem, Declares, FnItem, Item, OtherItem, Role, Source},
     upgrade::Upgrade,
+    value::between_commas,
 };
 
 pub(crate) fn parse(tokens: TokenStream, diagnostics: &mut Diagnostics) -> Source {
     let items = scan::split(tokens).into_iter().map(|raw| item(raw, diagnostics)).collect();
-    let source = Source { items, declared: Vec::new() };
+    let source = Source { items, declared: Vec::new(), missing: Vec::new() };
     Source { declared: crate::subroutines::find(&source), ..source }
 }
 
 fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
-    let role = take_markers(&mut raw, diagnostics);
-    match (raw.head(), role) {
-        (Head::Fn { .. }, Some((marker, role))) => function(raw, marker, role, diagnostics),
+    let marker = take_markers(&mut raw, diagnostics);
+    match (raw.head(), marker) {
+        (Head::Fn { .. }, Some(marker)) => function(raw, marker, diagnostics),
         (Head::Const { is_static: false, .. }, None) => constant(raw, diagnostics),
-        (_, Some((marker, _))) => {
-            diagnostics.error(
-                &marker,
-                format!(
-                    "`#[{marker}]` belongs on a function\nhelp: write it above an `async fn`, or remove it"
-                ),
-            );
-            other(raw, diagnostics)
+        (_, Some(Marker { word, keys, role })) => {
+            let is_function = matches!(role, Role::Function(_));
+            let marked = is_function.then(|| Marked::of_use(&raw, &word, keys, diagnostics)).flatten();
+            if marked.is_none() {
+                diagnostics.error(
+                    &word,
+                    format!(
+                        "`#[{word}]` belongs on a function\nhelp: write it above an `async fn`, or remove it"
+                    ),
+                );
+            }
+            Item::Other(OtherItem { marked: marked.map(Box::new), ..other(raw, diagnostics) })
+        }
+        (Head::Fn { ident: Some(name), .. }, None) if raw.attributes.iter().any(is_left_to_rustc) => {
+            let marked = Marked {
+                marker: name.clone(),
+                names: vec![name.clone()],
+                keys: TokenStream::new(),
+                is_use: false,
+            };
+            Item::Other(OtherItem {
+                declares: None,
+                marked: Some(Box::new(marked)),
+                ..other(raw, diagnostics)
+            })
         }
         (_, None) if !raw.is_whole() => {
             match raw.attributes.last() {
@@ -51,11 +70,31 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
             let tokens = raw.rest.into_iter().collect();
             Item::Broken(BrokenItem { kind: BrokenKind::Other, ident: None, tokens })
         }
-        (_, None) => other(raw, diagnostics),
+        (_, None) => Item::Other(other(raw, diagnostics)),
     }
 }
 
-fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
+/// Whether an attribute is `#[function]` inside `cfg_attr`, or with a path.
+fn is_left_to_rustc(attribute: &RawAttribute) -> bool {
+    let is_function = |tokens: &[TokenTree]| {
+        let path: String = tokens
+            .iter()
+            .take_while(|token| !matches!(token, TokenTree::Group(_)))
+            .map(ToString::to_string)
+            .collect();
+        path == "function"
+            || path.trim_start_matches("::").starts_with("jointlambda::") && path.ends_with("::function")
+    };
+
+    match &attribute.content.stream().into_iter().collect::<Vec<_>>()[..] {
+        [TokenTree::Ident(name), TokenTree::Group(args)] if name == "cfg_attr" => {
+            between_commas(args.stream()).iter().skip(1).any(|inner| is_function(inner))
+        }
+        tokens => is_function(tokens),
+    }
+}
+
+fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> OtherItem {
     let is_constant = matches!(raw.head(), Head::Const { .. });
     let [is_topic, is_stream] = ["topic", "stream"].map(|mark| {
         let is_mark =
@@ -80,18 +119,26 @@ fn other(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
         Head::Macro { ident } => Some(Declares::Macro(ident.clone())),
         Head::Other => None,
     };
-    Item::Other(OtherItem { declares, is_topic, is_stream, upgrade, tokens: raw.to_token_stream() })
+    OtherItem { declares, is_topic, is_stream, upgrade, marked: None, tokens: raw.to_token_stream() }
+}
+
+/// One of our attributes.
+struct Marker {
+    /// `function` or `workflow`.
+    word: Ident,
+    keys: TokenStream,
+    role: Role,
 }
 
 /// Removes `#[function]` and `#[workflow]` from the item's attributes and parses them. If a function has
 /// both, `#[workflow]` counts. Otherwise a missing workflow would be a second message for one mistake.
-fn take_markers(raw: &mut RawItem, diagnostics: &mut Diagnostics) -> Option<(Ident, Role)> {
-    let mut taken: Option<(Ident, Role)> = None;
+fn take_markers(raw: &mut RawItem, diagnostics: &mut Diagnostics) -> Option<Marker> {
+    let mut taken: Option<Marker> = None;
     raw.attributes.retain(|attribute| {
         let Some(marker) = attribute.name().filter(|name| name == "function" || name == "workflow") else {
             return true;
         };
-        let again = taken.as_ref().map(|(first, _)| first);
+        let again = taken.as_ref().map(|first| &first.word);
         if let Some(first) = again {
             let rule = if *first == marker {
                 format!("`#[{marker}]` is given twice\nhelp: keep one, with all its keys")
@@ -101,14 +148,14 @@ fn take_markers(raw: &mut RawItem, diagnostics: &mut Diagnostics) -> Option<(Ide
             diagnostics.error(&marker, rule);
         }
         let counts = again.is_none_or(|first| first == "function" && marker == "workflow");
-        let args = arguments(&marker, attribute.content.stream(), diagnostics);
+        let keys = arguments(&marker, attribute.content.stream(), diagnostics);
         let role = if marker == "function" {
-            Role::Function(Box::new(attr::function(args, diagnostics)))
+            Role::Function(Box::new(attr::function(keys.clone(), diagnostics)))
         } else {
-            Role::Workflow(Box::new(attr::workflow(args, diagnostics)))
+            Role::Workflow(Box::new(attr::workflow(keys.clone(), diagnostics)))
         };
         if counts {
-            taken = Some((marker, role));
+            taken = Some(Marker { word: marker, keys, role });
         }
         false
     });
@@ -133,7 +180,9 @@ fn arguments(marker: &Ident, content: TokenStream, diagnostics: &mut Diagnostics
     }
 }
 
-fn function(raw: RawItem, marker: Ident, role: Role, diagnostics: &mut Diagnostics) -> Item {
+fn function(raw: RawItem, marker: Marker, diagnostics: &mut Diagnostics) -> Item {
+    let Marker { word: marker, keys, role } = marker;
+
     // rustc does not know that `show(…)` reads variables.
     let shows = matches!(&role, Role::Workflow(args) if !args.show.is_empty());
     let allowed = shows.then(|| quote!(#[allow(unused_variables, unused_assignments)]));
@@ -152,6 +201,7 @@ fn function(raw: RawItem, marker: Ident, role: Role, diagnostics: &mut Diagnosti
             Item::Function(Box::new(FnItem {
                 role,
                 marker,
+                keys,
                 doc: doc(&raw),
                 vis,
                 sig,
@@ -159,6 +209,7 @@ fn function(raw: RawItem, marker: Ident, role: Role, diagnostics: &mut Diagnosti
                 attributes: raw.attributes.iter().map(ToTokens::to_token_stream).collect(),
                 cfg: cfg(&raw),
                 tokens,
+                import: None,
             }))
         }
         Err(_) => {
@@ -179,19 +230,19 @@ fn function(raw: RawItem, marker: Ident, role: Role, diagnostics: &mut Diagnosti
 /// A `const`: a cloud when its type is `Cloud`.
 fn constant(raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
     let head = |input: ParseStream<'_>| {
-        input.parse::<Visibility>()?;
+        let vis = input.parse::<Visibility>()?;
         input.parse::<Token![const]>()?;
         let ident = input.parse::<Ident>()?;
         input.parse::<Token![:]>()?;
         let ty = input.parse::<Type>()?;
-        Ok((ident, ty, input.parse::<TokenStream>()?))
+        Ok((vis, ident, ty, input.parse::<TokenStream>()?))
     };
-    let Ok((ident, ty, rest)) = head.parse2(raw.rest.iter().cloned().collect()) else {
-        return other(raw, diagnostics);
+    let Ok((vis, ident, ty, rest)) = head.parse2(raw.rest.iter().cloned().collect()) else {
+        return Item::Other(other(raw, diagnostics));
     };
     if !matches!(&ty, Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "Cloud"))
     {
-        return other(raw, diagnostics);
+        return Item::Other(other(raw, diagnostics));
     }
     let tokens = raw.to_token_stream();
     let initialiser = |input: ParseStream<'_>| {
@@ -204,9 +255,20 @@ fn constant(raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
         diagnostics.leave_to_rustc();
         return Item::Broken(BrokenItem { kind: BrokenKind::Cloud, ident: Some(ident), tokens });
     };
-    let (value, refused_by_rustc) = cloud_value(&value, diagnostics);
+
+    let alias = match &value {
+        Expr::Path(path) if path.qself.is_none() && is_shared_constant(&path.path) => Some(path.path.clone()),
+        _ => None,
+    };
+    let (value, refused_by_rustc) =
+        if alias.is_some() { (None, false) } else { cloud_value(&value, diagnostics) };
     let stand_in = refused_by_rustc.then(|| Box::new(ty));
-    Item::Cloud(CloudItem { ident, value, cfg: cfg(&raw), tokens, stand_in })
+    Item::Cloud(CloudItem { vis, ident, value, alias, cfg: cfg(&raw), tokens, stand_in })
+}
+
+/// Whether a path can name a constant of a module, and not one of a type.
+fn is_shared_constant(path: &syn::Path) -> bool {
+    path.segments.iter().rev().skip(1).all(|module| !module.ident.to_string().starts_with(char::is_uppercase))
 }
 
 /// A help text with an example for each provider.

@@ -14,19 +14,21 @@ use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
 use quote::{ToTokens as _, quote, quote_spanned};
 
 use crate::{
+    shared::Direct,
     source::{Declares, Item, OtherItem, Role, Source},
     subroutines::{is_call, reachable_from},
     value::between_commas,
 };
 
 /// Rewrites the tokens that are emitted for the workflow function and its subroutines.
-pub(crate) fn rewrite(source: &mut Source) {
+pub(crate) fn rewrite(source: &mut Source, direct: &Direct) {
     let batches = source.functions().filter(|(_, args)| args.batch.is_some());
     let declared =
         source.fns().map(|item| &item.sig.ident).chain(source.declared.iter().map(|one| &one.sig.ident));
     let rewriter = Rewriter {
         batches: batches.map(|(item, _)| item.sig.ident.to_string()).collect(),
         has_own_try_join_all: declared.into_iter().any(|name| name == TRY_JOIN_ALL),
+        direct,
     };
 
     let inlined = source.workflows().flat_map(|(item, _)| reachable_from(&source.declared, item));
@@ -59,7 +61,7 @@ pub(crate) fn rewrite(source: &mut Source) {
 }
 
 /// Rewrites the bodies of the methods in an `impl` or a trait that are `inlined`.
-fn in_methods(items: TokenStream, inlined: &HashSet<(bool, String)>, rewriter: &Rewriter) -> TokenStream {
+fn in_methods(items: TokenStream, inlined: &HashSet<(bool, String)>, rewriter: &Rewriter<'_>) -> TokenStream {
     let trees: Vec<TokenTree> = items.into_iter().collect();
     let mut rewritten = TokenStream::new();
     let mut is_inlined = false;
@@ -103,14 +105,14 @@ fn regrouped(group: &Group, content: TokenStream) -> Group {
 
 const TRY_JOIN_ALL: &str = "try_join_all";
 
-#[derive(Default)]
-struct Rewriter {
+struct Rewriter<'a> {
     /// The names of the module's batch functions.
     batches: HashSet<String>,
     has_own_try_join_all: bool,
+    direct: &'a Direct,
 }
 
-impl Rewriter {
+impl Rewriter<'_> {
     /// Rewrites the body of a function. The tokens before it end with its signature.
     fn body(&self, before: &[TokenTree], body: &Group) -> TokenStream {
         let start =
@@ -146,7 +148,7 @@ impl Rewriter {
                         if is_sleep_until(&tokens[..at]) {
                             content = converted(&content);
                         }
-                        self.replace_callee(&mut out);
+                        self.replace_callee(&mut out, group);
                     }
                     out.push(regrouped(group, content).into());
                 }
@@ -157,7 +159,7 @@ impl Rewriter {
     }
 
     /// Replaces the path at the end of the tokens, which is called with one argument.
-    fn replace_callee(&self, tokens: &mut Vec<TokenTree>) {
+    fn replace_callee(&self, tokens: &mut Vec<TokenTree>, arguments: &Group) {
         let Some(start) = start_of_path(tokens) else { return };
         let path = &tokens[start..];
         let Some(TokenTree::Ident(name)) = path.last() else { return };
@@ -165,12 +167,14 @@ impl Rewriter {
         if name == TRY_JOIN_ALL && !(self.has_own_try_join_all && path.len() == 1) {
             let ours = quote_spanned!(name.span()=> ::jointlambda::private::futures::#name);
             tokens.splice(start.., ours);
+        } else if let Some(callee) = self.direct.callee(path, arguments) {
+            tokens.splice(start.., callee);
         }
     }
 }
 
 /// Where the path of a function begins that ends the tokens. `None` for a method, or the name in a declaration.
-fn start_of_path(tokens: &[TokenTree]) -> Option<usize> {
+pub(crate) fn start_of_path(tokens: &[TokenTree]) -> Option<usize> {
     let is = |token: &TokenTree, char| matches!(token, TokenTree::Punct(punct) if punct.as_char() == char);
     let is_segment = |name: &Ident| {
         ["crate", "self", "super"].iter().any(|root| name == root)
@@ -213,7 +217,9 @@ mod tests {
 
     #[test]
     fn only_calls_by_the_bare_name_are_rewritten() {
-        let rewriter = Rewriter { batches: HashSet::from(["f".to_owned()]), ..Rewriter::default() };
+        let direct = &Direct::default();
+        let rewriter =
+            Rewriter { batches: HashSet::from(["f".to_owned()]), has_own_try_join_all: false, direct };
         let rewritten = |text: &str| rewriter.code(text.parse().unwrap()).to_string();
         let call = ":: jointlambda :: private :: one_of_batch (\"f\" , f) . call";
         for (written, calls) in [

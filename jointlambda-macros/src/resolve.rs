@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use jointlambda_providers::Needs;
+use jointlambda_providers::{Needs, bounds::LONGEST_PAUSE_MS};
 use proc_macro2::Ident;
 use quote::ToTokens;
 use syn::{Block, FnArg, ReturnType, Signature, Type, ext::IdentExt, parse_quote};
@@ -13,6 +13,7 @@ use crate::{
     attr::{Choices, FunctionArgs, RetryArgs, WorkflowArgs},
     lower::{advancing_methods, downcasting, imported_foreign_macros, reading_methods},
     model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Workflow},
+    shared,
     source::{CloudItem, Declares, FnItem, OtherItem, Source, camel_case},
     subroutines,
     value::WithSpan,
@@ -21,7 +22,6 @@ use crate::{
 pub(crate) const DEFAULT_MEMORY_MB: u32 = 512;
 pub(crate) const DEFAULT_TIMEOUT_MS: u64 = 60_000;
 const DEFAULT_BACKOFF_MS: u64 = 100;
-const DEFAULT_LONGEST_MS: u64 = 60_000;
 const DEFAULT_MAX_TURNS: u32 = 10_000;
 const DEFAULT_MAX_BRANCHES: u32 = 100_000;
 /// Far fewer calls than the other defaults allow for one fan-out in one loop. A mistake there must not cost a
@@ -38,9 +38,8 @@ pub(crate) fn resolve(
 ) -> Option<Model> {
     let (item, args) = source.workflows().nth(index)?;
     let placed = || source.functions().filter(|(item, _)| !left_out.contains(&item.sig.ident));
-    let named = placed()
-        .flat_map(|(_, args)| args.on.ident().into_iter().chain(args.choices.named()).chain(&args.failover));
-    let clouds_named: Vec<_> = named.chain(args.home.ident()).cloned().collect();
+    let named = placed().flat_map(|(_, args)| args.clouds());
+    let clouds_named: Vec<_> = named.chain(args.home.ident().cloned()).collect();
     // A child may run on any cloud that its parent declares.
     let keeps_all =
         is_parent || args.cleanup.is_some() || placed().any(|(_, args)| args.on.ident().is_none());
@@ -49,27 +48,12 @@ pub(crate) fn resolve(
     let used = source.clouds().enumerate();
     let used = used.filter(|(at, cloud)| is_home(*at) || keeps_all || clouds_named.contains(&cloud.ident));
     let clouds = used.map(|(_, item)| cloud(item)).collect::<Option<Vec<_>>>()?;
-    let functions = placed()
-        .map(|(item, args)| {
-            let (mut params, mut output) = (params(&item.sig), output(&item.sig));
-            if args.batch.is_some() {
-                for ty in params.iter_mut().map(|param| &mut param.ty).chain([&mut output]) {
-                    *ty = element_of_vec(ty)?.clone();
-                }
-            }
-            Some(Function {
-                ident: item.sig.ident.clone(),
-                doc: item.doc.clone(),
-                sig: item.sig.clone(),
-                params,
-                output,
-                placement: placement(args, &clouds)?,
-            })
-        })
-        .collect::<Option<Vec<_>>>()?;
+    let functions = placed().map(|(item, args)| function(item, args, &clouds)).collect::<Option<Vec<_>>>()?;
     let workflow = workflow(item, args, &clouds)?;
-    let by_name =
-        functions.iter().enumerate().map(|(at, function)| (function.ident.to_string(), at)).collect();
+    let by_name = placed()
+        .enumerate()
+        .flat_map(|(at, (item, _))| item.paths().into_iter().map(move |path| (path, at)))
+        .collect();
     let constants = source.others().filter_map(|other| match &other.declares {
         Some(Declares::Constant(ident)) => Some(ident.unraw().to_string()),
         _ => None,
@@ -100,10 +84,10 @@ pub(crate) fn resolve(
     }
     Some(Model {
         clouds,
-        clouds_named,
         functions,
         workflow,
         by_name,
+        missing: source.missing.clone(),
         constants: constants.collect(),
         topics: marked(|other| other.is_topic),
         streams: marked(|other| other.is_stream),
@@ -123,6 +107,31 @@ pub(crate) fn resolve(
     })
 }
 
+pub(crate) fn function(item: &FnItem, args: &FunctionArgs, clouds: &[Cloud]) -> Option<Function> {
+    let mut function = Function {
+        ident: item.sig.ident.clone(),
+        doc: item.doc.clone(),
+        sig: item.sig.clone(),
+        params: params(&item.sig),
+        output: output(&item.sig),
+        written_types: Vec::new(),
+        placement: placement(args, clouds)?,
+        import: item.import.clone(),
+    };
+
+    if args.batch.is_some() {
+        for ty in function.params.iter_mut().map(|param| &mut param.ty).chain([&mut function.output]) {
+            *ty = element_of_vec(ty)?.clone();
+        }
+    }
+
+    function.written_types = function.travelling();
+    if let Some(import) = &item.import {
+        shared::use_aliases(&mut function, &import.handle);
+    }
+    Some(function)
+}
+
 fn cloud(item: &CloudItem) -> Option<Cloud> {
     let (provider, region) = item.value.clone()?;
     Some(Cloud { ident: item.ident.clone(), provider, region })
@@ -131,7 +140,6 @@ fn cloud(item: &CloudItem) -> Option<Cloud> {
 fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Workflow> {
     let body: Block = syn::parse2(item.body.to_token_stream()).ok()?;
     Some(Workflow {
-        vis: item.vis.clone(),
         ident: item.sig.ident.clone(),
         type_ident: camel_case(&item.sig.ident),
         doc: item.doc.clone(),
@@ -179,14 +187,20 @@ fn placement(args: &FunctionArgs, clouds: &[Cloud]) -> Option<Placement> {
         failover: args.failover.iter().map(|name| index(name, clouds)).collect::<Option<_>>()?,
         memory_mb: value(args.memory_mb).unwrap_or(DEFAULT_MEMORY_MB),
         declares_memory: args.memory_mb.is_some(),
-        timeout_ms: value(args.timeout_ms).unwrap_or(DEFAULT_TIMEOUT_MS),
+        // The runtime adds up the lines that have a constant.
+        timeout_ms: if args.constant("timeout").is_some() {
+            0
+        } else {
+            value(args.timeout_ms).unwrap_or(DEFAULT_TIMEOUT_MS)
+        },
         cpu_milli: value(args.cpu_milli).unwrap_or(0),
         gpu_gb: value(args.gpu_gb).unwrap_or(0),
         retry: Retry {
             attempts: value(retry.attempts).unwrap_or(1),
-            is_once: value(retry.attempts) == Some(1),
+            is_declared: retry.word.is_some(),
             backoff_ms: backoff_ms(retry),
             longest_ms: longest_ms(retry),
+            has_longest: retry.longest_ms.is_some(),
             per_attempt_ms: value(retry.per_attempt_ms),
             unless: retry.unless.clone(),
             after: retry.after.clone(),
@@ -204,6 +218,7 @@ fn placement(args: &FunctionArgs, clouds: &[Cloud]) -> Option<Placement> {
         python: args.python.clone(),
         limit: args.limit.clone(),
         interrupt_ms: value(args.interrupt_ms),
+        constants: args.constants.clone(),
         batch: match &args.batch {
             Some(batch) => Some(Batch { size: value(batch.size)?, wait_ms: value(batch.wait_ms)? }),
             None => None,
@@ -229,7 +244,7 @@ pub(crate) fn backoff_ms(retry: &RetryArgs) -> u64 {
 
 /// The longest wait of `retry(…)`: never shorter than the first one.
 pub(crate) fn longest_ms(retry: &RetryArgs) -> u64 {
-    value(retry.longest_ms).unwrap_or(DEFAULT_LONGEST_MS.max(backoff_ms(retry)))
+    value(retry.longest_ms).unwrap_or(LONGEST_PAUSE_MS.max(backoff_ms(retry)))
 }
 
 /// `T` of `Vec<T>`.

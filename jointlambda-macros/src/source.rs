@@ -4,17 +4,22 @@
 //! unknown.
 
 use proc_macro2::{Group, Ident, Span, TokenStream};
-use syn::{LitStr, Signature, Type, Visibility, ext::IdentExt};
+use syn::{LitStr, Path, Signature, Type, Visibility, ext::IdentExt};
 
 use jointlambda_providers::Provider;
 
-use crate::attr::{FunctionArgs, WorkflowArgs};
+use crate::{
+    attr::{self, FunctionArgs, WorkflowArgs},
+    shared::{self, Import, Marked},
+};
 
 /// The content of a `workflow!`, in source order.
 pub(crate) struct Source {
     pub(crate) items: Vec<Item>,
     /// The `async` functions and methods among the other items, as written.
     pub(crate) declared: Vec<crate::subroutines::Declared>,
+    /// The paths that were asked for, and are no shared functions.
+    pub(crate) missing: Vec<String>,
 }
 
 pub(crate) enum Item {
@@ -28,9 +33,12 @@ pub(crate) enum Item {
 
 /// `const NAME: Cloud = …;`
 pub(crate) struct CloudItem {
+    pub(crate) vis: Visibility,
     pub(crate) ident: Ident,
-    /// `None` if the initialiser does not have the form `Cloud::aws("…")`. That has been reported.
+    /// `None` if the initialiser does not have the form `Cloud::aws("…")`. That has been reported, unless it is an alias.
     pub(crate) value: Option<(Provider, LitStr)>,
+    /// The initialiser, if it names a shared cloud.
+    pub(crate) alias: Option<Path>,
     pub(crate) cfg: Option<TokenStream>,
     pub(crate) tokens: TokenStream,
     /// The type of the constant, if rustc would refuse the initialiser, too. Then a valid cloud of this type
@@ -38,11 +46,28 @@ pub(crate) struct CloudItem {
     pub(crate) stand_in: Option<Box<Type>>,
 }
 
+impl CloudItem {
+    /// A cloud that comes by `use`.
+    pub(crate) fn imported(ident: Ident, provider: Provider, region: LitStr) -> Self {
+        CloudItem {
+            vis: Visibility::Inherited,
+            ident,
+            value: Some((provider, region)),
+            alias: None,
+            cfg: None,
+            tokens: TokenStream::new(),
+            stand_in: None,
+        }
+    }
+}
+
 /// A function with one of our attributes.
 pub(crate) struct FnItem {
     pub(crate) role: Role,
     /// The word `function` or `workflow` of the attribute.
     pub(crate) marker: Ident,
+    /// The keys of that attribute, as written.
+    pub(crate) keys: TokenStream,
     pub(crate) doc: String,
     pub(crate) vis: Visibility,
     pub(crate) sig: Signature,
@@ -53,6 +78,8 @@ pub(crate) struct FnItem {
     pub(crate) cfg: Option<TokenStream>,
     /// The tokens that are emitted for it.
     pub(crate) tokens: TokenStream,
+    /// Set for a function of another module. It has only its keys and its signature.
+    pub(crate) import: Option<Import>,
 }
 
 pub(crate) enum Role {
@@ -68,6 +95,7 @@ pub(crate) struct OtherItem {
     /// Whether it is a constant with `#[stream]`.
     pub(crate) is_stream: bool,
     pub(crate) upgrade: Option<Box<crate::upgrade::Upgrade>>,
+    pub(crate) marked: Option<Box<Marked>>,
     pub(crate) tokens: TokenStream,
 }
 
@@ -147,6 +175,14 @@ impl Source {
         })
     }
 
+    /// The names of clouds in all attributes, as written.
+    pub(crate) fn clouds_named(&self) -> Vec<Ident> {
+        let marked = self.others().filter_map(|other| other.marked.as_ref());
+        let of_marked = marked.flat_map(|marked| attr::clouds_in(&marked.keys));
+        let homes = self.workflows().filter_map(|(_, args)| args.home.ident().cloned());
+        self.functions().flat_map(|(_, args)| args.clouds()).chain(of_marked).chain(homes).collect()
+    }
+
     pub(crate) fn broken(&self, kind: BrokenKind) -> impl Iterator<Item = &BrokenItem> {
         self.items.iter().filter_map(move |item| match item {
             Item::Broken(broken) if broken.kind == kind => Some(broken),
@@ -163,7 +199,8 @@ impl Item {
             Item::Function(item) => {
                 let tokens = crate::entered::with_first_statement(item);
                 let here = Span::call_site().located_at(item.sig.fn_token.span);
-                quote::quote_spanned!(here=> #[allow(clippy::unused_async)] #tokens)
+                let exported = item.shared().map(|args| shared::export(item, args));
+                quote::quote_spanned!(here=> #[allow(clippy::unused_async)] #tokens #exported)
             }
             other => other.tokens().clone(),
         }
@@ -181,6 +218,22 @@ impl Item {
 }
 
 impl FnItem {
+    /// Its keys, if it is a function that this module exports.
+    pub(crate) fn shared(&self) -> Option<&FunctionArgs> {
+        match &self.role {
+            Role::Function(args) if args.shared.is_some() && self.import.is_none() => Some(args),
+            _ => None,
+        }
+    }
+
+    /// The texts of the paths by which this module calls it.
+    pub(crate) fn paths(&self) -> Vec<String> {
+        match &self.import {
+            Some(import) => import.paths.iter().map(shared::text_of).collect(),
+            None => vec![self.sig.ident.to_string()],
+        }
+    }
+
     /// The attribute in prose.
     pub(crate) fn role_name(&self) -> &'static str {
         match self.role {

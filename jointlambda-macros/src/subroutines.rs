@@ -73,25 +73,38 @@ pub(crate) fn find(source: &Source) -> Vec<Declared> {
                 && ["next", "next_or_close"].iter().any(|name| methods.contains(*name))
             || one.owner.is_some() && text.contains(".await") && awaits_a_field(&text);
     }
+    mark(&mut all, []);
+    all
+}
+
+/// Notes that these make calls, and so do all that call them.
+pub(crate) fn mark(all: &mut [Declared], callers: impl IntoIterator<Item = usize>) {
+    for at in callers {
+        all[at].suspends = true;
+    }
     while let Some(at) = all.iter().position(|one| {
         !one.suspends && all.iter().any(|callee| callee.suspends && one.callees.include(callee))
     }) {
         all[at].suspends = true;
     }
-    all
 }
 
 /// The functions that one workflow calls by their names alone, directly or through others. The hash of its definition
 /// covers these, even if a call turns out to mean something else.
 pub(crate) fn named_by(all: &[Declared], workflow: &FnItem) -> BTreeSet<usize> {
     let is_named = |callees: &Callees, one: &Declared| {
-        one.owner.is_none() && callees.plain.contains(&one.sig.ident.to_string())
+        one.suspends && one.owner.is_none() && callees.plain.contains(&one.sig.ident.to_string())
     };
     reached(all, workflow, is_named)
 }
 
 /// All that one workflow may inline.
 pub(crate) fn reachable_from(all: &[Declared], workflow: &FnItem) -> BTreeSet<usize> {
+    reached(all, workflow, |callees, one| one.suspends && callees.include(one))
+}
+
+/// All that one workflow would inline if they made calls.
+pub(crate) fn mentioned_by(all: &[Declared], workflow: &FnItem) -> BTreeSet<usize> {
     reached(all, workflow, Callees::include)
 }
 
@@ -100,7 +113,7 @@ fn reached(all: &[Declared], workflow: &FnItem, calls: fn(&Callees, &Declared) -
     let (mut todo, mut found) = (vec![&first], BTreeSet::new());
     while let Some(callees) = todo.pop() {
         for (at, one) in all.iter().enumerate() {
-            if one.suspends && calls(callees, one) && found.insert(at) {
+            if calls(callees, one) && found.insert(at) {
                 todo.push(&one.callees);
             }
         }

@@ -220,7 +220,7 @@ fn a_half_typed_function_body_does_not_hinder_the_workflow() {
         },
         &mut diagnostics,
     );
-    validate::validate(&source, &mut diagnostics);
+    validate::validate(&source, validate::Scope::Whole, &mut diagnostics);
     assert!(diagnostics.is_empty());
     assert!(resolve::resolve(&source, 0, &HashSet::new(), false).is_some());
 }

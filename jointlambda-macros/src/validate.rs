@@ -11,6 +11,7 @@ use proc_macro2::{Ident, Span};
 use crate::{
     diagnostics::Diagnostics,
     lower::{evaluates, is_word},
+    shared::text_of,
     source::{BrokenKind, Declares, OtherItem, Source, camel_case},
     suggest,
     value::WithSpan,
@@ -21,16 +22,26 @@ mod calls;
 mod interrupt;
 mod placement;
 mod schedule;
+mod shared;
 mod signature;
 mod transaction;
+
+pub(crate) use shared::is_standard_macro;
 
 /// The longest `version`, in bytes.
 const LONGEST_VERSION: usize = 64;
 
-/// Checks the whole source. Returns whether the workflow's body can be checked, too: at most keys are wrong.
-pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
+/// How much of a source is known.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Whole,
+    /// Other modules have some of its clouds, or will give its functions theirs.
+    WithoutClouds,
+}
+
+/// Checks a source. Returns whether the workflow's body can be checked, too: at most keys are wrong.
+pub(crate) fn validate(source: &Source, scope: Scope, diagnostics: &mut Diagnostics) -> bool {
     let before = diagnostics.len();
-    a_workflow(source, diagnostics);
     distinct_clouds(source, diagnostics);
     distinct_functions(source, diagnostics);
     free_type_name(source, diagnostics);
@@ -40,9 +51,11 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
     unconditional(source, diagnostics);
     regions(source, diagnostics);
     let of_keys = diagnostics.len();
-    if a_cloud(source, diagnostics) {
-        home(source, diagnostics);
-        placement::validate(source, diagnostics);
+    if scope == Scope::WithoutClouds || a_cloud(source, diagnostics) {
+        if scope == Scope::Whole {
+            home(source, diagnostics);
+        }
+        placement::validate(source, scope, diagnostics);
         batch::validate(source, diagnostics);
         interrupt::validate(source, diagnostics);
         transaction::validate(source, diagnostics);
@@ -52,17 +65,22 @@ pub(crate) fn validate(source: &Source, diagnostics: &mut Diagnostics) -> bool {
     version(source, diagnostics);
     let of_keys = diagnostics.len() - of_keys;
     calls::validate(source, diagnostics);
+    shared::validate(source, diagnostics);
     for item in source.fns() {
         signature::validate(item, diagnostics);
     }
-    diagnostics.len() == before + of_keys && !diagnostics.is_left_to_rustc() && !diagnostics.hides_body()
+    source.workflows().next().is_some()
+        && diagnostics.len() == before + of_keys
+        && !diagnostics.is_left_to_rustc()
+        && !diagnostics.hides_body()
 }
 
-fn a_workflow(source: &Source, diagnostics: &mut Diagnostics) {
+pub(crate) fn a_workflow(source: &Source, diagnostics: &mut Diagnostics) {
     if source.workflows().next().is_some() || source.broken(BrokenKind::Workflow).next().is_some() {
         return;
     }
-    let rule = "no `#[workflow]` function\nhelp: write `#[workflow]` above the one `async fn` that calls the functions";
+    let rule = "no `#[workflow]` function\nhelp: write `#[workflow]` above the one `async fn` that calls the functions; \
+                to share steps between modules, make it a `#[workflow(child)]`, and to share functions and clouds, make them `pub`";
     let is_async = |other: &'_ OtherItem| match &other.declares {
         Some(Declares::Fn { ident, is_async: true }) => Some(ident.clone()),
         _ => None,
@@ -83,10 +101,21 @@ fn distinct_clouds(source: &Source, diagnostics: &mut Diagnostics) {
 }
 
 fn distinct_functions(source: &Source, diagnostics: &mut Diagnostics) {
-    for (name, _) in repeated(source.fns().map(|item| &item.sig.ident)) {
+    for (name, at) in repeated(source.fns().map(|item| &item.sig.ident)) {
+        let imports = source
+            .fns()
+            .take(at + 1)
+            .filter(|item| item.sig.ident == *name)
+            .filter_map(|item| item.import.as_ref());
+        let fix = match imports.last().map(|import| text_of(&import.paths[0])) {
+            Some(path) => format!("write `#[function] use {path} as other_name;`, and call that"),
+            None => "rename one".to_owned(),
+        };
         diagnostics.error(
             name,
-            format!("two functions are named `{name}`\nhelp: rename one: the name says which function a cloud runs"),
+            format!(
+                "two functions are named `{name}`\nhelp: {fix}: the name says which function a cloud runs"
+            ),
         );
     }
 }
@@ -215,8 +244,8 @@ fn no_region(provider: Provider, name: &str) -> Option<String> {
 /// Whether a cloud is declared. If none is, errors about unknown clouds would only repeat that.
 fn a_cloud(source: &Source, diagnostics: &mut Diagnostics) -> bool {
     let declared = !cloud_names(source).is_empty();
-    if !declared {
-        let rule = "no cloud is declared\nhelp: add `const AWS: Cloud = Cloud::aws(\"ap-northeast-1\");`";
+    if !declared && source.workflows().next().is_some() {
+        let rule = "no cloud is declared\nhelp: add `const AWS: Cloud = Cloud::aws(\"ap-northeast-1\");`, or `use` a shared cloud by its name";
         match source.fns().next() {
             Some(first) => diagnostics.error(&first.marker, rule),
             None => diagnostics.error(Span::call_site(), rule),

@@ -10,6 +10,7 @@ mod lifecycle;
 mod live;
 mod messages;
 mod parallel_tests;
+mod policies;
 mod randomness;
 mod schedules;
 mod shown;

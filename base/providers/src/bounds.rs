@@ -3,6 +3,14 @@
 /// How many slots one row has: for the branches of a fan-in, or for the members of a batch.
 pub const SLOTS: u32 = 128;
 
+/// The most `attempts` of a call.
+#[doc(hidden)]
+pub const ATTEMPTS: u32 = 100;
+
+/// The longest pause before a retry, unless `longest` or `backoff` says more.
+#[doc(hidden)]
+pub const LONGEST_PAUSE_MS: u64 = 60_000;
+
 /// How long a function runs before the read beside it begins. A shorter call needs no read: its commit decides.
 pub const READ_AFTER_MS: u64 = 20;
 

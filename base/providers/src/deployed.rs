@@ -20,12 +20,46 @@ pub struct Placement {
     /// Memory of functions in MB, by the functions' names.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub memory: BTreeMap<String, u32>,
+    /// The timeouts and retries of functions, by their names. The settings have them under `[functions.NAME]`, and may name
+    /// functions of other workflows there.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
+    pub policies: BTreeMap<String, Policy>,
+}
+
+/// Values that replace the `timeout` and the keys of `retry(…)` of a function.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+pub struct Policy {
+    /// `timeout`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub timeout_ms: Option<u64>,
+    /// `attempts`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub attempts: Option<u32>,
+    /// `backoff`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub backoff_ms: Option<u64>,
+    /// `longest`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub longest_ms: Option<u64>,
+    /// `per_attempt`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub per_attempt_ms: Option<u64>,
+}
+
+impl Policy {
+    /// It replaces nothing.
+    pub const NONE: Policy =
+        Policy { timeout_ms: None, attempts: None, backoff_ms: None, longest_ms: None, per_attempt_ms: None };
 }
 
 impl Placement {
     /// Whether everything is as the workflow declares it.
     pub fn is_empty(&self) -> bool {
-        self.functions.is_empty() && self.fan_ins.is_empty() && self.memory.is_empty()
+        self.functions.is_empty()
+            && self.fan_ins.is_empty()
+            && self.memory.is_empty()
+            && self.policies.is_empty()
     }
 }
 

@@ -136,6 +136,9 @@ pub struct App {
     pub workflows: Vec<String>,
     /// The clouds of all of them.
     pub clouds: Vec<Cloud>,
+    /// The names of the functions of each.
+    #[serde(default)]
+    pub functions: std::collections::BTreeMap<String, Vec<String>>,
 }
 
 /// The parts of a workflow's definition that matter to a deployment.

@@ -8,6 +8,7 @@ pub mod database;
 pub mod description;
 mod home_table;
 mod placement;
+mod policy;
 pub mod quorum;
 mod resolve;
 mod workflow;
@@ -23,6 +24,7 @@ use jointlambda_providers::{Provider, Storage, span};
 pub use self::{
     home_table::HomeTable,
     placement::with_placement,
+    policy::PolicySection,
     resolve::{check_clouds, check_endpoint, is_stage, resolve, resolve_with},
     workflow::{WorkflowSection, for_workflow},
 };
@@ -77,6 +79,9 @@ pub struct File {
     /// Functions and fan-ins that get another cloud or memory size than the workflow declares.
     #[serde(default)]
     pub placement: Placement,
+    /// Timeouts and retries, by the names of functions.
+    #[serde(default)]
+    pub functions: BTreeMap<String, PolicySection>,
     /// How long after its start an open run fails; 7 days by default.
     #[serde(default)]
     pub deadline: Option<Span>,
@@ -392,6 +397,7 @@ impl File {
             ));
         }
         let file: Self = toml::from_str(text).map_err(wrong)?;
+        file.check_placements()?;
         check_collector(file.telemetry.sweeper.as_deref())?;
         file.moved_from.iter().try_for_each(HomeTable::check)?;
         Ok(file)

@@ -1,9 +1,11 @@
 //! The part of a `jointlambda.toml` that is for one workflow. Several workflows can share the file.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use crate::{File, Mistake, Placement, Span};
+use crate::{File, Mistake, Placement, PolicySection, Span};
 
 /// `[workflows.NAME]`: settings of one workflow, in the place of those at the top of the file.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -13,6 +15,9 @@ pub struct WorkflowSection {
     pub deadline: Option<Span>,
     /// Where its functions and fan-ins are.
     pub placement: Option<Placement>,
+    /// The timeouts and retries of its functions. Each key replaces the same key at the top of the file.
+    #[serde(default)]
+    pub functions: BTreeMap<String, PolicySection>,
 }
 
 /// Rewrites `text`, the content of a `jointlambda.toml`, as if it were only for `workflow`, which has these `clouds`.
@@ -26,7 +31,13 @@ pub fn for_workflow(text: &str, workflow: &str, clouds: &[&str]) -> Result<Strin
     }
     let mut top: Table = text.parse().expect("it was read");
     let own = top.remove("workflows").and_then(|mut all| all.as_table_mut()?.remove(workflow));
-    top.extend(own.as_ref().and_then(Value::as_table).cloned().unwrap_or_default());
+    let mut own = own.as_ref().and_then(Value::as_table).cloned().unwrap_or_default();
+    if let Some(Value::Table(functions)) = own.get_mut("functions")
+        && let Some(shared) = top.remove("functions")
+    {
+        inherit_policies(functions, shared);
+    }
+    top.extend(own);
     if let Some(Value::Table(sections)) = top.get_mut("clouds") {
         for cloud in clouds {
             take_database(sections, cloud, clouds);
@@ -34,6 +45,17 @@ pub fn for_workflow(text: &str, workflow: &str, clouds: &[&str]) -> Result<Strin
         sections.retain(|name, _| clouds.contains(&name));
     }
     Ok(top.to_string())
+}
+
+/// Adds the keys of `[functions.NAME]` that a workflow's own sections lack.
+fn inherit_policies(own: &mut Table, shared: Value) {
+    let Value::Table(shared) = shared else { return };
+    for (function, mut keys) in shared {
+        if let (Some(keys), Some(Value::Table(replacing))) = (keys.as_table_mut(), own.remove(&function)) {
+            keys.extend(replacing);
+        }
+        own.insert(function, keys);
+    }
 }
 
 /// If `cloud` is the same as a database that only other workflows declare, it takes the place of that one.

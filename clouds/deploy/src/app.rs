@@ -18,8 +18,22 @@ use crate::SettingsError;
 /// They do not, or it has.
 pub fn check_app(app: &AnyApp, text: &str) -> Result<(), Mistake> {
     app.check().map_err(|conflict| Mistake::new(conflict.what, conflict.hint))?;
+
+    let file = File::read(text)?;
     // A program that starts single workflows may have more of them.
-    if app.name.is_some() { File::read(text)?.check_workflows(&names(app)) } else { Ok(()) }
+    if app.name.is_some() {
+        file.check_workflows(&names(app))?;
+    }
+    file.check_functions(&functions(app))
+}
+
+/// The names of the functions of each workflow.
+fn functions(app: &AnyApp) -> BTreeMap<String, Vec<String>> {
+    let of_workflow = |workflow: &AnyWorkflow| {
+        let names = workflow.definition.functions.iter().map(|function| function.name.to_owned());
+        (workflow.definition.name.to_owned(), names.collect())
+    };
+    app.workflows.iter().map(of_workflow).collect()
 }
 
 /// The workflow that the environment names, or the first one.
@@ -43,7 +57,12 @@ pub(crate) fn described(app: &AnyApp) -> Option<description::App> {
         }
     }
     let workflows = names(app).into_iter().map(str::to_owned).collect();
-    Some(description::App { name: name_of(app)?.to_lowercase(), workflows, clouds })
+    Some(description::App {
+        name: name_of(app)?.to_lowercase(),
+        workflows,
+        clouds,
+        functions: functions(app),
+    })
 }
 
 /// The workflows whose sweepers the functions and clients of `workflow` invoke.
@@ -83,7 +102,7 @@ pub(crate) fn with_children(mut options: Options, workflow: AnyWorkflow) -> Resu
     let Ok(text) = env::var(CHILDREN) else { return Ok(options) };
     let mut sections: BTreeMap<String, WorkflowSection> = crate::read_json(&text, CHILDREN)?;
     for child in workflow.family().iter().skip(1) {
-        let WorkflowSection { deadline, placement } =
+        let WorkflowSection { deadline, placement, .. } =
             sections.remove(child.definition.name).unwrap_or_default();
         let placed = crate::placed_as(&placement.unwrap_or_default(), child.definition, CHILDREN)?;
         options = options.child(

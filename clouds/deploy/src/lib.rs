@@ -119,13 +119,13 @@ pub fn from_toml(text: &str, definition: &Definition) -> Result<Vec<CloudSetting
     Ok(clouds.map_err(|Mistake { what, hint }| Mistake::new(named(what), hint))?)
 }
 
-/// The definition with the placement in `text`, the content of a `jointlambda.toml`. Give it to
+/// The definition with the placement and the policies in `text`, the content of a `jointlambda.toml`. Give it to
 /// [`Options::placed`], and to everything here that takes a definition.
 ///
 /// # Errors
 /// The text is no valid `jointlambda.toml`, or something cannot be placed where it says.
 pub fn placed(text: &str, definition: &'static Definition) -> Result<&'static Definition, SettingsError> {
-    placed_as(&File::read(text)?.placement, definition, FILE)
+    placed_as(&File::read(text)?.placement_with_policies(), definition, FILE)
 }
 
 /// Like [`placed`], for a deployed function: reads the placement from the environment.
@@ -148,8 +148,13 @@ fn placed_as(
     place: &str,
 ) -> Result<&'static Definition, SettingsError> {
     let hint = "correct it, or remove it and run the workflow's `plan --apply` again";
-    let wrong = |error: Misplaced| Mistake::new(format!("`placement` in {place}: {error}"), hint).into();
-    definition.placed(placement).map_err(wrong)
+    let wrong = |error: Misplaced| Mistake::new(format!("`placement` in {place}: {error}"), hint);
+    let placed = definition.placed(placement).map_err(wrong)?;
+
+    let policy_of = |name: &str| placement.policies.get(name.trim_start_matches("r#")).copied();
+    let bad =
+        |error| Mistake::new(format!("`functions` in {place}: {error}"), "correct it, or change the source");
+    Ok(placed.with_policies(policy_of).map_err(bad)?)
 }
 
 /// The tables that held the run rows of earlier deployments: `moved_from` in `text`, the content of a

@@ -1,7 +1,7 @@
 //! The limits of a workflow's functions, and the code that evaluates each `limit = …` on the arguments of a call.
 
 use proc_macro2::{Span, TokenStream};
-use quote::{format_ident, quote, quote_spanned};
+use quote::{ToTokens as _, format_ident, quote, quote_spanned};
 use syn::spanned::Spanned as _;
 
 use super::tables;
@@ -13,16 +13,21 @@ use crate::{
 
 /// The list of the limited functions. `None` if there are none.
 pub(super) fn expand(model: &Model) -> Option<TokenStream> {
-    let limited = model.functions.iter().enumerate();
-    let limited: Vec<_> = limited
-        .filter_map(|(at, function)| Some((at, function, function.placement.limit.as_ref()?)))
-        .collect();
-    let constants = limited.iter().map(|(_, _, limit)| &limit.constant);
+    let limited = model.functions.iter().enumerate().filter_map(|(at, function)| {
+        let limit = function.placement.limit.as_ref()?;
+        Some(match &function.import {
+            Some(import) => (at, import.part("LIMIT"), import.part("CLAIM")),
+            None => (at, limit.constant.to_token_stream(), claim(function, limit)),
+        })
+    });
+    let limited: Vec<_> = limited.collect();
+
+    let constants = limited.iter().map(|(_, constant, _)| constant);
     let why = "two limits of the workflow have one name and different numbers: use one constant, or rename one limit";
-    let span = limited.last()?.2.constant.span();
+    let span = limited.last()?.1.span();
     let agree = (limited.len() > 1).then(|| quote_spanned!(span=> const _: () = ::core::assert!(__private::limits_agree([#(#constants),*]), #why);));
-    let each = limited.iter().map(|(at, function, limit)| {
-        let (at, constant, claim) = (tables::index(*at), &limit.constant, claim(function, limit));
+    let each = limited.iter().map(|(at, constant, claim)| {
+        let at = tables::index(*at);
         quote!(__private::Limited { function: __private::FunctionIndex(#at), limit: #constant, claim: #claim })
     });
     Some(quote!({
@@ -33,7 +38,7 @@ pub(super) fn expand(model: &Model) -> Option<TokenStream> {
     }))
 }
 
-fn claim(function: &Function, limit: &Limit) -> TokenStream {
+pub(super) fn claim(function: &Function, limit: &Limit) -> TokenStream {
     if limit.methods.is_empty() {
         return quote!(|_| ::core::result::Result::Ok(__private::Claim::DEFAULT));
     }

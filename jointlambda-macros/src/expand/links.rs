@@ -27,7 +27,11 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let interrupted: Vec<_> = interrupted.collect();
     let prerequisites = model.functions.iter().filter_map(|function| {
         let (name, python) = (function.ident.to_string(), function.placement.python.as_ref()?);
-        Some(quote_spanned!(python.span()=> (#name, &#python)))
+        let python = function
+            .import
+            .as_ref()
+            .map_or_else(|| quote_spanned!(python.span()=> &#python), |import| import.part("PYTHON"));
+        Some(quote_spanned!(python.span()=> (#name, #python)))
     });
     let prerequisites: Vec<_> = prerequisites.collect();
     if !is_child
@@ -142,7 +146,7 @@ fn schedule(schedule: &Schedule, workflow: &Workflow) -> TokenStream {
 }
 
 fn http(Model { workflow, streams, .. }: &Model, lowered: &Lowered) -> TokenStream {
-    let (input, output, topics) = (input(workflow), output(workflow), &lowered.topics);
+    let (input, output, topics) = (input(&workflow.params), output(&workflow.output), &lowered.topics);
     let types = workflow.params.iter().map(|param| params::sent(&param.ty));
     quote!({
         #[allow(unused_imports)]

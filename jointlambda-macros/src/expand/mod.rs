@@ -10,20 +10,26 @@ mod glue;
 mod limits;
 mod links;
 mod names;
+mod policies;
 mod rewrite;
+mod shared;
 mod tables;
 mod warnings;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::{Item, Type, spanned::Spanned};
 
+pub(crate) use self::shared::parts;
 use crate::{
+    attr::WorkflowArgs,
+    fallback::empty_impl,
     lower::Lowered,
-    model::{Function, Model, Param, Workflow},
-    params,
+    model::{Function, Model, Param},
+    params, resolve,
+    source::{FnItem, Source, camel_case},
     subroutines::Owner,
 };
 
@@ -33,17 +39,57 @@ pub(crate) fn hash_text(model: &Model, lowered: &Lowered) -> String {
     crate::hash::text(model, lowered, &glue::Glue::new(model, lowered).tables())
 }
 
-/// The code that is generated beside the user's items.
+/// The type of a workflow, and all that an editor sees of the generated code. It needs nothing from other modules.
+pub(crate) fn declare(source: &Source, item: &FnItem, args: &WorkflowArgs) -> TokenStream {
+    let (vis, ident) = (&item.vis, camel_case(&item.sig.ident));
+    let name = item.sig.ident.to_string();
+    let doc = format!("The workflow [`{name}`] to deploy, start and draw.");
+
+    let context = args.has_context.then(|| {
+        quote!(
+            const HAS_CONTEXT: bool = true;
+        )
+    });
+    let cleanup = args.cleanup.is_some().then(|| {
+        quote!(
+            const HAS_CLEANUP: bool = true;
+        )
+    });
+    let child = args.is_child.then(
+        || quote!(impl __private::Child for #ident { const NAME: &'static str = #name; #context #cleanup }),
+    );
+
+    let editor = editor::expand(source, item);
+    quote! {
+        #[doc = #doc]
+        #[derive(Clone, Copy, Debug)]
+        #vis struct #ident {}
+        #[allow(unexpected_cfgs, unused_imports)]
+        const _: () = {
+            use ::jointlambda::private as __private;
+            #editor
+            #child
+        };
+    }
+}
+
+/// Stands in for the code of a declared workflow that has errors.
+pub(crate) fn without_code(item: &FnItem) -> TokenStream {
+    let (input, output) = (input(&resolve::params(&item.sig)), output(&resolve::output(&item.sig)));
+    let implemented = empty_impl(&camel_case(&item.sig.ident), &input, &output);
+    quote!(const _: () = { use ::jointlambda::private::{self as __private, NeverErr as _}; #implemented };)
+}
+
+/// The definition and the code of a declared workflow.
 pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let glue = glue::Glue::new(model, lowered);
-    let workflow_type = expand_type(model);
     let checks = expand_checks(model);
     let (starts, functions): (Vec<_>, Vec<_>) = model.functions.iter().enumerate().map(expand_start).unzip();
     let tables = glue.tables();
     let definition = tables::expand_definition(model, lowered, &tables);
     let (glue_fn, reads, vars) = (glue.expand(), tables::expand_reads(&tables), &tables.vars);
     let retried =
-        model.functions.iter().enumerate().filter(|(_, function)| function.placement.retry.attempts > 1);
+        model.functions.iter().enumerate().filter(|(_, function)| function.placement.retry.is_declared);
     let retried = retried.map(|(at, Function { output, .. })| {
         let at = tables::index(at);
         quote_spanned!(output.span()=> (#at, __private::outcomes::<#output, _>()))
@@ -65,26 +111,23 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let catches = lowered.catches.iter().map(|&node| tables::index(node));
     let optional_params =
         model.workflow.params.iter().filter(|param| params::is_option(&param.ty)).map(Param::name);
-    let tried_once = model
-        .functions
-        .iter()
-        .filter(|function| function.placement.retry.is_once)
-        .map(|function| function.ident.to_string());
+    let policies = model.functions.iter().filter_map(policies::entry);
+    let imported = shared::imported(model);
     let (links, locked, values) =
         (links::expand(model, lowered), glue.locked(), tables::values::expand(lowered));
-    let (implementation, editor) = (expand_impl(model), editor::expand(model));
+    let implementation = expand_impl(model);
+    let same_clouds = shared::check_clouds(model);
     let aliases = &glue.aliases.items;
     let warnings = warnings::expand(&model.workflow);
     quote! {
         #warnings
-        #workflow_type
         #[automatically_derived]
         #[allow(unexpected_cfgs)]
         const _: () = {
             use ::jointlambda::private as __private;
             #[allow(unused_imports)]
             use __private::{AnyArgs as _, AnyExcerpt as _, AnyGiven as _, Excerpt as _, NeverErr as _};
-            #editor
+            #same_clouds
             #aliases
             #checks
             #(#starts)*
@@ -103,7 +146,8 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 error_text: |__err| __private::Probe::<#returned>::new().error_text(__err),
                 catches: &[#(#catches),*],
                 optional_params: &[#(#optional_params),*],
-                tried_once: &[#(#tried_once),*],
+                policies: &[#(#policies),*],
+                imported: #imported,
                 links: #links,
                 locked: #locked,
                 values: #values,
@@ -131,34 +175,13 @@ fn imports(lowered: &Lowered) -> TokenStream {
     quote!(#(#[allow(unused_imports)] #imports)*)
 }
 
-fn expand_type(model: &Model) -> TokenStream {
-    let workflow = &model.workflow;
-    let (vis, ident) = (&workflow.vis, &workflow.type_ident);
-    let doc = format!("The workflow [`{}`] to deploy, start and draw.", workflow.ident);
-    quote! {
-        #[doc = #doc]
-        #[derive(Clone, Copy, Debug)]
-        #vis struct #ident {}
-    }
-}
-
 /// Checks that the types that functions take and return can travel. rustc reports each type once, where it is
 /// written. The generated function also gives the shapes of these types.
 fn expand_checks(model: &Model) -> TokenStream {
-    let sent =
-        |params: &[Param]| params.iter().map(|param| (params::sent(&param.ty), false)).collect::<Vec<_>>();
-    let functions =
-        model.functions.iter().flat_map(|f| sent(&f.params).into_iter().chain([(f.output.clone(), true)]));
     let workflow = &model.workflow;
-    // The trait `Workflow` checks the types that the workflow takes and returns.
-    let mut seen: HashSet<Type> = sent(&workflow.params).into_iter().map(|(ty, _)| ty).collect();
-    seen.insert(workflow.output.clone());
-    let types: Vec<_> = functions.filter(|(ty, _)| seen.insert(ty.clone())).collect();
-    let count = types.len();
-    let checks = types.iter().map(|(ty, is_output)| match is_output {
-        true => quote_spanned!(ty.span()=> __private::returns::<#ty, _>()),
-        false => quote_spanned!(ty.span()=> __private::travels::<#ty>()),
-    });
+    let checks = shapes(model);
+    let count = checks.len();
+
     // An argument may have the type of an outcome that was checked before it, and must meet the stricter rule.
     let outputs: HashSet<&Type> =
         model.functions.iter().map(|f| &f.output).chain([&workflow.output]).collect();
@@ -176,10 +199,51 @@ fn expand_checks(model: &Model) -> TokenStream {
     }
 }
 
+/// For each text of a type in the functions' signatures, the code that adds its shape. The hash depends on this list, so
+/// it is the same wherever the functions are declared.
+fn shapes(model: &Model) -> Vec<TokenStream> {
+    // The trait `Workflow` checks the types that the workflow takes and returns.
+    let workflow = &model.workflow;
+    let of_workflow =
+        workflow.params.iter().map(|param| params::sent(&param.ty)).chain([workflow.output.clone()]);
+    let mut first_of: HashMap<Type, Type> = of_workflow.map(|ty| (ty.clone(), ty)).collect();
+    let mut seen: HashSet<Type> = first_of.keys().cloned().collect();
+
+    let mut shapes = Vec::new();
+    for function in &model.functions {
+        for (at, (ty, written)) in function.travelling().into_iter().zip(&function.written_types).enumerate()
+        {
+            if !seen.insert(ty.clone()) && first_of.contains_key(written) {
+                continue;
+            }
+
+            let add = match function.import.as_ref().map(|import| import.part("SHAPES")) {
+                Some(exported) => quote!((#exported)()[#at]),
+                None => shape_of(&ty, at == function.params.len()),
+            };
+            shapes.push(match first_of.get(written) {
+                Some(first) => quote!(__private::unless_same::<#first, #ty>(#add)),
+                None => add,
+            });
+            first_of.entry(written.clone()).or_insert(ty);
+        }
+    }
+    shapes
+}
+
+fn shape_of(ty: &Type, is_output: bool) -> TokenStream {
+    match is_output {
+        true => quote_spanned!(ty.span()=> __private::returns::<#ty, _>()),
+        false => quote_spanned!(ty.span()=> __private::travels::<#ty>()),
+    }
+}
+
 /// A constant that says how a function starts, and its name. Each function has its own, so that rustc checks
 /// only that one again after an edit of the function.
 fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) {
-    let (name, start) = (format_ident!("__START{number}"), expand_function(function));
+    let name = format_ident!("__START{number}");
+    let start =
+        function.import.as_ref().map_or_else(|| expand_function(function), |import| import.part("START"));
     let span = Span::call_site().located_at(function.ident.span());
     let placed = Ident::new(&name.to_string(), span);
     (quote_spanned!(span=> #[cfg(not(rust_analyzer))] const #placed: __private::Start = #start;), name)
@@ -238,14 +302,13 @@ fn called(function: &Ident, params: &[Param], sent: &[Ident]) -> TokenStream {
 }
 
 /// The type that a run ends with.
-fn output(workflow: &Workflow) -> TokenStream {
-    let ty = &workflow.output;
+fn output(ty: &Type) -> TokenStream {
     quote_spanned!(ty.span()=> <#ty as __private::Returned<{ __private::Probe::<#ty>::ANY_ERROR }>>::Output)
 }
 
 /// The type of a run's input: the one parameter, or a tuple of all parameters.
-fn input(workflow: &Workflow) -> TokenStream {
-    let types: Vec<_> = workflow.params.iter().map(|param| travelling(&params::sent(&param.ty))).collect();
+fn input(params: &[Param]) -> TokenStream {
+    let types: Vec<_> = params.iter().map(|param| travelling(&params::sent(&param.ty))).collect();
     match &types[..] {
         [ty] => quote!(#ty),
         _ => quote!((#(#types,)*)),
@@ -259,11 +322,11 @@ fn travelling(ty: &Type) -> TokenStream {
 
 fn expand_impl(model: &Model) -> TokenStream {
     let workflow = &model.workflow;
-    let (ident, function, output) = (&workflow.type_ident, &workflow.ident, output(workflow));
+    let (ident, function, output) = (&workflow.type_ident, &workflow.ident, output(&workflow.output));
     let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("__a{i}")).collect();
     let (input, pattern) = match &args[..] {
-        [arg] => (input(workflow), quote!(#arg)),
-        _ => (input(workflow), quote!((#(#args,)*))),
+        [arg] => (input(&workflow.params), quote!(#arg)),
+        _ => (input(&workflow.params), quote!((#(#args,)*))),
     };
     let call = called(function, &workflow.params, &args);
     // With these spans, rustc reports an error in a type where that type is written.
@@ -272,22 +335,7 @@ fn expand_impl(model: &Model) -> TokenStream {
     let (taken, given) = plain;
     let input = quote_spanned!(first=> type Input = #input;);
     let output = quote_spanned!(workflow.output.span()=> type Output = #output;);
-    let name = function.to_string();
-    let context = workflow.has_context.then(|| {
-        quote!(
-            const HAS_CONTEXT: bool = true;
-        )
-    });
-    let cleanup = workflow.cleanup.is_some().then(|| {
-        quote!(
-            const HAS_CLEANUP: bool = true;
-        )
-    });
-    let child = workflow.is_child.then(
-        || quote!(impl __private::Child for #ident { const NAME: &'static str = #name; #context #cleanup }),
-    );
     quote! {
-        #child
         #[cfg(not(rust_analyzer))]
         impl __private::Workflow for #ident {
             #input

@@ -7,7 +7,10 @@ use proc_macro2::{Group, Ident, Literal, TokenStream, TokenTree};
 use quote::{ToTokens, format_ident, quote, quote_spanned};
 use syn::spanned::Spanned;
 
-use crate::lower::{Lowered, captures};
+use crate::{
+    lower::{Lowered, captures},
+    model::Model,
+};
 
 /// Replaces our names by the user's in the code of a state.
 pub(super) fn restore(code: TokenStream, names: &HashMap<String, String>) -> TokenStream {
@@ -53,7 +56,7 @@ fn in_text(literal: Literal, names: &HashMap<String, String>) -> Literal {
 
 /// A function that is never called. It compiles only if the words of the language mean jointlambda's
 /// functions where they are used, and if no constant was taken for a variable.
-pub(super) fn expand_checks(lowered: &Lowered) -> TokenStream {
+pub(super) fn expand_checks(model: &Model, lowered: &Lowered) -> TokenStream {
     let mut seen = HashSet::new();
     let words: Vec<_> = lowered
         .words
@@ -76,8 +79,9 @@ pub(super) fn expand_checks(lowered: &Lowered) -> TokenStream {
             quote!(match () { #name @ _ => {} })
         })
         .collect();
-    if words.is_empty() && constants.is_empty() {
+    let paths = super::shared::check_paths(model);
+    if words.is_empty() && constants.is_empty() && paths.is_empty() {
         return TokenStream::new();
     }
-    quote!(fn __names() { #(#words)* #(#constants)* })
+    quote!(fn __names() { #(#words)* #paths #(#constants)* })
 }

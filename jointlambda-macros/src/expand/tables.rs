@@ -137,15 +137,15 @@ fn function(function: &Function, line: Option<Needs>) -> String {
 }
 
 fn retry(retry: &Retry) -> String {
-    if retry.attempts == 1 {
+    if !retry.is_declared {
         return "RetryDef::NONE".to_owned();
     }
-    let Retry { attempts, backoff_ms, jitter_percent, longest_ms, .. } = retry;
+    let Retry { attempts, backoff_ms, jitter_percent, longest_ms, has_longest, .. } = retry;
     let per_attempt_ms = option(retry.per_attempt_ms, |ms| ms.to_string());
     format!(
         "RetryDef {{
             attempts: {attempts}, backoff_ms: {backoff_ms}, jitter_percent: {jitter_percent},
-            longest_ms: {longest_ms}, per_attempt_ms: {per_attempt_ms},
+            longest_ms: {longest_ms}, per_attempt_ms: {per_attempt_ms}, is_declared: true, has_longest: {has_longest},
         }}"
     )
 }

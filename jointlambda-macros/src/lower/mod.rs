@@ -426,7 +426,7 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     let params: Vec<Pat> = model.workflow.params.iter().map(|param| param.pat.clone()).collect();
     let instances::Instances { mut subroutines, words, is_resolved } =
         instances::prepare(model, &params, &mut body, diagnostics);
-    let functions = model.functions.iter().map(|function| format::unraw(&function.ident));
+    let functions = model.by_name.keys().map(|name| name.trim_start_matches("r#").to_owned());
     let inlined = subroutines.iter().map(|subroutine| format::unraw(&subroutine.key));
     let callees = functions.chain(inlined).chain(constructs::WORDS.map(str::to_owned)).collect();
     let constants = constants(model, &body, &subroutines);

@@ -98,8 +98,7 @@ impl Checker<'_> {
     }
 
     fn function(&self, callee: &Expr) -> Option<usize> {
-        let ident = super::path_ident(callee)?;
-        self.model.function(ident)
+        self.model.callee(callee)
     }
 
     /// The position of the subroutine that is called.
@@ -119,9 +118,10 @@ impl Checker<'_> {
 
     /// The name of the function, subroutine or closure that is called.
     fn callee(&self, callee: &Expr) -> Option<Ident> {
+        let Expr::Path(path) = super::unwrapped(callee) else { return None };
         let is_named = self.function(callee).or(self.async_closure(callee)).is_some();
         let subroutine = self.subroutine(callee).map(|at| &self.subroutines[at].name);
-        super::path_ident(callee).filter(|_| is_named).or(subroutine).cloned()
+        path.path.segments.last().map(|last| &last.ident).filter(|_| is_named).or(subroutine).cloned()
     }
 
     /// The names of the workflow's functions, for a message. `None` if it has none.

@@ -110,7 +110,7 @@ pub(super) fn substitute(
     names: &Names,
     param: (VarId, &Ident),
     place: &Expr,
-    takes_shared: &dyn Fn(&Ident, usize) -> bool,
+    takes_shared: &dyn Fn(&Expr, usize) -> bool,
 ) {
     Substitution { names, param, place, takes_shared }.visit_block_mut(body);
 }
@@ -120,7 +120,7 @@ struct Substitution<'a> {
     param: (VarId, &'a Ident),
     place: &'a Expr,
     /// Whether a function only reads its argument at this position.
-    takes_shared: &'a dyn Fn(&Ident, usize) -> bool,
+    takes_shared: &'a dyn Fn(&Expr, usize) -> bool,
 }
 
 impl Substitution<'_> {
@@ -207,9 +207,7 @@ impl VisitMut for Substitution<'_> {
         let (callee, is_formatted) =
             (path_ident(&call.func), macro_name(call).is_some_and(|name| borrows(&name)));
         for (at, arg) in call.args.iter_mut().enumerate() {
-            if self.is_param(arg)
-                && (is_formatted || callee.is_some_and(|callee| (self.takes_shared)(callee, at)))
-            {
+            if self.is_param(arg) && (is_formatted || (self.takes_shared)(&call.func, at)) {
                 let place = self.place;
                 *arg = parse_quote_spanned!(arg.span()=> &#place);
             } else if let Expr::Reference(receiver) = arg

@@ -121,7 +121,7 @@ impl Rewriter<'_> {
     /// `catch(…).within(time)` around a block or a subroutine, as a `select!` with a timer.
     fn limited(&self, future: &Expr) -> Option<Block> {
         let (caught, Bound::Within, time) = bounded(future)? else { return None };
-        let is_call = |inner: &Expr| matches!(unwrapped(inner), Expr::Call(call) if path_ident(&call.func).is_some_and(|name| self.model.function(name).is_some()));
+        let is_call = |inner: &Expr| matches!(unwrapped(inner), Expr::Call(call) if self.model.callee(&call.func).is_some());
         caught.args.first().filter(|inner| !is_call(inner) && children::started(inner).is_none())?;
         let [limit, value] = ["__limit", "__caught"].map(|name| format_ident!("{name}", span = time.span()));
         let mut block: Block = parse_quote_spanned! {time.span()=> {

@@ -3,7 +3,7 @@
 //! `callback::<T>()` needs `Send` and `'static` beside the traits of serde. People leave these out, and every type that a
 //! workflow can give the subroutine has them.
 
-use proc_macro2::{TokenStream, TokenTree};
+use proc_macro2::{Span, TokenStream, TokenTree};
 use quote::quote;
 use syn::Signature;
 
@@ -22,6 +22,13 @@ pub(super) fn bounds(sig: &Signature, body: &TokenStream) -> TokenStream {
         Some(clause) if clause.predicates.empty_or_trailing() => quote!(),
         Some(_) => quote!(,),
     };
+
+    // At the place of the user's parameter, clippy would tell the user that its bounds stand in two places.
+    let params = params.iter().map(|&param| {
+        let mut param = param.clone();
+        param.set_span(param.span().located_at(Span::call_site()));
+        param
+    });
     quote!(#start #(#params: ::core::marker::Send + 'static),*)
 }
 

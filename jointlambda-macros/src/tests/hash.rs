@@ -11,8 +11,8 @@ fn hash_text(input: &str) -> String {
     let tokens: TokenStream = input.parse().unwrap_or_else(|error| panic!("{error}: {input}"));
     let mut diagnostics = Diagnostics::new();
     let mut source = parse::parse(tokens, &mut diagnostics);
-    plain::rewrite(&mut source);
-    validate::validate(&source, &mut diagnostics);
+    plain::rewrite(&mut source, &Default::default());
+    validate::validate(&source, validate::Scope::Whole, &mut diagnostics);
     assert!(diagnostics.is_empty(), "{:?}", diagnostics.into_errors());
     let model = resolve::resolve(&source, 0, &HashSet::new(), false)
         .unwrap_or_else(|| panic!("the body cannot be parsed: {input}"));

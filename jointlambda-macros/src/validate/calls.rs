@@ -14,7 +14,7 @@ use crate::{
 /// cloud of that function.
 pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
     let names: HashMap<String, &Role> =
-        source.fns().map(|item| (item.sig.ident.to_string(), &item.role)).collect();
+        source.fns().flat_map(|item| item.paths().into_iter().map(|path| (path, &item.role))).collect();
     for (item, _) in source.functions() {
         let mut found = Found::default();
         found.look(item.body.to_token_stream());

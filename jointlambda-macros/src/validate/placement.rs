@@ -5,7 +5,7 @@
 
 use proc_macro2::{Ident, TokenTree};
 
-use jointlambda_providers::{Cpu, Provider, Row, span};
+use jointlambda_providers::{Cpu, Provider, Row, bounds::ATTEMPTS as MAX_ATTEMPTS, span};
 
 use crate::{
     attr::{Choices, CloudName, FunctionArgs},
@@ -14,26 +14,17 @@ use crate::{
     resolve::{DEFAULT_MEMORY_MB, DEFAULT_TIMEOUT_MS, backoff_ms, needs},
     source::{Declares, FnItem, Source},
     suggest,
-    validate::{cloud_names, known_cloud},
+    validate::{Scope, cloud_names, known_cloud},
     value::WithSpan,
 };
 
-const MAX_ATTEMPTS: u32 = 100;
-
-pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
+pub(super) fn validate(source: &Source, scope: Scope, diagnostics: &mut Diagnostics) {
     for (item, args) in source.functions() {
-        placed(item, args, source, diagnostics);
-        known_choices(args, source, diagnostics);
-        some_choice(args, source, diagnostics);
-        known_failover(args, source, diagnostics);
-        no_failover_to_itself(args, source, diagnostics);
-        distinct_failover(args, diagnostics);
-        for site in sites(args, source) {
-            memory(args, &site, diagnostics);
-            timeout(args, &site, diagnostics);
-            cpu(args, &site, diagnostics);
-            gpu(args, &site, source, diagnostics);
+        if scope == Scope::Whole && has_its_clouds(item, source, diagnostics) {
+            on_its_clouds(item, args, source, diagnostics);
         }
+        distinct_failover(args, diagnostics);
+        known_timeout(args, diagnostics);
         some_timeout(args, diagnostics);
         some_cpu(args, diagnostics);
         retry(args, diagnostics);
@@ -41,6 +32,48 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
         pure(args, diagnostics);
         limit(args, diagnostics);
         python(args, source, diagnostics);
+    }
+}
+
+fn on_its_clouds(item: &FnItem, args: &FunctionArgs, source: &Source, diagnostics: &mut Diagnostics) {
+    placed(item, args, source, diagnostics);
+    known_choices(args, source, diagnostics);
+    some_choice(args, source, diagnostics);
+    known_failover(args, source, diagnostics);
+    no_failover_to_itself(args, source, diagnostics);
+
+    for site in sites(args, source) {
+        memory(args, &site, diagnostics);
+        timeout(args, &site, diagnostics);
+        cpu(args, &site, diagnostics);
+        gpu(args, &site, source, diagnostics);
+    }
+}
+
+/// Whether the workflow has the clouds that an imported function names by itself.
+fn has_its_clouds(item: &FnItem, source: &Source, diagnostics: &mut Diagnostics) -> bool {
+    let known = cloud_names(source);
+    let mut named = item.import.iter().flat_map(|import| &import.clouds);
+    let Some((_, cloud)) = named.find(|(_, name)| !known.contains(&name)) else { return true };
+
+    diagnostics.error(
+        cloud,
+        format!(
+            "`{}` names the cloud `{cloud}`, which this module does not have\n\
+             help: `use` that cloud by its name, or place the function with `#[function(on = …, failover = […])]` above its `use`",
+            item.sig.ident
+        ),
+    );
+    false
+}
+
+/// Refuses a constant `timeout` where it chooses the cloud.
+fn known_timeout(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
+    if let (Choices::Any(_), Some(timeout)) = (&args.choices, args.constant("timeout")) {
+        diagnostics.error(
+            timeout,
+            "`on = any` chooses clouds by the timeout, before constants are known\nhelp: write `timeout = \"…\"`, or name the clouds in `on`",
+        );
     }
 }
 
@@ -103,11 +136,12 @@ fn placed(item: &FnItem, args: &FunctionArgs, source: &Source, diagnostics: &mut
         CloudName::Absent if matches!(args.choices, Choices::Any(_)) => {}
         CloudName::Absent if only_cloud(source).is_none() => {
             let options = suggest::one_of(cloud_names(source));
+            let place = if item.import.is_some() { " above a `use` of it," } else { "" };
             diagnostics.error(
                 &item.marker,
                 format!(
                     "`{}` is not placed: with more than one cloud, `on` says which\n\
-                     help: write `#[function(on = …)]` with {options}",
+                     help: write `#[function(on = …)]`{place} with {options}",
                     item.sig.ident
                 ),
             );
@@ -336,7 +370,10 @@ fn retry(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
         diagnostics
             .error(jitter.span, "`jitter` is the random part of each wait, in percent\nhelp: write 0 to 100");
     }
-    if let Some(longest) = args.retry.longest_ms.filter(|longest| longest.value < backoff_ms(&args.retry)) {
+    let is_too_short = |longest: &WithSpan<u64>| {
+        longest.value < backoff_ms(&args.retry) && args.constant("backoff").is_none()
+    };
+    if let Some(longest) = args.retry.longest_ms.filter(is_too_short) {
         diagnostics.error(
             longest.span,
             "`longest` is shorter than the first wait\nhelp: write a shorter `backoff`, or remove `longest`",
@@ -413,7 +450,7 @@ fn attempt_fits(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
             each.span,
             "`per_attempt` is 0, so every attempt times out at once\nhelp: write at least `\"1s\"`, or remove `per_attempt`",
         );
-    } else if timeout_ms > 0 && each.value > timeout_ms {
+    } else if timeout_ms > 0 && each.value > timeout_ms && args.constant("timeout").is_none() {
         let timeout = span::text(timeout_ms);
         diagnostics.error(
             each.span,

@@ -162,8 +162,7 @@ impl<'r> Executor<'r> {
             }
         };
         let retry = &function.retry;
-        let counts_attempts = retry.attempts > 1
-            || (self.runtime.code.tried_once.contains(&function.name) && !function.at_most_once);
+        let counts_attempts = retry.is_declared && !function.at_most_once;
         // Only another delivery can time out a call that blocks in place.
         let streak = self
             .runtime

@@ -9,6 +9,8 @@ pub(crate) mod index;
 pub mod limit;
 pub mod lock;
 pub mod placement;
+#[doc(hidden)]
+pub mod policy;
 pub mod races;
 #[doc(hidden)]
 pub mod values;
@@ -223,12 +225,27 @@ pub struct RetryDef {
     pub longest_ms: u64,
     /// The timeout of one attempt, in milliseconds, if it is shorter than the function's.
     pub per_attempt_ms: Option<u64>,
+    /// Whether the source has `retry(…)`. Then a panic counts as an attempt, also if there is only one.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub is_declared: bool,
+    /// Whether `longest` is given. Otherwise it follows the `backoff`.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub has_longest: bool,
 }
 
 impl RetryDef {
     /// No retries.
-    pub const NONE: RetryDef =
-        RetryDef { attempts: 1, backoff_ms: 0, jitter_percent: 0, longest_ms: 0, per_attempt_ms: None };
+    pub const NONE: RetryDef = RetryDef {
+        attempts: 1,
+        backoff_ms: 0,
+        jitter_percent: 0,
+        longest_ms: 0,
+        per_attempt_ms: None,
+        is_declared: false,
+        has_longest: false,
+    };
 }
 
 /// A call site or a fan-in.

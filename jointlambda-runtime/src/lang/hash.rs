@@ -39,6 +39,11 @@ impl Hashed {
 }
 
 fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> Definition {
+    let policy_of = |name: &str| code.policies.iter().find(|(of, _)| *of == name).map(|(_, policy)| *policy);
+    let tables = tables
+        .with_policies(policy_of)
+        .unwrap_or_else(|bad| panic!("in the workflow `{}`, {bad}: correct its constants", tables.name));
+
     let mut digest = Sha256::new();
     digest.update(FORMATS.to_be_bytes());
     digest.update(tables.hash.to_be_bytes());

@@ -32,7 +32,7 @@ use var::{Held, Reading};
 
 use crate::{
     codec::shape::Shapes,
-    definition::{Definition, NodeIndex, StateIndex, VarIndex, limit::Limit, values::Values},
+    definition::{Definition, NodeIndex, StateIndex, VarIndex, limit::Limit, policy::Policy, values::Values},
     error::{Failed, Fault},
     lang::{
         answers::AnswerType,
@@ -62,6 +62,9 @@ pub trait Workflow: Send + Sync + 'static {
     fn plain(input: Self::Input) -> LocalBoxFuture<'static, Self::Output>;
 }
 
+/// Returns the path of a function, which is no constant.
+type PathOf = fn() -> &'static str;
+
 /// The code that belongs to a [`Definition`].
 pub struct Code {
     /// The glue.
@@ -82,8 +85,10 @@ pub struct Code {
     pub catches: &'static [u16],
     /// The parameters of the workflow that are an `Option`.
     pub optional_params: &'static [&'static str],
-    /// The functions with `retry(attempts = 1)`. Their definition is that of a function without `retry`.
-    pub tried_once: &'static [&'static str],
+    /// The values that functions take from constants, by the functions' names.
+    pub policies: &'static [(&'static str, Policy)],
+    /// The functions of other modules, each with its path.
+    pub imported: &'static [(FunctionIndex, PathOf)],
     /// How its runs are connected to other runs and to clients.
     pub links: Links,
     /// Set if it has a lock file.

@@ -14,6 +14,7 @@ mod place;
 mod program;
 mod race;
 mod residual;
+mod shared;
 mod time;
 pub mod word;
 
@@ -37,6 +38,7 @@ pub use crate::{
     definition::{
         BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, LineDef, NodeDef, NodeIndex,
         NodeKind, Outline, RetryDef, StateIndex, WaitKind,
+        policy::{Policy, pause_ms},
         values::{NodeValues, ValueDef, Values},
     },
     error::{Failed, Fault},
@@ -58,6 +60,7 @@ pub use crate::{
         },
         nested::{Declared, begin},
         plain::{AllOk, fail_fast_ok},
+        prerequisite::Prerequisite,
         reply::reply,
         schedule::{Overlap, Schedule, Tick},
         state::{Init, InitError, make, type_made},
@@ -69,12 +72,12 @@ pub use crate::{
     },
 };
 pub(crate) use batch::wrong_count;
-pub use batch::{OneOfBatch, one_of_batch, start_batch};
+pub use batch::{OneCall, OneOfBatch, one_of_batch, start_batch};
 pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_range, next};
 pub use elements::{Indexed, count_elements};
-#[cfg(feature = "testing")]
-pub use entered::enter;
 pub use entered::in_tests;
+#[cfg(feature = "testing")]
+pub use entered::{Known, enter};
 pub use excerpt::{AnyExcerpt, Excerpt};
 pub use given::{AnyArgs, AnyBoth, AnyFuture, AnyGiven, Args, Both, Encoded, Given, NoFuture, Nothing};
 pub use inlined::{Like, Receives, SameMethod, apply, like, receive, same_method};
@@ -90,6 +93,7 @@ pub use place::{
 pub use program::{Main, is_program};
 pub use race::{Contender, Prize, Race, contender};
 pub use residual::{FromResidual, ReturnedAs, as_returned};
+pub use shared::{same_cloud, same_function, unless_same};
 pub use time::{AnyTime, PointInTime, Time};
 
 /// Requires that a type can travel, and returns its shape.

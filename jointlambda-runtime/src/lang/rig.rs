@@ -31,11 +31,28 @@ pub type Mock = Arc<dyn Fn(Box<dyn Any>) -> Box<dyn Any> + Send + Sync>;
 /// Replaces a child. It takes the input, and returns the encoded result.
 pub type ChildMock = Arc<dyn Fn(Box<dyn Any + Send>) -> Result<Bytes, Fault> + Send + Sync>;
 
+/// A `#[function]` of this program. Each registers itself.
+pub struct Known {
+    /// Returns its path, which is the name of its type.
+    pub path: fn() -> &'static str,
+    /// Whether other modules can import it.
+    pub is_shared: bool,
+}
+
+inventory::collect!(Known);
+
+impl Known {
+    /// The function with this path.
+    pub fn find(path: &str) -> Option<&'static Known> {
+        inventory::iter::<Known>().find(|known| (known.path)() == path)
+    }
+}
+
 /// What is around functions in a test.
 pub trait Rig {
     /// A function begins, with these encoded arguments. Breaks with its mock, if it has one. Otherwise returns its timeout, if
     /// it is one of the workflow.
-    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Option<Duration>>;
+    fn enter(&self, function: &Known, args: &Bytes) -> ControlFlow<Mock, Option<Duration>>;
 
     /// The workflow has made a ticket.
     fn ticket(&self, ticket: &Ticket);
@@ -108,7 +125,7 @@ pub(crate) fn rig() -> Option<Rc<dyn Rig>> {
 
 /// The first statement of a function. Breaks if a mock runs in its place. The function keeps the hold while it runs.
 pub fn enter(
-    function: &'static str,
+    function: &Known,
     args: &dyn Fn() -> Result<Bytes, Fault>,
 ) -> ControlFlow<Mocked, Option<Arc<Hold>>> {
     let Some((rig, Ok(args))) = rig().map(|rig| (rig, args())) else { return ControlFlow::Continue(None) };

@@ -34,7 +34,23 @@ pub struct Init {
 
 inventory::collect!(Init);
 
-/// The value of type `T` that the function with `#[init]` creates. Each process creates it once, on first
+/// Gives this process the value that [`state`] returns for its type. So `main` can hand a dependency to the functions, and
+/// no `#[init]` is needed. Call it before workers start.
+///
+/// Binaries from `main!` and `serve!` have no `main` of yours, so they use `#[init]`. In a test, `Conditions::init` wins.
+///
+/// # Panics
+/// If the process already has a `T`, or is creating one.
+pub fn provide<T: Send + Sync + 'static>(value: T) {
+    let is_first = cell_of::<T>().set(Box::new(value)).is_ok();
+    assert!(
+        is_first,
+        "this process already has a `{}`: provide it once, before any function runs",
+        type_name::<T>()
+    );
+}
+
+/// The value of type `T` that was [provided](provide), or that the function with `#[init]` creates. Each process creates it once, on first
 /// use. So a program creates only what its functions need, on each cloud from that cloud's environment.
 ///
 /// In a distributed run this never returns an `Err`. If the value cannot be created, because its function
@@ -47,7 +63,7 @@ inventory::collect!(Init);
 /// In the direct call, the error of the function with `#[init]`.
 ///
 /// # Panics
-/// If no function with `#[init]` returns a `T`, or if several do.
+/// If none was provided and no function with `#[init]` returns a `T`, or if several do.
 pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
     #[cfg(feature = "testing")]
     if let Some(mocked) = crate::lang::rig::state::<T>() {
@@ -82,7 +98,9 @@ fn init_of<T: 'static>() -> &'static Init {
     let mut all = inventory::iter::<Init>().filter(|init| (init.ty)() == TypeId::of::<T>());
     let ty = type_name::<T>();
     let Some(init) = all.next() else {
-        panic!("there is no `{ty}`: write an `async fn` with `#[init]` that gives one")
+        panic!(
+            "there is no `{ty}`: write an `async fn` with `#[init]` that gives one, or call `provide` in `main`"
+        )
     };
     assert!(all.next().is_none(), "several functions with `#[init]` give a `{ty}`: keep one");
     init

@@ -11,7 +11,7 @@ use super::machine::{Code, Travel, Workflow};
 use crate::{
     codec::{self, Dialect, from_json::Parameters, request::Convert},
     definition::limit::Limit,
-    definition::{Definition, NodeIndex},
+    definition::{Definition, FunctionDef, NodeIndex},
     error::Fault,
     id::Digest,
     lang::lock::Described,
@@ -99,6 +99,15 @@ impl AnyWorkflow {
     /// The limits of its functions, each once, by name.
     pub fn limits(&self) -> Vec<Limit> {
         self.code.links.limits()
+    }
+
+    /// Its functions. Those of other modules come with their paths.
+    #[doc(hidden)]
+    pub fn functions_with_paths(&self) -> impl Iterator<Item = (&'static FunctionDef, Option<&'static str>)> {
+        let imported = self.code.imported;
+        let path_of =
+            |at| imported.iter().find(|(index, _)| usize::from(*index) == at).map(|(_, path)| path());
+        self.definition.functions.iter().enumerate().map(move |(at, function)| (function, path_of(at)))
     }
 
     /// What its functions need from the machine, by their names.

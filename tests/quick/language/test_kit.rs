@@ -64,7 +64,7 @@ fn a_call_with_other_arguments_fails_the_test() {
 }
 
 #[test]
-#[should_panic = "is no `#[function]` that the workflow `stamps` calls"]
+#[should_panic = "has a mock, but is no `#[function]`"]
 fn a_mock_that_would_never_run_is_refused() {
     async fn other() {}
     _ = Conditions::default().mock(other, || ()).run::<stamps::Stamps>(false);

@@ -72,6 +72,7 @@ impl Settings {
         file.check_workflows(
             &app.map_or(vec![&**name], |app| app.workflows.iter().map(String::as_str).collect()),
         )?;
+        file.check_functions(&described.functions_by_workflow())?;
         let (quorum, mut sections) = (file.written_quorum(), file.clouds);
         let buckets = given(buckets, described)?;
         let declared = described.all_declared();
@@ -120,18 +121,11 @@ impl Settings {
         check_regions(&sections, &declared)?;
         let declared = described.declared();
         let own = for_workflow(&text, name, &declared.iter().map(|def| def.name).collect::<Vec<_>>())?;
+        let own = File::read(&own)?;
+        let placement = own.placement_with_policies();
         let File {
-            clouds: sections,
-            moved_from,
-            deadline,
-            retention,
-            fusion,
-            deltas,
-            placement,
-            telemetry,
-            image,
-            ..
-        } = File::read(&own)?;
+            clouds: sections, moved_from, deadline, retention, fusion, deltas, telemetry, image, ..
+        } = own;
         let mut clouds = resolve_with(&sections, &declared, FILE, &variable)?;
         quorum.apply(&mut clouds, FILE, &variable)?;
         let clouds = declared.iter().map(|def| def.name.to_owned()).zip(clouds).collect();

@@ -9,7 +9,8 @@ use std::{
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    NotSent, TimedOut, Travel, child::Child, current::call, testing, topic::Topic, untyped::AnyWorkflow,
+    NotSent, TimedOut, Travel, child::Child, current::call, private::Known, testing, topic::Topic,
+    untyped::AnyWorkflow,
 };
 
 use crate::Conditions;
@@ -20,7 +21,8 @@ type Recipient = dyn Fn(&str, &Bytes) -> Result<(), NotSent> + Send + Sync;
 /// What a test has replaced.
 #[derive(Clone, Default)]
 pub(crate) struct Mocks {
-    pub(crate) functions: BTreeMap<&'static str, testing::Mock>,
+    /// By the path of the function.
+    functions: BTreeMap<&'static str, testing::Mock>,
     /// Makes the mocks that have a state, anew for each run.
     stateful: BTreeMap<&'static str, Arc<dyn Fn() -> testing::Mock + Send + Sync>>,
     /// By the name of the workflow.
@@ -38,24 +40,29 @@ impl Mocks {
         mocks
     }
 
-    /// Refuses a mock that would never run.
+    /// The mock of a function. In the modules of workflows, a mock stands for each function of its name, so that one serves
+    /// all versions of a workflow.
+    pub(crate) fn of_function(&self, function: &Known) -> Option<&testing::Mock> {
+        let path = (function.path)();
+        let stands_for_it = |other: &str| {
+            name_in(other) == name_in(path)
+                && !function.is_shared
+                && Known::find(other).is_none_or(|other| !other.is_shared)
+        };
+
+        let by_name = || self.functions.iter().find(|(other, _)| stands_for_it(other)).map(|(_, mock)| mock);
+        self.functions.get(path).or_else(by_name)
+    }
+
+    /// Refuses a mock that can never run. One that only other workflows call is fine, because tests share their fixtures.
     pub(crate) fn check(&self, family: &[AnyWorkflow]) {
-        for name in self.children.keys() {
+        for path in self.functions.keys().chain(self.stateful.keys()) {
+            let mut called = family.iter().flat_map(|workflow| workflow.definition.functions);
+            let is_called = called.any(|function| name_in(function.name) == name_in(path));
             assert!(
-                family.iter().flat_map(AnyWorkflow::children).any(|child| child.definition.name == *name),
-                "`{name}` has a mock, but is no child that the workflow `{}` starts",
-                family[0].definition.name
-            );
-        }
-        for name in self.functions.keys().chain(self.stateful.keys()) {
-            let is_there = family
-                .iter()
-                .flat_map(|workflow| workflow.definition.functions)
-                .any(|function| function.name.trim_start_matches("r#") == *name);
-            assert!(
-                is_there,
-                "`{name}` has a mock, but is no `#[function]` that the workflow `{}` calls",
-                family[0].definition.name
+                is_called || Known::find(path).is_some(),
+                "`{}` has a mock, but is no `#[function]`",
+                name_in(path)
             );
         }
     }
@@ -83,8 +90,8 @@ impl Conditions {
         let mock = move |args: Box<dyn Any>| -> Box<dyn Any> {
             Box::new(mock.call(*args.downcast().expect("the mock is that of another function")))
         };
-        self.mocks.stateful.remove(name_of::<F>());
-        self.mocks.functions.insert(name_of::<F>(), Arc::new(mock));
+        self.mocks.stateful.remove(type_name::<F>());
+        self.mocks.functions.insert(type_name::<F>(), Arc::new(mock));
         self
     }
 
@@ -114,7 +121,7 @@ impl Conditions {
                 Box::new(output)
             })
         };
-        self.mocks.stateful.insert(name_of::<F>(), Arc::new(make));
+        self.mocks.stateful.insert(type_name::<F>(), Arc::new(make));
         self
     }
 
@@ -157,8 +164,9 @@ impl Conditions {
     }
 }
 
-fn name_of<F>() -> &'static str {
-    type_name::<F>().rsplit("::").next().unwrap_or_default().trim_start_matches("r#")
+/// The last name in a path.
+pub(crate) fn name_in(path: &str) -> &str {
+    path.rsplit("::").next().unwrap_or_default().trim_start_matches("r#")
 }
 
 /// An `async fn` whose parameters are the tuple `A`.

@@ -15,6 +15,8 @@ use futures_util::future::LocalBoxFuture;
 use jointlambda_runtime::{
     NotSent, Ticket,
     current::call,
+    definition::FunctionDef,
+    private::Known,
     testing::{Address, ChildMock, Context, Mock, Rig, Subscription, use_rig, with_io},
     untyped::AnyWorkflow,
 };
@@ -29,7 +31,7 @@ use crate::{
     Conditions,
     calls::Call,
     inboxes::{Inboxes, Letter},
-    mocks::Mocks,
+    mocks::{Mocks, name_in},
     published::Published,
 };
 
@@ -89,6 +91,28 @@ impl Around {
         (around.clone(), use_rig(around))
     }
 
+    /// A function as the workflow or one of its descendants has it. They may import it under another name.
+    fn definition_of(&self, function: &Known) -> Option<&'static FunctionDef> {
+        let path = (function.path)();
+        let mut functions = self.family.iter().flat_map(AnyWorkflow::functions_with_paths);
+        let is_it = |(def, imported): &(&FunctionDef, Option<&str>)| {
+            imported.map_or_else(|| name_in(def.name) == name_in(path), |imported| imported == path)
+        };
+        functions.find(is_it).map(|(def, _)| def)
+    }
+
+    fn record(&self, def: &'static FunctionDef, args: &Bytes) {
+        let function = name_in(def.name);
+        let members = if def.batch.is_some() { Call::members(args) } else { vec![args.clone()] };
+
+        for (id, args) in call().recorded_ids().iter().cycle().zip(members) {
+            if self.known.borrow_mut().insert((id.clone(), function)) {
+                let begun = Call::new(function, id, args, &self.tickets.borrow(), self.elapsed());
+                self.calls.borrow_mut().push(begun);
+            }
+        }
+    }
+
     /// The virtual time since the run began.
     fn elapsed(&self) -> Duration {
         let _entered = self.clock.as_ref().map(Handle::enter);
@@ -117,25 +141,17 @@ impl Around {
 }
 
 impl Rig for Around {
-    fn enter(&self, function: &'static str, args: &Bytes) -> ControlFlow<Mock, Option<Duration>> {
-        let function = function.trim_start_matches("r#");
-        let def = self
-            .family
-            .iter()
-            .flat_map(|workflow| workflow.definition.functions)
-            .find(|def| def.name.trim_start_matches("r#") == function);
-        let Some(def) = def else { return ControlFlow::Continue(None) };
-        let members = if def.batch.is_some() { Call::members(args) } else { vec![args.clone()] };
-        for (id, args) in call().recorded_ids().iter().cycle().zip(members) {
-            if self.known.borrow_mut().insert((id.clone(), function)) {
-                let begun = Call::new(function, id, args, &self.tickets.borrow(), self.elapsed());
-                self.calls.borrow_mut().push(begun);
-            }
+    fn enter(&self, function: &Known, args: &Bytes) -> ControlFlow<Mock, Option<Duration>> {
+        let def = self.definition_of(function);
+        if let Some(def) = def {
+            self.record(def, args);
         }
-        if let Some(mock) = self.mocks.functions.get(function) {
-            return ControlFlow::Break(mock.clone());
+
+        // A shared function may also run as a part of another one.
+        match self.mocks.of_function(function).filter(|_| def.is_some() || function.is_shared) {
+            Some(mock) => ControlFlow::Break(mock.clone()),
+            None => ControlFlow::Continue(def.map(|def| Duration::from_millis(def.attempts_ms()))),
         }
-        ControlFlow::Continue(Some(Duration::from_millis(def.attempts_ms())))
     }
 
     fn ticket(&self, ticket: &Ticket) {

@@ -89,6 +89,8 @@ pub static ALL: Definition = Definition {
                 jitter_percent: 10,
                 longest_ms: 60_000,
                 per_attempt_ms: None,
+                is_declared: true,
+                has_longest: true,
             },
             dedupe_before: true,
             at_most_once: false,

@@ -21,7 +21,6 @@ use crate::lower::{
     children::started,
     constructs::{guarded, lent, selected, slept},
     mentions::Names,
-    path_ident,
     topics::{received, sent},
     unwrapped,
 };
@@ -101,9 +100,7 @@ impl Builder<'_> {
     fn unless(&mut self, condition: &Expr, future: &Expr) {
         let is_plain = |function: usize| self.model.functions[function].placement.batch.is_none();
         let is_call = match future {
-            Expr::Call(call) => {
-                path_ident(&call.func).and_then(|name| self.model.function(name)).is_some_and(is_plain)
-            }
+            Expr::Call(call) => self.model.callee(&call.func).is_some_and(is_plain),
             _ => false,
         };
         let mut disabled: syn::ExprIf =

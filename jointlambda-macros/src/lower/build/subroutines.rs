@@ -176,11 +176,13 @@ impl Builder<'_> {
 
     /// Writes a place wherever a body uses the variable that borrows it mutably.
     pub(super) fn lend(&mut self, body: &mut Block, borrow: (VarId, &Ident), place: &Expr) {
-        let takes_shared = |callee: &Ident, at: usize| match self.uses.get(&callee.to_string()) {
+        let takes_shared = |callee: &Expr, at: usize| match path_ident(callee)
+            .and_then(|name| self.uses.get(&name.to_string()))
+        {
             Some(subroutine) => {
                 subroutine.params.get(at).is_some_and(|param| params::borrowed(&param.ty).is_some())
             }
-            None => self.model.function(callee).is_some(),
+            None => self.model.callee(callee).is_some(),
         };
         substitute(body, &self.names, borrow, place, &takes_shared);
         self.lent.extend(self.names.of_expr(place).reads);

@@ -27,6 +27,9 @@ fn waits_for_no_macro(name: &str) -> String {
     )
 }
 
+const SHARE: &str = "write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that stands beside a workflow; \
+    if it calls functions or waits, move it into this module, or make it a `#[workflow(child)]`";
+
 impl Checker<'_> {
     /// Checks an expression that is awaited, or that is a branch of `join!`.
     pub(super) fn future(&mut self, base: &mut Expr) {
@@ -188,7 +191,13 @@ impl Checker<'_> {
         if self.refused(&call.func.clone(), &name) {
             return;
         }
-        if self.model.functions.iter().any(|function| function.ident == name) {
+        if self.model.missing.contains(&callee) {
+            return self.error(
+                &call.func,
+                format!("`{callee}` is no `#[function]` that this workflow can call\nhelp: {SHARE}"),
+            );
+        }
+        if callee == format!("self::{name}") && self.model.by_name.contains_key(&name) {
             self.error(
                 &call.func,
                 format!(
@@ -211,7 +220,8 @@ impl Checker<'_> {
             return;
         }
         let guess = suggest::did_you_mean(&name, self.model.functions.iter().map(|f| &f.ident));
-        let declare = format!("declare `async fn {name}` beside the workflow with `#[function]`");
+        let declare =
+            format!("declare `async fn {name}` beside the workflow with `#[function]`, or `use` one there");
         let fix = match self.declared() {
             _ if self.model.workflows.contains(&name) && self.model.workflow.ident != name => {
                 format!(

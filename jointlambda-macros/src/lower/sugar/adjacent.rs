@@ -97,8 +97,8 @@ impl Rewriter<'_> {
                     || is_catch(&call.func)
                     || is_sleep(&call.func).is_some();
                 is_ours
-                    || path_ident(&call.func)
-                        .is_some_and(|name| self.model.function(name).is_some() || is_inlined(name, false))
+                    || self.model.callee(&call.func).is_some()
+                    || path_ident(&call.func).is_some_and(|name| is_inlined(name, false))
             }
             Expr::MethodCall(call) => is_inlined(&call.method, true) || self.is_future(&call.receiver),
             _ => false,

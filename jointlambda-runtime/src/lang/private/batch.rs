@@ -1,6 +1,10 @@
 //! Batch functions: how they start on many calls, and how the workflow function calls one directly.
 
-use std::any::Any;
+use std::{
+    any::Any,
+    pin::Pin,
+    task::{Context, Poll, ready},
+};
 
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
@@ -58,17 +62,25 @@ impl<T, R> OneOfBatch<T, R> {
     ///
     /// # Panics
     /// If it does not return exactly one value.
-    pub async fn call<U>(self, item: T) -> U
-    where
-        R: Future<Output = Vec<U>>,
-    {
-        let mut outcomes = (self.function)(vec![item]).await;
-        match (outcomes.pop(), outcomes.len()) {
-            (Some(outcome), 0) => outcome,
-            (outcome, rest) => {
-                panic!("{}", wrong_count(self.name, 1, rest + usize::from(outcome.is_some())))
-            }
-        }
+    pub fn call(self, item: T) -> OneCall<R> {
+        OneCall { name: self.name, outcomes: Box::pin((self.function)(vec![item])) }
+    }
+}
+
+/// The future of [`OneOfBatch::call`].
+#[must_use = "futures do nothing unless you `.await` or poll them"]
+pub struct OneCall<R> {
+    name: &'static str,
+    outcomes: Pin<Box<R>>,
+}
+
+impl<U, R: Future<Output = Vec<U>>> Future for OneCall<R> {
+    type Output = U;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<U> {
+        let mut outcomes = ready!(self.outcomes.as_mut().poll(context));
+        assert!(outcomes.len() == 1, "{}", wrong_count(self.name, 1, outcomes.len()));
+        Poll::Ready(outcomes.remove(0))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The first statement of each `#[function]`: in a test it records the call, and runs a mock in its place.
 
 #[cfg(feature = "testing")]
-pub use crate::lang::rig::enter;
+pub use crate::lang::rig::{Known, enter};
 
 /// Expands to its statements only with the feature `testing`.
 #[cfg(feature = "testing")]

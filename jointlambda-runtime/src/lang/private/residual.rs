@@ -71,3 +71,16 @@ impl<T, E: AnyError> ReturnedAs<Result<T, E>, Errors<()>> for Result<T, ErrorCha
 pub fn as_returned<R, M>(result: impl ReturnedAs<R, M>) -> R {
     result.convert()
 }
+
+/// No type has this trait. It gives rustc our words for a `?` that the macros could not see, and so have not rewritten.
+#[diagnostic::on_unimplemented(
+    label = "a workflow cannot follow a `?` inside a macro: let the macro give the `Result`, and write `name!(…)?`"
+)]
+pub trait InsideMacro {}
+
+#[doc(hidden)]
+impl<E: InsideMacro> From<E> for crate::error::Fault {
+    fn from(_: E) -> Self {
+        unreachable!("no type has that trait")
+    }
+}

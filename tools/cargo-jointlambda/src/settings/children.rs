@@ -7,7 +7,9 @@ use serde_json::{Map, Value, json};
 pub(super) fn settings(text: &str, descendants: &[String]) -> Result<Option<String>, Mistake> {
     let mut all = Map::new();
     for name in descendants {
-        let File { deadline, placement, .. } = File::read(&for_workflow(text, name, &[])?)?;
+        let own = File::read(&for_workflow(text, name, &[])?)?;
+        let placement = own.placement_with_policies();
+        let deadline = own.deadline;
         if deadline.is_some() || !placement.is_empty() {
             all.insert(
                 name.clone(),

@@ -1,0 +1,88 @@
+//! The code of a shared function that its own module compiles, and the checks that the workflow's module adds.
+
+use proc_macro2::TokenStream;
+use quote::{quote, quote_spanned};
+use syn::spanned::Spanned as _;
+
+use super::{editor, expand_function, limits, policies, shape_of, tables};
+use crate::{
+    attr::FunctionArgs,
+    model::{Function, Model},
+    shared::text_of,
+};
+
+/// The constants of the type `owner`. They name what may be private to the function's module.
+pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArgs) -> TokenStream {
+    let start = expand_function(function);
+    let policy = policies::policy(&function.placement.constants);
+    let clouds = args.clouds();
+
+    let types = function.travelling();
+    let (count, shapes) =
+        (types.len(), types.iter().enumerate().map(|(at, ty)| shape_of(ty, at == function.params.len())));
+
+    let limit = function.placement.limit.as_ref().map(|limit| {
+        let (constant, claim) = (&limit.constant, limits::claim(function, limit));
+        quote! {
+            pub const LIMIT: ::jointlambda::Limit = #constant;
+            pub const CLAIM: fn(&[u8]) -> ::core::result::Result<__private::Claim, __private::Fault> = #claim;
+        }
+    });
+    let python = function.placement.python.as_ref().map(|python| {
+        quote_spanned!(python.span()=> pub const PYTHON: &'static dyn __private::Prerequisite = &#python;)
+    });
+
+    let names = editor::names(&clouds, [args]);
+    quote! {
+        #[allow(warnings, unexpected_cfgs, unused, clippy::all)]
+        const _: () = {
+            use ::jointlambda::private as __private;
+            use __private::{AnyArgs as _, NeverErr as _};
+            #names
+            #[cfg(not(rust_analyzer))]
+            #[doc(hidden)]
+            impl #owner {
+                pub const START: __private::Start = #start;
+                pub const POLICY: __private::Policy = #policy;
+                pub const CLOUDS: &'static [::jointlambda::Cloud] = &[#(#clouds),*];
+                pub const SHAPES: fn() -> [fn(&mut __private::Shapes); #count] = || [#(#shapes),*];
+                #limit
+                #python
+            }
+        };
+    }
+}
+
+/// The list of the imported functions with their paths.
+pub(super) fn imported(model: &Model) -> TokenStream {
+    let each = model.functions.iter().enumerate().filter_map(|(at, function)| {
+        let (at, handle) = (tables::index(at), &function.import.as_ref()?.handle);
+        Some(quote!((__private::FunctionIndex(#at), || ::core::any::type_name_of_val(&#handle::function))))
+    });
+    quote!(&[#(#each),*])
+}
+
+/// Checks that the clouds which imported functions name are the workflow's clouds of those names.
+pub(super) fn check_clouds(model: &Model) -> TokenStream {
+    let mut checks = TokenStream::new();
+    for import in model.functions.iter().filter_map(|function| function.import.as_ref()) {
+        let (path, theirs) = (text_of(&import.paths[0]), import.part("CLOUDS"));
+        for (at, name) in &import.clouds {
+            let why = format!(
+                "`{name}` is another cloud here than where `{path}` is declared: import that one, or write `#[function(on = …)]` above its `use`"
+            );
+            checks.extend(quote_spanned!(name.span()=> const _: () = ::core::assert!(__private::same_cloud(&#name, &#theirs[#at]), #why);));
+        }
+    }
+    checks
+}
+
+/// Statements that compile only if each path means in the workflow function what it means in the module.
+pub(super) fn check_paths(model: &Model) -> TokenStream {
+    let imports = model.functions.iter().filter_map(|function| function.import.as_ref());
+    let each = imports.flat_map(|import| import.paths.iter().map(move |path| (path, &import.handle)));
+    each.map(
+        |(path, handle)| quote_spanned!(path.span()=> __private::same_function(&#handle::function, &#path);),
+    )
+    .collect()
+}
