@@ -5,6 +5,7 @@ mod action;
 mod latencies;
 #[cfg(feature = "scenarios")]
 pub mod scenarios;
+mod shared;
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -38,6 +39,10 @@ pub enum Case {
     Chain(String, u32),
     /// Appends a dot to each text concurrently, and joins them.
     Map(Vec<String>),
+    /// Appends a dot to each number below the first, two at a time, and fails fast at the second number.
+    FailFast(u32, u32),
+    /// Returns the dot of an imported function.
+    Imported,
     /// Passes a text of so many bytes from one call to the next. Returns its length.
     Large(usize),
     /// Sleeps until a sweep.
@@ -124,6 +129,17 @@ macro_rules! in_regions {
                         text
                     }
                     Case::Map(texts) => fan_out(texts, async |text| act(on, Action::Append(text)).await).await.concat(),
+                    Case::FailFast(width, bad) => {
+                        let texts = try_fan_out(0..width, async |number| {
+                            let text = act(on, Action::Append(number.to_string())).await;
+                            if number == bad { Err(text) } else { Ok(text) }
+                        })
+                        .fail_fast()
+                        .at_most(2)
+                        .await;
+                        texts.map_or_else(|text| format!("failed at {text}"), |texts| texts.concat())
+                    }
+                    Case::Imported => dot().await,
                     Case::Large(bytes) => {
                         let text = act(on, Action::Fill(bytes)).await;
                         act(on, Action::Count(text)).await
@@ -257,10 +273,8 @@ macro_rules! in_regions {
                 dot().await
             }
 
-            #[function(on = AWS, failover = [ALI], memory = 256, timeout = "20s")]
-            async fn dot() -> String {
-                ".".to_owned()
-            }
+            #[function(on = AWS, failover = [ALI])]
+            use crate::shared::dot;
 
             async fn act(on: On, action: Action) -> String {
                 match on {

@@ -52,6 +52,15 @@ pub(super) async fn map(Trial { runs, .. }: Trial<'_>) -> Result {
     Ok(runs.returns("map", Case::Map(texts), &joined).await?)
 }
 
+pub(super) async fn fail_fast(Trial { runs, .. }: Trial<'_>) -> Result {
+    runs.returns("no branch fails", Case::FailFast(5, 5), "0.1.2.3.4.").await?;
+    Ok(runs.returns("a branch fails", Case::FailFast(200, 3), "failed at 3.").await?)
+}
+
+pub(super) async fn imported(Trial { runs, .. }: Trial<'_>) -> Result {
+    Ok(runs.returns("imported", Case::Imported, ".").await?)
+}
+
 pub(super) async fn race(Trial { runs, .. }: Trial<'_>) -> Result {
     Ok(runs.returns("race", Case::Race, "first.").await?)
 }
