@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 /// The folders with the mistakes.
-const FOLDERS: [&str; 5] = ["parse", "signature", "placement", "graph", "types"];
+const FOLDERS: [&str; 6] = ["parse", "modules", "signature", "placement", "graph", "types"];
 
 /// The mistakes with several errors: how many, and why.
 const SEVERAL: &[(&str, usize, &str)] = &[

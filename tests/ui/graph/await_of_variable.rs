@@ -6,6 +6,7 @@ jointlambda::workflow! {
     #[workflow]
     async fn run(x: u32) -> u32 {
         let later = double(x);
+        sleep("1h").await;
         later.await
     }
 

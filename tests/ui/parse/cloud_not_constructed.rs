@@ -2,7 +2,7 @@ use jointlambda::prelude::*;
 
 jointlambda::workflow! {
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const SAME: Cloud = AWS;
+    const SAME: Cloud = { AWS };
 
     #[workflow]
     async fn twice(x: u32) -> u32 {

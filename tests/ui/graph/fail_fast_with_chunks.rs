@@ -5,7 +5,7 @@ jointlambda::workflow! {
 
     #[workflow]
     async fn run(x: u32) -> Result<Vec<u32>> {
-        try_fan_out(0..x, async |i| Ok(double(i).await)).fail_fast().at_most(2).await
+        try_fan_out(0..x, async |i| Ok(double(i).await)).fail_fast().chunks(2).await
     }
 
     #[function]

@@ -1,0 +1,30 @@
+#[jointlambda::workflow_mod]
+mod billing {
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    async fn bill(cents: u64) -> u64 {
+        charge(cents).await
+    }
+
+    #[function]
+    pub async fn charge(cents: u64) -> u64 {
+        cents
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod flow {
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    async fn run(cents: u64) -> u64 {
+        super::billing::charge(cents).await
+    }
+}
+
+fn main() {}

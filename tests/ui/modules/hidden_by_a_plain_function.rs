@@ -1,0 +1,28 @@
+mod billing {
+    #[jointlambda::function]
+    pub async fn charge(cents: u64) -> u64 {
+        cents
+    }
+}
+
+mod legacy {
+    pub async fn charge(cents: u64) -> u64 {
+        cents
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod flow {
+    use jointlambda::prelude::*;
+
+    use super::{billing::*, legacy::charge};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    async fn run(cents: u64) -> u64 {
+        charge(cents).await
+    }
+}
+
+fn main() {}

@@ -1,0 +1,24 @@
+mod billing {
+    pub async fn charge(cents: u64) -> u64 {
+        cents
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod flow {
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    async fn run(cents: u64) -> u64 {
+        super::billing::charge(cents).await
+    }
+
+    #[function]
+    async fn charge(cents: u64) -> u64 {
+        cents
+    }
+}
+
+fn main() {}
