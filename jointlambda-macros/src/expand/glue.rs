@@ -152,7 +152,8 @@ impl<'a> Glue<'a> {
                 }
             }
         });
-        let (items, names) = (&self.lowered.items, names::expand_checks(self.model, self.lowered));
+        let items = &self.lowered.items;
+        let names = names::expand_checks(self.model, self.lowered);
         let (waits, answers, forms) = (self.waits(), self.answers(), self.forms());
         let states = self.lowered.order.iter().map(|&state| self.state(state));
         let numbers = self.witnesses_of_numbers();

@@ -146,7 +146,9 @@ fn schedule(schedule: &Schedule, workflow: &Workflow) -> TokenStream {
 }
 
 fn http(Model { workflow, streams, .. }: &Model, lowered: &Lowered) -> TokenStream {
-    let (input, output, topics) = (input(&workflow.params), output(&workflow.output), &lowered.topics);
+    let input = input(&workflow.params);
+    let output = output(&workflow.output);
+    let topics = &lowered.topics;
     let types = workflow.params.iter().map(|param| params::sent(&param.ty));
     quote!({
         #[allow(unused_imports)]

@@ -41,7 +41,8 @@ pub(crate) fn hash_text(model: &Model, lowered: &Lowered) -> String {
 
 /// The type of a workflow, and all that an editor sees of the generated code. It needs nothing from other modules.
 pub(crate) fn declare(source: &Source, item: &FnItem, args: &WorkflowArgs) -> TokenStream {
-    let (vis, ident) = (&item.vis, camel_case(&item.sig.ident));
+    let vis = &item.vis;
+    let ident = camel_case(&item.sig.ident);
     let name = item.sig.ident.to_string();
     let doc = format!("The workflow [`{name}`] to deploy, start and draw.");
 
@@ -75,7 +76,8 @@ pub(crate) fn declare(source: &Source, item: &FnItem, args: &WorkflowArgs) -> To
 
 /// Stands in for the code of a declared workflow that has errors.
 pub(crate) fn without_code(item: &FnItem) -> TokenStream {
-    let (input, output) = (input(&resolve::params(&item.sig)), output(&resolve::output(&item.sig)));
+    let input = input(&resolve::params(&item.sig));
+    let output = output(&resolve::output(&item.sig));
     let implemented = empty_impl(&camel_case(&item.sig.ident), &input, &output);
     quote!(const _: () = { use ::jointlambda::private::{self as __private, NeverErr as _}; #implemented };)
 }
@@ -322,7 +324,9 @@ fn travelling(ty: &Type) -> TokenStream {
 
 fn expand_impl(model: &Model) -> TokenStream {
     let workflow = &model.workflow;
-    let (ident, function, output) = (&workflow.type_ident, &workflow.ident, output(&workflow.output));
+    let ident = &workflow.type_ident;
+    let function = &workflow.ident;
+    let output = output(&workflow.output);
     let args: Vec<_> = (0..workflow.params.len()).map(|i| format_ident!("__a{i}")).collect();
     let (input, pattern) = match &args[..] {
         [arg] => (input(&workflow.params), quote!(#arg)),

@@ -22,7 +22,8 @@ pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArg
         (types.len(), types.iter().enumerate().map(|(at, ty)| shape_of(ty, at == function.params.len())));
 
     let limit = function.placement.limit.as_ref().map(|limit| {
-        let (constant, claim) = (&limit.constant, limits::claim(function, limit));
+        let constant = &limit.constant;
+        let claim = limits::claim(function, limit);
         quote! {
             pub const LIMIT: ::jointlambda::Limit = #constant;
             pub const CLAIM: fn(&[u8]) -> ::core::result::Result<__private::Claim, __private::Fault> = #claim;
@@ -56,7 +57,8 @@ pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArg
 /// The list of the imported functions with their paths.
 pub(super) fn imported(model: &Model) -> TokenStream {
     let each = model.functions.iter().enumerate().filter_map(|(at, function)| {
-        let (at, handle) = (tables::index(at), &function.import.as_ref()?.handle);
+        let at = tables::index(at);
+        let handle = &function.import.as_ref()?.handle;
         Some(quote!((__private::FunctionIndex(#at), || ::core::any::type_name_of_val(&#handle::function))))
     });
     quote!(&[#(#each),*])
@@ -66,7 +68,8 @@ pub(super) fn imported(model: &Model) -> TokenStream {
 pub(super) fn check_clouds(model: &Model) -> TokenStream {
     let mut checks = TokenStream::new();
     for import in model.functions.iter().filter_map(|function| function.import.as_ref()) {
-        let (path, theirs) = (text_of(&import.paths[0]), import.part("CLOUDS"));
+        let path = text_of(&import.paths[0]);
+        let theirs = import.part("CLOUDS");
         for (at, name) in &import.clouds {
             let why = format!(
                 "`{name}` is another cloud here than where `{path}` is declared: import that one, or write `#[function(on = …)]` above its `use`"

@@ -91,7 +91,8 @@ fn chain(input: &TokenStream, questions: &Questions) -> TokenStream {
     let answering = answering(&missing, &TokenStream::new());
 
     let handles: Vec<_> = (0..questions.0.len()).map(|at| handle(at, Span::call_site())).collect();
-    let (first, rest) = (&handles[0], &handles[1..]);
+    let first = &handles[0];
+    let rest = &handles[1..];
     let paths = questions.0.values().map(|question| in_module(&question.path));
 
     quote! {

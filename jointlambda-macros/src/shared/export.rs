@@ -28,7 +28,8 @@ pub(crate) fn function(item: &FnItem, args: &FunctionArgs) -> TokenStream {
     let Some(function) = resolve::function(item, &unplaced, &[]) else { return broken(item) };
 
     let FnItem { vis, sig, doc, keys, .. } = item;
-    let (name, inner_vis) = (unplaced_name(&sig.ident), deeper(vis, 2));
+    let name = unplaced_name(&sig.ident);
+    let inner_vis = deeper(vis, 2);
     let mut beside = TokenStream::new();
     let mut inside = quote!(#inner_vis use super::super::#name as function; pub struct Parts;);
 

@@ -10,7 +10,7 @@ use crate::upgrade::{
 
 /// The first two branches wait for a signal, and the next two are still open when the run moves.
 macro_rules! wide {
-    ($name:ident, $version:literal) => {
+    ($name:ident, $version:tt) => {
         version!($name {
             #[workflow(lock = "empty.lock", version = $version)]
             pub(crate) async fn run() -> String {
