@@ -18,7 +18,7 @@ pub use std::{
 
 pub use ::anyhow::{self, Context, anyhow, bail, ensure};
 pub use futures_util::{
-    StreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     future::{join_all, select_all, select_ok, try_join_all},
     stream,
 };

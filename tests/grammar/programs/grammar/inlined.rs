@@ -98,6 +98,44 @@ pub(super) const INLINED: &[Form] = &[
         "{ let at = #n; let y = try_fan_out([6_u64, 2, 4], async |hours| { sleep(Duration::from_hours(hours)).await; \
          ping(at + hours).await }).fail_fast().await; sleep(\"5h\").await; seen(&y) }",
     ),
+    // The widths are around the thresholds of `futures`, of a join row on AWS, and of a race.
+    (
+        1,
+        "wide stop at the first `Err`",
+        "{ let count = [30, 31, 54, 55, 128, 129][#N as usize % 6]; let y = try_join_all((0..count).map(|at| async move { \
+         sleep(if at + 2 == count { \"2h\" } else { \"4h\" }).await; strict(at + 500).await })).await; sleep(\"5h\").await; seen(&y) }",
+    ),
+    (
+        1,
+        "stop at the first `Err`, a few at once",
+        "{ let count = [3, 54, 55, 129][#N as usize % 4]; let y = try_fan_out(0..count, async |at: u64| { \
+         if at == 0 { sleep(\"4h\").await; } if at + 2 == count { strict(500).await?; } Ok::<u64, String>(at) }).at_most(2).fail_fast().await; seen(&y) }",
+    ),
+    (
+        1,
+        "buffered stream",
+        "seen(&stream::iter(#l).map(|one| double(one)).buffered(2).collect::<Vec<_>>().await)",
+    ),
+    (
+        1,
+        "buffered stream",
+        "seen(&stream::iter(#l).map(|one| strict(one)).buffer_unordered(1).try_collect::<Vec<_>>().await)",
+    ),
+    (
+        2,
+        "futures before their `join!`",
+        "{ let one = double(‹args #n›); let other = add(‹args #n›, 1); let (one, other) = join!(one, other); (one + 3 * other) % 1000 }",
+    ),
+    (
+        2,
+        "call in a chain",
+        "(if let Some(one) = #m && double(one).await > 3 && let Some(other) = maybe(one).await { other } else { #n })",
+    ),
+    (
+        2,
+        "loop that changes its list",
+        "{ let mut all = #l; for one in &mut all { *one = add(*one, 1).await; if *one > 9 { break; } } seen(&all) }",
+    ),
     (
         3,
         "branch that changes a variable",

@@ -116,7 +116,11 @@ pub(super) const MISTAKES: &[Form] = &[
         "closure across a call",
         "{ let part = #N; let more = |n: u64| n + part; let y = double(1).await; more(y) }",
     ),
-    (1, "call in a chain", "if let Some(n) = #M && double(n).await > 3 { 1_u64 } else { 2 }"),
+    (
+        1,
+        "user's macro that hides a variable",
+        "{ let y = #N; if y > 1 { declare!(y = 1); double(y).await; } double(y).await }",
+    ),
     (1, "call in a guard", "match #M { Some(n) if double(n).await > 3 => 1_u64, _ => 2 }"),
     (1, "value that is shared", "{ let all = std::rc::Rc::new(#N); let y = double(1).await; *all + y }"),
     (

@@ -73,12 +73,26 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
     });
     let mut items =
         String::from("#[allow(non_upper_case_globals)] const limit: u64 = 6; const LIMIT: u64 = 100;\n");
+
+    // In one program in five, the functions stand outside of the workflow's module.
+    let imports = is_workflow && name.ends_with(['1', '6']);
+    let mut library = String::new();
     for (place, function) in called.chain(shaped).enumerate() {
-        if is_workflow {
-            _ = write!(items, "#[function({})] ", attributes(name, place));
+        let keys = attributes(name, place);
+        if imports {
+            _ = writeln!(library, "#[jointlambda::function({keys})] pub {function}");
+            _ = writeln!(
+                items,
+                "use library::{};",
+                function["async fn ".len()..].split('(').next().unwrap_or_default()
+            );
+        } else if is_workflow {
+            _ = writeln!(items, "#[function({keys})] {function}");
+        } else {
+            _ = writeln!(items, "{function}");
         }
-        _ = writeln!(items, "{function}");
     }
+
     let (subroutines, mut body) = hoisted(body);
     items += &subroutines;
     // One program in ten has a lock file, or with `LOCK_FILES` each.
@@ -116,6 +130,12 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
         let clouds =
             "const AWS: Cloud = Cloud::aws(\"us-east-1\"); const ALI: Cloud = Cloud::aliyun(\"us-east-1\");";
         items = format!("jointlambda::workflow! {{\n{clouds}\n{items}}}\n");
+    }
+    if imports {
+        _ = writeln!(
+            items,
+            "mod library {{ use super::{{ALI, AWS}}; use jointlambda_grammar::given::*;\n{library}}}"
+        );
     }
     format!("pub mod {name} {{\nuse jointlambda_grammar::given::*;\n{items}}}\n")
 }
