@@ -26,15 +26,13 @@ macro_rules! release {
 
             $($order)*
 
-            #[function(retry(attempts = 3))]
-            async fn send(name: String, text: String) -> Result<()> {
-                shop::workflows::send(name, text).await
-            }
+            #[function]
+            use shop_functions::mail::send;
 
             /// Leaves a file for each call id.
             #[function]
             async fn ship(id: u64, cents: u64) -> String {
-                shop::workflows::send(format!("shipped-{id}-{}", jointlambda::call().id()), String::new()).await.expect("there is room");
+                shop_functions::mail::send(format!("shipped-{id}-{}", jointlambda::call().id()), String::new()).await.expect("there is room");
                 format!("order {id} shipped for {cents} cents")
             }
         }

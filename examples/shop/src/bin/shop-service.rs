@@ -3,9 +3,13 @@
 #[path = "../service.rs"]
 mod service;
 
-use shop::{Mailing, Order, Reminder, Shop};
+use std::sync::Arc;
+
+use shop::{Mailing, Order, Reminder, Sandbox, Shop};
+use shop_functions::payments::Payments;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    jointlambda::provide::<Arc<dyn Payments>>(Arc::new(Sandbox));
     service::serve().await
 }

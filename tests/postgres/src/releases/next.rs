@@ -4,6 +4,8 @@ use jointlambda::prelude::*;
 use shop::{Mailing, Reminder};
 
 jointlambda::workflow! {
+    use shop_functions::mail::send;
+
     const HOME: Cloud = Cloud::server("home");
 
     #[workflow(http)]
@@ -11,11 +13,6 @@ jointlambda::workflow! {
         let (ticket, payment) = callback::<u64>();
         send(format!("order-{id}"), ticket.to_string()).await?;
         Ok(format!("order {id} sent by express for {} cents", payment.await))
-    }
-
-    #[function]
-    async fn send(name: String, text: String) -> Result<()> {
-        shop::workflows::send(name, text).await
     }
 }
 
