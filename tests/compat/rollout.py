@@ -25,6 +25,7 @@ RELEASE = "a21105e"
 PROGRAMS: dict[Path, Sequence[str]] = {
     release_a99bd8b.PROGRAM: ["freezer", "freezer-server", "freezer-first", "freezer-first-server"],
     release_a21105e.PROGRAM: ["freezebox", "freezebox-server"],
+    Path(__file__).parent / "wide" / "program": ["tidy", "tidy-server"],
 }
 OLD, NEW = "old", "new"
 OTHER = {OLD: NEW, NEW: OLD}
@@ -351,6 +352,35 @@ class Handover:
             self.expect(f"{release} follows {stream} of {workflow} `{key}`", chunks, [*shown.values()])
 
 
+def fail_fast(temp: Path, server: Postgres) -> dict[str, bool]:
+    """Runs a `try_join_all` of 129 branches on the workers of each phase. Those of the release wait for all, and fail no run."""
+    settings = temp / "tidy.toml"
+    settings.write_text(f"clouds.HOME.database = {json.dumps(server.create('tidy'))}")
+    cases: list[tuple[list[int | None], Json]] = [
+        ([None, None], {"result": 129}),
+        ([77, None], {"error": "77 is refused"}),
+        ([None, 128], {"error": "128 is invalid"}),
+    ]
+
+    def ask(release: str, *words: object) -> Json:
+        return call_for_json(temp / release / "tidy", *words, "--json", "--target", "server", "--settings", settings)
+
+    def run(client: str, key: str, files: list[int | None]) -> Json:
+        until("the tables", lambda: ask(client, "run", "--id", key, "--input", json.dumps(files), "--detach")["exit"] == 0)
+        until(f"the end of tidy {key}", lambda: ask(NEW, "status", key)["json"].get("status") != "running")
+        return ask(OTHER[client], "result", key)["json"]
+
+    checks = {}
+    for releases in ([OLD], [OLD, NEW], [NEW]):
+        with running(*([temp / release / "tidy-server", "--settings", settings] for release in releases)) as are_alive:
+            for client, (files, expected) in zip(itertools.cycle([OLD, NEW]), cases):
+                key = f"{releases} {files}"
+                difference = harness.difference(expected, run(client, key, files))
+                checks[f"tidy {key} {difference}"] = difference is None
+            are_alive()
+    return checks
+
+
 def waits_for_message(run: Json) -> bool:
     return any(step.get("waits_for") == "message" and harness.state_of(step) != "committed" for step in run["instances"])
 
@@ -370,6 +400,7 @@ def main() -> None:
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]
         found = together(Handover.run, [Handover("postgres", temp, servers[:1]), Handover("shards", temp, servers[1:])])
         found += together(Rollout.run, [Rollout(Place(kind, temp, servers, "after")) for kind in ("postgres", "shards", "quorum")])
+        found.append(fail_fast(temp, servers[0]))
 
     checks = {name: holds for some in found for name, holds in some.items()}
     failed = [name for name, holds in checks.items() if not holds]

@@ -1,0 +1,3 @@
+//! The worker of `tidy`.
+
+jointlambda::serve!(tidy::Tidy, server);

@@ -1,0 +1,3 @@
+//! The command of `tidy`.
+
+jointlambda::main!(tidy::Tidy);
