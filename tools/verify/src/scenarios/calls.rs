@@ -73,7 +73,7 @@ pub(super) async fn interrupt(Trial { runs, .. }: Trial<'_>) -> Result {
 
     let next = Case::Crowd("interrupt".to_owned(), 1);
     runs.start("after the interrupted one", next.clone()).await?;
-    until_load(runs, "interrupt", |load| load.running == 1 && load.waiting == 1).await?;
+    until_load(runs, "interrupt", |load| load.running == 1 && load.waiting > 0).await?;
 
     request(async || runs.client.cancel(&first).await).await?;
     runs.returns("after the interrupted one", next, ".").await?;
@@ -100,7 +100,7 @@ pub(super) async fn pause(Trial { runs, .. }: Trial<'_>) -> Result {
 
     let case = Case::Crowd("pause".to_owned(), 1);
     let run = runs.start("pause", case.clone()).await?;
-    until_load(runs, "pause", |load| load.waiting == 1).await?;
+    until_load(runs, "pause", |load| load.waiting > 0).await?;
     tokio::time::sleep(Duration::from_secs(3)).await;
     same("the run", request(async || runs.client.status(&run).await).await?, Status::Running)?;
 
@@ -114,11 +114,13 @@ pub(super) async fn context(Trial { runs, .. }: Trial<'_>) -> Result {
     holds(result.starts_with("acme "), format_args!("the function got `{result}`"))
 }
 
-/// Waits until a key of the limit has a load.
+/// Waits until a key of the limit has a load. Do not ask for an exact number of waiters, because a duplicate of a call waits too.
 pub(super) async fn until_load(runs: Runs<'_>, key: &str, is_reached: impl Fn(&KeyLoad) -> bool) -> Result {
-    until("the load of a limit", async || {
-        let report = runs.client.limit(ONE.name(), Some(key)).await.ok()?;
-        report.keys.iter().any(&is_reached).then_some(())
-    })
-    .await
+    let read = || runs.client.limit(ONE.name(), Some(key));
+    let look = async || read().await.ok()?.keys.iter().any(&is_reached).then_some(());
+    if until("the load of a limit", look).await.is_ok() {
+        return Ok(());
+    }
+
+    Err(format!("the limit has an unexpected load: {:?}", read().await?.keys).into())
 }
