@@ -1,9 +1,9 @@
 //! A shop with five workflows. Their functions are in the crate `shop-functions`.
 
-mod mailings;
-mod orders;
-mod refunds;
-mod reports;
+pub mod mailings;
+pub mod orders;
+pub mod refunds;
+pub mod reports;
 mod sandbox;
 
 pub use self::{
