@@ -14,12 +14,13 @@ use std::{
 const HELP: &str = "\
 How much longer a crate takes to check because its workflow is in `#[workflow_mod]`.
 
-Usage: compile-time [--functions N] [--calls N] [--runs N] [--block] [--keep DIR]
+Usage: compile-time [--functions N] [--calls N] [--runs N] [--block] [--imported] [--keep DIR]
 
   --functions N  functions to declare (100)
   --calls N      calls in the workflow function (300)
   --runs N       times to check each package after each kind of change (7)
   --block        use `workflow! { … }` instead of `#[workflow_mod]`
+  --imported     compare a workflow that imports its functions with one that declares them
   --keep DIR     write the packages there and keep them; without it, under the system's
                  temporary directory, and they are removed afterwards";
 
@@ -28,11 +29,13 @@ struct Options {
     calls: usize,
     runs: usize,
     is_block: bool,
+    imports: bool,
     keep: Option<PathBuf>,
 }
 
 fn options() -> Result<Option<Options>, String> {
-    let mut options = Options { functions: 100, calls: 300, runs: 7, is_block: false, keep: None };
+    let mut options =
+        Options { functions: 100, calls: 300, runs: 7, is_block: false, imports: false, keep: None };
     let mut args = std::env::args().skip(1);
     while let Some(arg) = args.next() {
         if arg == "--help" || arg == "-h" {
@@ -40,6 +43,10 @@ fn options() -> Result<Option<Options>, String> {
         }
         if arg == "--block" {
             options.is_block = true;
+            continue;
+        }
+        if arg == "--imported" {
+            options.imports = true;
             continue;
         }
         let value = args.next().ok_or(format!("`{arg}` needs a value"))?;
@@ -74,7 +81,12 @@ fn measure(options: &Options) -> Result<(), String> {
         std::env::temp_dir().join(format!("jointlambda-compile-time-{}", std::process::id()))
     });
     let source = source(options);
-    let packages = [("plain", plain(&source)), ("with_macro", with_macro(&source, options.is_block))];
+    let declared = ("with_macro", with_macro(&source, options.is_block));
+    let (packages, columns) = match options.imports {
+        true => ([declared, ("imported", imported(&source))], "declared | imported"),
+        false => ([("plain", plain(&source)), declared], "plain | with the macro"),
+    };
+
     let mut dirs = Vec::new();
     for (name, text) in &packages {
         dirs.push(write(&root, name, text).map_err(|error| format!("failed to write {name}: {error}"))?);
@@ -83,7 +95,7 @@ fn measure(options: &Options) -> Result<(), String> {
         check(&root, dir)?; // builds the dependencies
     }
     println!("{} functions, {} calls, medians of {} runs\n", options.functions, source.calls, options.runs);
-    println!("| `cargo check` | plain | with the macro | ratio |\n|---|---|---|---|");
+    println!("| `cargo check` | {columns} | ratio |\n|---|---|---|---|");
     for change in [Change::Touch, Change::Function, Change::Workflow, Change::NoCache] {
         let mut times = [Vec::new(), Vec::new()];
         // In turns, so that a busy moment of the machine affects both.
@@ -95,17 +107,12 @@ fn measure(options: &Options) -> Result<(), String> {
                 times.push(check(&root, dir)?);
             }
         }
-        let [plain, with_macro] = times.map(|mut times| {
+        let [base, other] = times.map(|mut times| {
             times.sort();
             times[times.len() / 2]
         });
-        let ratio = with_macro.as_secs_f64() / plain.as_secs_f64();
-        println!(
-            "| {} | {} ms | {} ms | {ratio:.2} |",
-            change.name(),
-            plain.as_millis(),
-            with_macro.as_millis()
-        );
+        let ratio = other.as_secs_f64() / base.as_secs_f64();
+        println!("| {} | {} ms | {} ms | {ratio:.2} |", change.name(), base.as_millis(), other.as_millis());
     }
     if options.keep.is_none() {
         _ = fs::remove_dir_all(&root);
@@ -265,4 +272,16 @@ fn with_macro(source: &Source, is_block: bool) -> String {
         true => format!("pub mod steps {{\n{USE}{ITEM}jointlambda::workflow! {{\n{items}}}\n}}\n"),
         false => format!("#[jointlambda::workflow_mod]\npub mod steps {{\n{USE}{ITEM}{items}}}\n"),
     }
+}
+
+fn imported(source: &Source) -> String {
+    let functions: Vec<_> =
+        source.functions.iter().map(|function| format!("#[function]\npub {function}")).collect();
+    let item = ITEM.replace("    number", "    pub number").replace("    text", "    pub text");
+    let library = format!("pub mod library {{\n{USE}{item}{}}}\n", functions.join("\n"));
+
+    let body = &source.body;
+    format!(
+        "#[jointlambda::workflow_mod]\npub mod steps {{\n{USE}use super::library::*;\n\n{CLOUD}#[workflow]\n{RUN} {{\n{body}}}\n}}\n\n{library}"
+    )
 }
