@@ -156,7 +156,7 @@ fn deeper(vis: &Visibility, levels: usize) -> TokenStream {
 
 /// The name of an item's macro, which also identifies the item. Public macros share the root of their crate.
 ///
-/// It does not depend on the line, so that an edit above the item recompiles no importer.
+/// It does not depend on the line, so that an edit above the item renames nothing.
 fn unique_name(ident: &Ident, description: &TokenStream) -> Ident {
     static SEEN: Mutex<BTreeMap<u64, u32>> = Mutex::new(BTreeMap::new());
 

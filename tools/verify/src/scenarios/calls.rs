@@ -1,6 +1,6 @@
 //! The scenarios of calls, and of the policies of functions.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use jointlambda::{
     StartError, Status,
@@ -8,7 +8,7 @@ use jointlambda::{
 };
 use tokio::time::Instant;
 
-use super::{Result, Runs, Trial, holds, request, retried, same, until};
+use super::{Broken, Result, Runs, Trial, holds, request, retried, same, until};
 use crate::{Action, Case, HOLDS_FOR, ONE, TURN};
 
 pub(super) async fn chain(Trial { runs, .. }: Trial<'_>) -> Result {
@@ -116,11 +116,15 @@ pub(super) async fn context(Trial { runs, .. }: Trial<'_>) -> Result {
 
 /// Waits until a key of the limit has a load. Do not ask for an exact number of waiters, because a duplicate of a call waits too.
 pub(super) async fn until_load(runs: Runs<'_>, key: &str, is_reached: impl Fn(&KeyLoad) -> bool) -> Result {
-    let read = || runs.client.limit(ONE.name(), Some(key));
-    let look = async || read().await.ok()?.keys.iter().any(&is_reached).then_some(());
-    if until("the load of a limit", look).await.is_ok() {
-        return Ok(());
-    }
+    let seen = Mutex::new(BTreeSet::new());
+    let look = async || {
+        let load = runs.client.limit(ONE.name(), Some(key)).await.ok()?.keys.pop()?;
+        seen.lock().unwrap().insert((load.running, load.waiting));
+        is_reached(&load).then_some(())
+    };
 
-    Err(format!("the limit has an unexpected load: {:?}", read().await?.keys).into())
+    let reached = until("the load of a limit", look).await;
+    reached.map_err(|Broken(why)| {
+        Broken(format!("{why}; its running and waiting calls were {:?}", seen.lock().unwrap()))
+    })
 }
