@@ -20,7 +20,6 @@ create table if not exists jl.limit_keys (
   -- When time alone may change something.
   check_at int8 not null default 0
 ) with (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000);
-create index if not exists limit_keys_due on jl.limit_keys (check_at);
 
 -- The execution 0 is the reservation of a call that is invited. It has the `workers` of its waiter.
 create table if not exists jl.limit_permits (
@@ -32,7 +31,6 @@ create table if not exists jl.limit_permits (
   workers text collate "C",
   primary key (call, execution)
 ) with (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000);
-create index if not exists limit_permits_key on jl.limit_permits (key);
 
 -- A waiter is an event that no poll meets. Its rank is its turn, less 2^52 for each step of its priority. `workers` is how the
 -- reports of its version's workers begin.
@@ -50,8 +48,6 @@ create table if not exists jl.limit_waiters (
   attempt int4 not null,
   lost int4 not null
 ) with (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000);
-create index if not exists limit_waiters_next on jl.limit_waiters (key, rank, id);
-create index if not exists limit_waiters_lane on jl.limit_waiters (lane, rank);
 
 -- What operators have set, for `LIMIT` or for `LIMIT/KEY`.
 create table if not exists jl.limit_rules (
@@ -63,9 +59,45 @@ create table if not exists jl.limit_rules (
   is_paused bool not null default false
 );
 
+do $$ begin
+  perform set_config('lock_timeout', '1s', true);
+  if to_regclass('jl.limit_keys_due') is null then
+    create index limit_keys_due on jl.limit_keys (check_at);
+  end if;
+  if to_regclass('jl.limit_permits_key') is null then
+    create index limit_permits_key on jl.limit_permits (key);
+  end if;
+  if to_regclass('jl.limit_waiters_next') is null then
+    create index limit_waiters_next on jl.limit_waiters (key, rank, id);
+  end if;
+  if to_regclass('jl.limit_waiters_lane') is null then
+    create index limit_waiters_lane on jl.limit_waiters (lane, rank);
+  end if;
+end $$;
+
 create or replace function jl.limit_is_served(workers text, now_ms int8) returns bool language plpgsql stable as $$
 begin
   return exists (select from jl.rows where key > workers collate "C" || '/' and key < workers collate "C" || '0' and expires_at + 0 > now_ms);
+end $$;
+
+-- Locks the row of a key, and returns where it is. Under an old snapshot, the index leads through all versions of that row. So the
+-- caller may say in a setting where it last was, and only the versions since then are read.
+create or replace function jl.limit_lock(k bytea) returns tid language plpgsql as $$
+declare
+  hint tid := nullif(current_setting('jointlambda.key_row', true), '');
+  place tid;
+begin
+  while hint is not null loop
+    select ctid into place from jl.limit_keys where ctid = hint and key || '' = k for update;
+    if found then return place; end if;
+    exit when (hint::text::point)[0] >= pg_relation_size('jl.limit_keys') / current_setting('block_size')::int8;
+    hint := nullif(currtid2('jl.limit_keys', hint), hint);
+  end loop;
+  loop
+    select ctid into place from jl.limit_keys where key = k for update;
+    if found then return place; end if;
+    insert into jl.limit_keys (key) values (k) on conflict do nothing;
+  end loop;
 end $$;
 
 -- Applies requests to a key, and then invites waiters while there is room. The arrays have one element for each request, whose kind is
@@ -82,17 +114,20 @@ declare
   span constant int8 := 1::int8 << 52;
   -- After a release, the workers that have a reservation may be gone.
   used_within_ms constant int8 := 1000;
+  two_days constant int8 := 172800000;
+  place tid := jl.limit_lock(k);
   s jl.limit_keys;
   w record;
   now_ms int8; most int4; per_second float8; size float8; is_stopped bool;
   released float8; base int8; first int8; turn int8; soon int8; served text;
 begin
-  loop
-    select * into s from jl.limit_keys where key = k for update;
-    exit when found;
-    insert into jl.limit_keys (key) values (k) on conflict do nothing;
-  end loop;
+  select * into s from jl.limit_keys where ctid = place;
   now_ms := extract(epoch from clock_timestamp()) * 1000;
+  -- The clock was set back.
+  if s.tokens_at > now_ms + two_days then
+    update jl.limit_permits set until = least(until, now_ms + s.lease_ms) where key = k;
+    s.paused_until := s.paused_until - (s.tokens_at - now_ms); s.tokens_at := now_ms; s.check_at := 0;
+  end if;
   admitted := '{}';
   invited := 0;
   if kinds && '{enter,invited}' then
@@ -143,8 +178,9 @@ begin
       -- Its turn is that of the last in its lane, or else of the first in its priority, plus its cost. A call with a reservation stays first.
       base := -priorities[i] * span;
       select rank into first from jl.limit_waiters
-        where key = k and rank >= greatest(base, s.head) and rank < base + span order by rank, id limit 1;
-      first := coalesce(first, case when s.head between base and base + span - 1 then s.head end, base + span / 2);
+        where s.head is not null and key = k and rank >= greatest(base, s.head) and rank < base + span order by rank, id limit 1;
+      -- An empty line begins later each time. Under an old snapshot, the index still has all who have left it.
+      first := coalesce(first, case when s.head between base and base + span - 1 then s.head end, base + span / 2 + now_ms * 100);
       select rank into turn from jl.limit_waiters where lane = lanes[i] and rank >= first and rank < base + span order by rank desc limit 1;
       turn := case when released is not null then first - 1 else coalesce(turn, first) + least(greatest(costs[i], 1), 1e6)::int8 end;
       insert into jl.limit_waiters (call, key, rank, lane, cost, since, workers, function, envelope, attempt, lost)
@@ -185,11 +221,12 @@ begin
   s.check_at := least(s.check_at, soon, now_ms + s.lease_ms);
   check_in_ms := s.check_at - now_ms;
   if cardinality(kinds) = 0 and s.held = 0 and s.head is null and s.paused_until <= now_ms and (s.tokens >= size) is not false then
-    delete from jl.limit_keys where key = k;
+    delete from jl.limit_keys where ctid = place;
   else
     update jl.limit_keys set at_once = s.at_once, rate = s.rate, burst = s.burst, lease_ms = s.lease_ms, held = s.held,
       reserved = case when s.held > 0 then s.reserved else 0 end, tokens = s.tokens, tokens_at = s.tokens_at,
       paused_until = s.paused_until, head = s.head, check_at = s.check_at
-    where key = k;
+    where ctid = place returning ctid into place;
+    perform set_config('jointlambda.key_row', place::text, true);
   end if;
 end $$;

@@ -26,17 +26,12 @@ create table if not exists jl.rows (
   bytes int4 not null,
   expires_at int8 not null
 );
-create index if not exists rows_due on jl.rows (shard, check_at, key) where check_at is not null;
-create index if not exists rows_expiry on jl.rows (expires_at);
-create index if not exists rows_runs on jl.rows (key) where strpos(key, '/') = 0;
 
 create table if not exists jl.objects (
   key text collate "C" primary key,
   bytes bytea not null,
   put_at timestamptz not null default clock_timestamp()
 );
-alter table jl.objects alter column bytes set storage external;
-create index if not exists objects_expiry on jl.objects (put_at);
 
 -- The functions that programs have registered: no others are invoked. `objects_ms` is how long objects of their runs may be needed.
 create table if not exists jl.functions (name text primary key, objects_ms int8 not null);
@@ -55,8 +50,32 @@ create table if not exists jl.events (
   visible_at timestamptz not null default clock_timestamp(),
   due_at timestamptz not null default clock_timestamp()
 ) with (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000);
-alter table jl.events alter column envelope set storage external;
-create index if not exists events_next on jl.events (function, visible_at);
+
+-- These statements lock their tables, even with `if not exists`. All runs would wait behind one that waits for a dump.
+do $$ begin
+  perform set_config('lock_timeout', '1s', true);
+  if to_regclass('jl.rows_due') is null then
+    create index rows_due on jl.rows (shard, check_at, key) where check_at is not null;
+  end if;
+  if to_regclass('jl.rows_expiry') is null then
+    create index rows_expiry on jl.rows (expires_at);
+  end if;
+  if to_regclass('jl.rows_runs') is null then
+    create index rows_runs on jl.rows (key) where strpos(key, '/') = 0;
+  end if;
+  if to_regclass('jl.objects_expiry') is null then
+    create index objects_expiry on jl.objects (put_at);
+  end if;
+  if to_regclass('jl.events_next') is null then
+    create index events_next on jl.events (function, visible_at);
+  end if;
+  if (select attstorage from pg_attribute where attrelid = 'jl.objects'::regclass and attname = 'bytes') <> 'e' then
+    alter table jl.objects alter column bytes set storage external;
+  end if;
+  if (select attstorage from pg_attribute where attrelid = 'jl.events'::regclass and attname = 'envelope') <> 'e' then
+    alter table jl.events alter column envelope set storage external;
+  end if;
+end $$;
 
 create table if not exists jl.version (version int4 primary key);
 insert into jl.version values (1) on conflict do nothing;

@@ -1,6 +1,7 @@
 //! The steps of the keys of limits. A key commits one step at a time, so the requests that come meanwhile share the next one.
 
 use std::{
+    collections::HashMap,
     convert::Infallible,
     sync::{Arc, Mutex},
     time::Duration,
@@ -32,9 +33,15 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The shortest pause between two checks. A key stays due while another process has locked it.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
 
+/// For how many keys a process remembers where their rows are.
+const MOST_PLACES: usize = 10_000;
+
+/// The place of the key's row passes through a setting, so that this also works with the function of an earlier release.
 const STEP: &str = "\
-select * from jl.limit_step($1::bytea, $2::int4, $3::float8, $4::float8, $5::text[], $6::text[], $7::int8[], $8::int8[], $9::float8[],
-    $10::int4[], $11::int8[], $12::text[], $13::text[], $14::bytea[], $15::int4[], $16::int4[])";
+select step.*, current_setting('jointlambda.key_row') as place
+from set_config('jointlambda.key_row', $17::text, true) hint, jl.limit_step(case when hint is not null then $1::bytea end,
+    $2::int4, $3::float8, $4::float8, $5::text[], $6::text[], $7::int8[], $8::int8[], $9::float8[],
+    $10::int4[], $11::int8[], $12::text[], $13::text[], $14::bytea[], $15::int4[], $16::int4[]) step";
 
 /// Takes a step without requests for each key that is due. Returns how many calls that invited, and how soon the next key is due.
 const CHECK: &str = "\
@@ -80,6 +87,9 @@ pub(crate) struct Stepped {
     check_in: Duration,
 }
 
+/// Where the rows of keys last were: see `limit_lock` in `limits.sql`.
+type Places = Mutex<HashMap<String, String>>;
+
 /// The limits in one database.
 pub(crate) struct Limits {
     pool: Arc<Pool>,
@@ -93,7 +103,9 @@ pub(crate) struct Limits {
 impl Limits {
     pub(crate) fn new(pool: Arc<Pool>) -> Self {
         let own = pool.clone();
-        let steps = Coalescer::new(BOUNDS, move |key, requests| step(own.clone(), key, requests));
+        let places = Arc::<Places>::default();
+        let steps =
+            Coalescer::new(BOUNDS, move |key, requests| step(own.clone(), places.clone(), key, requests));
         Limits { pool, steps, lease: LEASE.into(), next_check: Instant::now().into(), earlier: Notify::new() }
     }
 
@@ -134,13 +146,19 @@ impl Limits {
     }
 }
 
-async fn step(pool: Arc<Pool>, key: String, requests: Vec<Request>) -> Vec<Result<Stepped, StoreError>> {
+async fn step(
+    pool: Arc<Pool>,
+    places: Arc<Places>,
+    key: String,
+    requests: Vec<Request>,
+) -> Vec<Result<Stepped, StoreError>> {
     fn column<T>(requests: &[Request], of: fn(&Request) -> T) -> Vec<T> {
         requests.iter().map(of).collect()
     }
     let numbers = requests.iter().rev().find_map(|request| request.numbers).unwrap_or_default();
+    let place = lock(&places).get(&key).cloned().unwrap_or_default();
     let values = values![
-        key.into_bytes(),
+        key.clone().into_bytes(),
         numbers.at_once.map(u32::cast_signed),
         numbers.rate.map(|rate| rate.per_second()),
         numbers.burst.map(|burst| burst as f64),
@@ -156,12 +174,20 @@ async fn step(pool: Arc<Pool>, key: String, requests: Vec<Request>) -> Vec<Resul
         column(&requests, |one| Blob(one.envelope.clone())),
         column(&requests, |one| one.deliveries.0.cast_signed()),
         column(&requests, |one| one.deliveries.1.cast_signed()),
+        place,
     ];
     let bytes = requests.iter().map(|request| request.envelope.len()).sum();
     let row = match pool.ask_with(STEP, values, bytes).await {
         Ok(mut rows) => rows.pop().expect("a function with `out` parameters returns one row"),
         Err(error) => return vec![Err(error.into()); requests.len()],
     };
+
+    let mut places = lock(&places);
+    if places.len() >= MOST_PLACES {
+        places.clear();
+    }
+    places.insert(key, row.get("place"));
+
     let admitted: Vec<i64> = row.get("admitted");
     let stepped = |request: &Request| Stepped {
         is_admitted: admitted.contains(&request.execution),

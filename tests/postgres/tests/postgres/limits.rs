@@ -1,11 +1,17 @@
 //! Limits across runs, in the tables that PostgreSQL has for them.
 
+use futures_util::{StreamExt as _, stream};
 use jointlambda::runs::LimitChange;
 use jointlambda_trials::limits::{Jobs, keeps_limits, serves_lanes_in_turn};
 use serde_json::Value;
 use tenants::{Summaries, api::Api};
 
-use crate::{prelude::*, shards::schemas, started::get};
+use crate::{
+    hand_off::{counting, sum},
+    prelude::*,
+    shards::schemas,
+    started::get,
+};
 
 async fn keeps_the_contract(address: &str) {
     let (workers, client) = (serve::<Jobs>(without_repair(address)).await, client::<Jobs>(address));
@@ -167,4 +173,46 @@ async fn tenants_share_a_quota_through_a_flood_a_kill_and_a_lower_quota() {
     assert_eq!(in_time(client.result(&late)).await.unwrap().unwrap().len(), SMALL as usize);
     until(&server, "select not exists (select from jl.limit_permits union all select from jl.limit_waiters)")
         .await;
+}
+
+#[jointlambda::workflow_mod]
+mod busy {
+    use jointlambda::{Limit, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+    const FEW: Limit = Limit::named("few").at_once(4);
+
+    #[workflow]
+    pub(super) async fn busy() {
+        limited().await;
+    }
+
+    #[function(limit = FEW)]
+    async fn limited() {}
+}
+
+/// `$SNAPSHOT_RUNS` makes it a benchmark.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_snapshot_does_not_slow_a_limit_more_and_more() {
+    const SAMPLE: u64 = 200;
+    let runs = std::env::var("SNAPSHOT_RUNS").map_or(4_000, |runs| runs.parse().unwrap());
+    let server = counting();
+    let _workers = serve::<busy::Busy>(without_repair(&server.address())).await;
+    let client = client::<busy::Busy>(&server.address());
+
+    let pages_for_each = async |numbers: std::ops::Range<u64>| {
+        server.ask("select pg_stat_statements_reset()");
+        let runs = numbers.clone().map(async |number| run(&client, &number.to_string(), ()).await);
+        stream::iter(runs).buffer_unordered(16).count().await;
+        sum(&server, "shared_blks_hit + shared_blks_read", "limit_") / (numbers.end - numbers.start)
+    };
+
+    let _report = server.spawn("select pg_sleep(86400)");
+    until(&server, "select exists (select from pg_stat_activity where wait_event = 'PgSleep')").await;
+    let first = pages_for_each(0..SAMPLE).await;
+    pages_for_each(SAMPLE..runs - SAMPLE).await;
+    let last = pages_for_each(runs - SAMPLE..runs).await;
+
+    println!("pages for each run: {first} at first, and {last} after {runs} runs");
+    assert!(last <= 3 * first, "{first}, then {last}");
 }
