@@ -330,6 +330,16 @@ impl Fault {
         matches!(self, Fault::Panic { .. } | Fault::Timeout { .. })
     }
 
+    /// Turns the damage of a value that a step needs into a fault of that step. No sweep could cure it, so it fails the run.
+    pub(crate) fn of_needed_value(self) -> Self {
+        match self {
+            Fault::Store(StoreError::Corrupt(cause)) => {
+                Fault::Value { action: "decode", what: "damaged data of the run".to_owned(), cause }
+            }
+            other => other,
+        }
+    }
+
     /// Turns a fault of the glue into a permanent one, because the code after this function cannot run again.
     pub(crate) fn for_good(self) -> Self {
         match self {

@@ -22,6 +22,9 @@ const STEP_MS: u64 = 2_000;
 /// A local clock that is off by more than this, in milliseconds, is logged.
 const LOGGED_MS: i64 = 5 * 60 * 1000;
 
+/// A database whose clock leaves ours by more than this, in milliseconds, is the one that is wrong.
+pub const JUMP_MS: u64 = 24 * 3600 * 1000;
+
 /// The learnt time of a table.
 #[derive(Debug, Default)]
 pub struct TableClock(Mutex<Option<LearntOffset>>);
@@ -73,6 +76,25 @@ impl TableClock {
         self.hear_at(date_ms, precision, sent.local_ms, sent.at.elapsed(), Instant::now());
     }
 
+    /// Like [`hear`](Self::hear), for a database, whose clock may be set. Returns `false` if that has agreed with ours and has
+    /// jumped by days since. Then the time runs on as before.
+    pub fn follow(&self, date_ms: Timestamp, sent: Sent) -> bool {
+        let took = sent.at.elapsed();
+        if took <= LONGEST && self.known_time().is_some() {
+            let known_ms = self.ahead_ms();
+            let heard_ms = offset(date_ms, Precision::Milliseconds, sent.local_ms, took);
+            if known_ms.unsigned_abs() <= JUMP_MS && heard_ms.unsigned_abs() > JUMP_MS {
+                return false;
+            }
+            if known_ms.abs_diff(heard_ms) > STEP_MS + took.as_millis() as u64 {
+                *self.lock() = None;
+            }
+        }
+
+        self.hear(date_ms, Precision::Milliseconds, sent);
+        true
+    }
+
     fn hear_at(
         &self,
         date_ms: Timestamp,
@@ -92,7 +114,7 @@ impl TableClock {
             if heard.is_none() && offset_ms.abs() > LOGGED_MS {
                 tracing::warn!(
                     offset_s = offset_ms / 1000,
-                    "the clock of this machine is wrong: using the table's time"
+                    "the clock of this machine differs from the table's: using the table's time"
                 );
             }
             let local_ms = sent_ms.saturating_add(took.as_millis() as u64);

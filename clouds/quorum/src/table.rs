@@ -210,6 +210,11 @@ impl Table for Quorum {
         ALL.into_iter().filter_map(|store| self.table(store).known_time()).min()
     }
 
+    /// The other two stores have what one of them loses.
+    fn restarts(&self) -> u64 {
+        0
+    }
+
     fn ahead_ms(&self) -> i64 {
         let known =
             ALL.into_iter().map(|store| self.table(store)).filter(|table| table.known_time().is_some());

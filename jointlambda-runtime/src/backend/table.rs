@@ -193,6 +193,12 @@ pub trait Table: Send + Sync {
         None
     }
 
+    /// How many restarts of its server this process has noticed. After a failover or a restore, the table may lack rows that it
+    /// had confirmed. It sends no request that was made before the last restart.
+    fn restarts(&self) -> u64 {
+        0
+    }
+
     /// The time of the table's clock. Until the table has answered, the time of this process.
     fn now(&self) -> Timestamp;
 

@@ -8,12 +8,13 @@ use std::{
 };
 
 use futures_util::future::{BoxFuture, join_all};
-use jointlambda_providers::Provider;
+use jointlambda_providers::{Provider, Storage};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    backend::Backend,
     runtime::{LONGEST, Runtime, actor::Actor},
-    time::Timestamp,
+    time::{DAY_MS, Timestamp},
     wire::envelope::{Stamp, Term},
 };
 
@@ -39,6 +40,15 @@ pub(crate) const EVENTS_LEFT_FOR: Duration = {
 /// A new run row replaces a row of the same key that expired before this time.
 pub(crate) fn replaced_before(earliest: Option<Timestamp>) -> Timestamp {
     earliest.map_or(0, |now| now.saturating_sub(REPLACED_AFTER.as_millis() as u64))
+}
+
+/// How far a database is ahead of this machine, if that is more than a day. Its clock is no better than ours, unlike that
+/// of a provider.
+fn disputed_ms(cloud: &Backend) -> u64 {
+    if cloud.provider.row().storage != Storage::Database {
+        return 0;
+    }
+    u64::try_from(cloud.table.ahead_ms()).ok().filter(|ms| *ms > DAY_MS).unwrap_or(0)
 }
 
 /// Two tables of one workflow whose clocks differ.
@@ -89,7 +99,17 @@ impl Runtime {
     /// The earliest time of the tables that have answered this process. `None` if none has. Decisions that
     /// cannot be undone use it, so that one wrong clock decides nothing.
     pub(crate) fn earliest(&self) -> Option<Timestamp> {
-        self.clouds.iter().filter_map(|cloud| cloud.table.known_time()).min()
+        self.clouds
+            .iter()
+            .filter_map(|cloud| Some(cloud.table.known_time()?.saturating_sub(disputed_ms(cloud))))
+            .min()
+    }
+
+    /// Whether the clock of the home table is days ahead of this machine's, and nobody can tell which is right. Then no timer
+    /// is handled, because each would be set again by a time that may be wrong.
+    #[doc(hidden)]
+    pub fn is_clock_disputed(&self) -> bool {
+        disputed_ms(&self.clouds[usize::from(self.definition.home)]) > 0
     }
 
     /// The time of the table on the cloud where this runs. If that table has not answered yet, another

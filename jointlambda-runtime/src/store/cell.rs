@@ -37,6 +37,7 @@ struct Version {
 }
 
 /// A cell as it was read.
+#[derive(Clone)]
 pub(crate) struct Cell<'r> {
     runtime: &'r Runtime,
     name: Digest,
@@ -49,6 +50,8 @@ pub(crate) struct Cell<'r> {
     kept_until: Timestamp,
     /// Whether it is only read for its value. Otherwise a reader begins the log that a seal names.
     is_peeked: bool,
+    /// The restarts of the table before it was read. After another one, the next version may be behind a gap.
+    restarts: u64,
 }
 
 impl<'r> Cell<'r> {
@@ -165,6 +168,7 @@ impl<'r> Cell<'r> {
             expires_at: 0,
             kept_until: 0,
             is_peeked: false,
+            restarts: rows.restarts(),
         })
     }
 
@@ -175,8 +179,13 @@ impl<'r> Cell<'r> {
 
     async fn read_with(mut self, anchors: Vec<Anchors<'_>>) -> Result<Self, Fault> {
         let today = self.day + 1;
-        if log::known_length(self.runtime, &self.key(today, 0)) > 0 {
-            return self.read_from(today).await;
+        let is_known = || log::known_length(self.runtime, &self.key(today, 0)) > 0;
+        if is_known() {
+            let read = self.clone().read_from(today).await;
+            // Otherwise the table has lost the versions of today.
+            if read.is_ok() || is_known() {
+                return read;
+            }
         }
 
         let days = today.saturating_sub(READ_DAYS)..today + 2;
@@ -261,7 +270,8 @@ impl<'r> Cell<'r> {
 
         let key = self.key(self.day, self.length);
         let row = NewRow { body: body.clone(), expires_at, ..NewRow::default() };
-        let (existing, _) = self.runtime.home_rows().insert(&key, row, &[]).await?;
+        let existing =
+            Box::pin(self.runtime.home_rows().insert_unless_restarted(&key, row, self.restarts)).await?;
         if self.length == 0 {
             log::remember_length(self.runtime, key, 1);
         }

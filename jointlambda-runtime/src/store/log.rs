@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::parts::RunPart;
 use crate::{
-    backend::Row,
+    backend::{NewRow, Row},
     backoff::Backoff,
     codec,
     error::Fault,
@@ -39,6 +39,8 @@ pub(crate) struct Log<'r, T> {
     name: &'r str,
     /// Keeps the logs of one name apart. Only one of them may have ids.
     letter: char,
+    /// The restarts of the table before it was read. After another one, a position may be behind a gap.
+    restarts: u64,
     entries: PhantomData<fn() -> T>,
 }
 
@@ -87,7 +89,7 @@ struct Receipt {
 impl<'r, T: Serialize + DeserializeOwned> Log<'r, T> {
     pub(super) fn new(runtime: &'r Runtime, actor: &'r Actor, name: &'r str, part: RunPart) -> Self {
         let letter = part.letter().expect("the part is a log");
-        Log { runtime, actor, name, letter, entries: PhantomData }
+        Log { runtime, actor, name, letter, restarts: runtime.home_rows().restarts(), entries: PhantomData }
     }
 
     pub(crate) fn at(&self, position: u32) -> RowKey {
@@ -174,7 +176,11 @@ impl<'r, T: Serialize + DeserializeOwned> Log<'r, T> {
         note: Note,
     ) -> Result<(R, Note), Fault> {
         let body = note.after(codec::pack_row(&new));
-        Ok(noted(self.runtime.home_rows().create(key, &self.actor.term, body).await?)?.unwrap_or((new, note)))
+        let rows = self.runtime.home_rows();
+        let row = NewRow { body, expires_at: rows.expires_at(&self.actor.term), ..NewRow::default() };
+
+        let existing = Box::pin(rows.insert_unless_restarted(key, row, self.restarts)).await?;
+        Ok(noted(existing)?.unwrap_or((new, note)))
     }
 }
 
@@ -307,9 +313,29 @@ pub(super) fn noted<T: DeserializeOwned>(row: Option<Row>) -> Result<Option<(T, 
 
 /// The length of a log, and its last row. This is one request if the process has seen the log lately, and otherwise a
 /// number that grows with the logarithm of the length.
-pub(super) async fn end(runtime: &Runtime, at: impl Fn(u32) -> RowKey) -> Result<(u32, Option<Row>), Fault> {
+pub(super) async fn end(
+    runtime: &Runtime,
+    at: impl Fn(u32) -> RowKey + Sync,
+) -> Result<(u32, Option<Row>), Fault> {
     let name = at(0);
-    let mut length = known_length(runtime, &name).saturating_sub(1);
+    let known = known_length(runtime, &name).saturating_sub(1);
+
+    let mut found = search_end(runtime, &at, known).await?;
+    // The table may have lost the remembered entry.
+    if found.1.is_none() && known > 0 {
+        found = search_end(runtime, &at, 0).await?;
+    }
+
+    remember_length(runtime, name, found.0);
+    Ok(found)
+}
+
+/// Like [`end`], for a log that has at least this length.
+async fn search_end(
+    runtime: &Runtime,
+    at: impl Fn(u32) -> RowKey,
+    mut length: u32,
+) -> Result<(u32, Option<Row>), Fault> {
     let (mut free, mut last) = (None, None);
     let mut positions: Vec<_> = (length..).take(3).collect();
     while !positions.is_empty() {
@@ -326,8 +352,6 @@ pub(super) async fn end(runtime: &Runtime, at: impl Fn(u32) -> RowKey) -> Result
             None => (0..PROBES).filter_map(|power| length.checked_add(4_u32.pow(power) - 1)).collect(),
         };
     }
-    // After a restore of the table, the remembered entry may be gone.
-    remember_length(runtime, name, if last.is_some() { length } else { 0 });
     Ok((length, last))
 }
 

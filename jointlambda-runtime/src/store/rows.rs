@@ -6,8 +6,8 @@ use futures_util::future::{BoxFuture, try_join_all};
 
 use crate::{
     backend::{
-        Arrival, Arrived, Catalog, Created, Invocation, Limiter, NewRow, Page, Row, Sent, StoreError, Table,
-        Unserved,
+        Arrival, Arrived, Catalog, Created, Invocation, Limiter, NewRow, Page, Row, Search, Sent, StoreError,
+        Table, Unserved,
     },
     backoff,
     definition::CloudIndex,
@@ -88,6 +88,27 @@ impl<'r> Rows<'r> {
     /// Creates a row of a run, unless it exists. Returns the existing row.
     pub(crate) async fn create(self, key: &RowKey, term: &Term, body: Bytes) -> Result<Option<Row>, Fault> {
         Ok(self.commit(key, term, body, &[]).await?.0)
+    }
+
+    /// Creates a row, unless the table has restarted since it had so many `restarts`. Returns the row if it existed.
+    pub(super) async fn insert_unless_restarted(
+        self,
+        key: &RowKey,
+        row: NewRow,
+        restarts: u64,
+    ) -> Result<Option<Row>, Fault> {
+        let request = || async {
+            match self.restarts() == restarts {
+                true => self.table.create(key, row.clone()).await.map(Some),
+                false => Ok(None),
+            }
+        };
+
+        match backoff::store(request).await? {
+            Some(Created::New) => Ok(None),
+            Some(Created::Exists(row)) => Ok(Some(row)),
+            None => Err(StoreError::Unknown("the database has restarted meanwhile".to_owned()).into()),
+        }
     }
 
     /// Like [`create`](Self::create), with events that are sent in the same step if the row is new.
@@ -190,6 +211,23 @@ impl<'r> Rows<'r> {
         self.table.catalog()
     }
 
+    /// The newest runs of some deployments that have not ended and started before a time, with their start times. `None` without
+    /// a catalog. See [`Catalog::search`] for the limit.
+    pub(crate) async fn open_runs(
+        self,
+        deployments: &[DeploymentId],
+        before: Timestamp,
+        limit: usize,
+    ) -> Result<Option<Vec<(Timestamp, RunId)>>, Fault> {
+        let Some(catalog) = self.catalog() else { return Ok(None) };
+        if backoff::store(|| catalog.versions()).await?.is_none() {
+            return Ok(None);
+        }
+
+        let search = Search { started: 0..before, ..Search::of_open_runs(deployments) };
+        Ok(Some(backoff::store(|| catalog.search(&search, limit)).await?))
+    }
+
     /// The table's own store of limits, if it has one.
     pub(crate) fn limiter(self) -> Option<&'r dyn Limiter> {
         self.table.limiter()
@@ -223,6 +261,13 @@ impl<'r> Rows<'r> {
     /// Removes the rows of the incarnation that was started at this time.
     pub(crate) async fn purge(self, run: &RunId, started_at: Timestamp) -> Result<(), Fault> {
         Ok(backoff::store(|| self.table.purge(run, started_at)).await?)
+    }
+
+    /// Removes the events and the waiters of runs that are about to be purged, if the table has any.
+    pub(crate) async fn discard_remains(self, runs: &[Actor]) -> Result<(), Fault> {
+        let Some(catalog) = self.catalog().filter(|_| !runs.is_empty()) else { return Ok(()) };
+        let runs = Vec::from_iter(runs.iter().map(|actor| (actor.run.clone(), actor.term.started_at)));
+        Ok(backoff::store(|| catalog.discard_remains(&runs)).await?)
     }
 
     /// The table's time. Until the table has responded, the time of this process.
@@ -267,6 +312,15 @@ impl<'r> Rows<'r> {
             }
             Ok(())
         })
+    }
+
+    pub(super) fn restarts(self) -> u64 {
+        self.table.restarts()
+    }
+
+    /// Asks the table for its time again.
+    pub(crate) async fn ask_time(self) -> Result<(), Fault> {
+        Ok(backoff::store(|| self.table.ask_time()).await?)
     }
 
     /// When the rows of a run of this term may disappear.

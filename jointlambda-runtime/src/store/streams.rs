@@ -154,6 +154,8 @@ pub(crate) struct StreamWriter {
     id: u64,
     /// The first row that it has not passed.
     position: u32,
+    /// The restarts of the table after which the rows before that position were there.
+    restarts: u64,
     standing: Standing,
     /// What followers have of the call until it begins, and from then on its own text.
     text: Vec<String>,
@@ -196,6 +198,7 @@ impl StreamWriter {
             request: Digest::of(&request),
             id,
             position: 0,
+            restarts: runtime.home_rows().restarts(),
             standing: Standing::Reading { may_resume: false },
             text: Vec::new(),
         }
@@ -213,6 +216,8 @@ impl StreamWriter {
                 "the stream `{name}` is full with {MAX_ROWS} rows: continue in another run"
             )));
         }
+        self.check_position().await?;
+
         let entry = Entry { call: self.call.clone(), writer: self.id, event };
         let mut passed = vec![self.rows().log().put(self.position, entry).await?];
         if passed[0].writer == self.id {
@@ -229,6 +234,22 @@ impl StreamWriter {
             passed = self.rows().page(self.position, count).await?;
         }
         Ok(Put::Passed)
+    }
+
+    /// Fails if the table has lost the last row that was passed. Followers would stop at the gap, so the call must begin again.
+    async fn check_position(&mut self) -> Result<(), Fault> {
+        while self.restarts != self.runtime.home_rows().restarts() {
+            let restarts = self.runtime.home_rows().restarts();
+            if let Some(last) = self.position.checked_sub(1)
+                && self.rows().page(last, 1).await?.is_empty()
+            {
+                return Err(
+                    StoreError::Unknown("the database has lost the end of a stream".to_owned()).into()
+                );
+            }
+            self.restarts = restarts;
+        }
+        Ok(())
     }
 
     /// Reads a row of another execution. Returns the value, if it ends this request.

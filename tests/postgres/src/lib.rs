@@ -4,6 +4,7 @@ pub mod bank;
 pub mod deployment;
 pub mod orders;
 pub mod tabs;
+pub mod till;
 pub mod workflows;
 
 /// The variable that tells the helper binary which program to be.

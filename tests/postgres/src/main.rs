@@ -12,6 +12,7 @@ use jointlambda_postgres_tests::{
     deployment::{NEVER, serve, settings},
     orders::Order,
     tabs::Tabs,
+    till::{Book, Risky, Till},
     workflows::{drawn::Drawn, hazard::Hazard, sums::Sums, versions::asks},
 };
 use jointlambda_shapes::basket::Basket;
@@ -32,15 +33,19 @@ fn main() -> ExitCode {
     match &*env::var(PROGRAM).unwrap_or_default() {
         "asks" => run!(main!(asks::Hazard)),
         "bank-server" => run!(serve!(Bank, server)),
+        "book-server" => run!(serve!(Book, server)),
         "drawn" => run!(main!(Drawn)),
         "drawn-server" => drawn_server(),
         "hazard" => run!(main!(Hazard)),
         "hazard-server" => run!(serve!(Hazard, server)),
         "orders" => run!(main!(Order)),
         "orders-server" => run!(serve!(Order, server)),
+        "risky-server" => run!(serve!(Risky, server)),
         "sums-server" => run!(serve!(Sums, server)),
         "tabs" => tabs(),
         "tally-server" => run!(serve!(jointlambda_trials::live::Tally, server)),
+        "till" => run!(main!(Till)),
+        "till-server" => run!(serve!(Till, server)),
         "two-workflows" => two_workflows(),
         "verify-server" => run!(serve!(jointlambda_verify::JlVerifyApp, server)),
 

@@ -193,7 +193,7 @@ pub mod count {
 }
 
 /// Waits until a file exists. If it holds a number, only the calls up to that one return.
-async fn released(file: &str, call: u64) {
+pub(crate) async fn released(file: &str, call: u64) {
     while !std::fs::read_to_string(file).is_ok_and(|most| call <= most.parse().unwrap_or(u64::MAX)) {
         pause().await;
     }

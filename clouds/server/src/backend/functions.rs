@@ -11,7 +11,7 @@ use crate::{
         error,
         pool::{Blob, Pool, values},
     },
-    process::{database::Database, inbox::Inbox},
+    process::{basis, database::Database, inbox::Inbox},
     sql::backlog::{self, Queued},
     upkeep::{metrics, presence, stage::Stage},
 };
@@ -78,11 +78,18 @@ impl Functions {
             return Invoked::Rejected(format!("an envelope of {bytes} bytes is over the limit of {LIMIT}"));
         }
         let event = Event { function: self.names.of(function), envelope, delay, deferral };
-        let answer = self.lanes.ask((), event).await.unwrap_or_else(error::invoked);
+        let answer = self.enqueue(event).await;
         if answer == Invoked::Accepted && delay.is_zero() {
             self.inbox.sent.notify_one();
         }
         answer
+    }
+
+    async fn enqueue(&self, event: Event) -> Invoked {
+        if let Err(error) = basis::confirm(&self.database.pool).await {
+            return error::invoked(error);
+        }
+        self.lanes.ask((), event).await.unwrap_or_else(error::invoked)
     }
 }
 
@@ -109,7 +116,7 @@ impl backend::Functions for Functions {
         let names = self.names.of_other(workflow, deployment);
         let event =
             Event { function: names.of(SWEEPER), envelope, delay: Duration::ZERO, deferral: Duration::ZERO };
-        let answer = self.lanes.ask((), event).await.unwrap_or_else(error::invoked);
+        let answer = self.enqueue(event).await;
         self.database.inbox(&names).sent.notify_one();
         answer
     }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::{
     connect::pool::{Blob, values},
+    process::basis::{self, Fact},
     sql::{LAST, signed},
     upkeep::stage::Stage,
 };
@@ -52,12 +53,9 @@ impl backend::Objects for Objects {
             return Err(StoreError::TooLarge { what: "object".into(), bytes: length, limit: LARGEST });
         }
         let key = self.0.stored(key.as_str()).await?;
-        Ok(self
-            .0
-            .pool
-            .ask_with(PUT, values![key, Blob(bytes), signed(expires_at)], length)
-            .await
-            .map(drop)?)
+        self.0.pool.ask_with(PUT, values![key.clone(), Blob(bytes), signed(expires_at)], length).await?;
+        basis::saw(&self.0.pool, || Fact::Object { key });
+        Ok(())
     }
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError> {

@@ -9,7 +9,7 @@ use tokio_postgres::{
     config::{Host, SslMode, TargetSessionAttrs},
 };
 
-use super::trust::Trust;
+use super::{hosts, trust::Trust};
 use jointlambda_deploy::{CloudSettings, Mistake};
 use jointlambda_settings::database::{OWN_PARAMETERS, SCHEMA_NAME, is_schema, shards, variable, variable_in};
 
@@ -53,9 +53,10 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    /// The configuration for a new connection. A password file is read each time, so that its password can be rotated.
-    pub(crate) fn with_password(&self) -> Config {
-        let mut config = self.config.clone();
+    /// The configuration for a new connection to one of its hosts. A password file is read each time, so that its password can be
+    /// rotated.
+    pub(crate) fn of_host(&self, host: usize) -> Config {
+        let mut config = hosts::only(&self.config, host);
         if config.get_password().is_none()
             && let Some(password) = password(&config)
         {

@@ -5,6 +5,7 @@ use std::{
     collections::{HashMap, VecDeque},
     hash::Hash,
     panic::AssertUnwindSafe,
+    pin::pin,
     sync::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -13,9 +14,12 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::BoxFuture};
-use tokio::{sync::oneshot, time::timeout};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout},
+};
 
-use super::{background, lock};
+use super::{background, lock, restarts};
 use jointlambda_runtime::backend::StoreError;
 
 /// After this time, items no longer gather behind a request while a lane is free. Its connection may be silent.
@@ -23,7 +27,8 @@ const STALLED_AFTER: Duration = Duration::from_millis(100);
 
 /// Sends one request with several items. Returns an answer for each item, in order.
 type Ask<K, I, A> = dyn Fn(K, Vec<I>) -> BoxFuture<'static, Vec<A>> + Send + Sync;
-type Waiting<I, A> = (I, oneshot::Sender<A>);
+/// An item with the time of [`restarts::valid_at`], and its caller.
+type Waiting<I, A> = ((I, Instant), oneshot::Sender<A>);
 
 /// Combines requests. While a request for a key runs, later items for that key gather, and form the next one. A lone
 /// item does not wait.
@@ -69,7 +74,7 @@ impl<K: Clone + Eq + Hash + Send + Sync + 'static, I: Send + 'static, A: Send + 
     /// Its request has panicked.
     pub(crate) async fn ask(&self, key: K, item: I) -> Result<A, StoreError> {
         let (answer, answered) = oneshot::channel();
-        self.0.change(&key, |line| line.waiting.push_back((item, answer)));
+        self.0.change(&key, |line| line.waiting.push_back(((item, restarts::valid_at()), answer)));
         answered.await.map_err(|_| StoreError::Unknown("the request was abandoned".to_owned()))
     }
 }
@@ -103,8 +108,12 @@ impl<K: Clone + Eq + Hash + Send + Sync + 'static, I: Send + 'static, A: Send + 
         let mut sent = 0;
         while let Some(next) = self.next(&key, sent) {
             sent = next.len();
-            let (items, callers): (Vec<_>, Vec<_>) = next.into_iter().unzip();
-            let mut request = AssertUnwindSafe((self.ask)(key.clone(), items)).catch_unwind();
+            let valid_at = next.iter().map(|((_, at), _)| *at).min().unwrap_or_else(Instant::now);
+            let (items, callers): (Vec<_>, Vec<_>) =
+                next.into_iter().map(|((item, _), caller)| (item, caller)).unzip();
+
+            let request = restarts::scope(valid_at, (self.ask)(key.clone(), items));
+            let mut request = pin!(AssertUnwindSafe(request).catch_unwind());
             let answers = match timeout(STALLED_AFTER, &mut request).await {
                 Ok(answers) => answers,
                 Err(_) => {

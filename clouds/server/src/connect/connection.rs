@@ -7,11 +7,16 @@
 use std::{
     collections::{HashMap, hash_map::Entry},
     sync::{
-        OnceLock,
-        atomic::{AtomicBool, Ordering::Relaxed},
+        Mutex, OnceLock,
+        atomic::{
+            AtomicBool, AtomicI64, AtomicU64, AtomicUsize,
+            Ordering::{Relaxed, SeqCst},
+        },
     },
+    time::Duration,
 };
 
+use tokio::time::{Instant, timeout};
 use tokio_postgres::{
     Client, Config, Error, NoTls, Row, Statement,
     config::SslMode,
@@ -19,14 +24,29 @@ use tokio_postgres::{
     types::{ToSql, Type},
 };
 
-use super::{address::Address, error::StatementError, is_function, tls::Tls};
-use jointlambda_deploy::table_clock::{Precision, Sent, TableClock};
+use super::{address::Address, error::StatementError, is_function, lock, restarts::Restarts, tls::Tls};
+use jointlambda_deploy::table_clock::{JUMP_MS, Sent, TableClock};
 use jointlambda_settings::database::in_schema;
 
+/// Tells each start of a server from all others.
+macro_rules! server {
+    () => {
+        "(extract(epoch from pg_postmaster_start_time()) * 1e6)::int8"
+    };
+}
+
 /// The first statement of each connection.
-pub(crate) const HELLO: &str = "\
-select (extract(epoch from clock_timestamp()) * 1000)::int8 as ms, pg_is_in_recovery() as is_standby,
-    current_setting('jointlambda.commits', true) as commits, current_setting('server_encoding') = 'UTF8' as is_unicode";
+pub(crate) const HELLO: &str = concat!(
+    "select (extract(epoch from clock_timestamp()) * 1000)::int8 as ms, pg_is_in_recovery() as is_standby, ",
+    server!(),
+    " as server,
+    current_setting('jointlambda.commits', true) as commits, current_setting('server_encoding') = 'UTF8' as is_unicode"
+);
+
+/// How long a host may take to open a connection. If the URL has others, it gets half of that.
+const OPEN_WITHIN: Duration = Duration::from_secs(10);
+/// For how long a refused write counts. Idle workers write once in 10 s.
+const REFUSED_FOR: Duration = Duration::from_secs(15);
 
 /// Follows it in a function. A frozen process cannot close its connections, so the server does, from PostgreSQL 14 on. That is long
 /// after the pool has stopped using them. A pooler would pass the setting on to other clients.
@@ -76,6 +96,16 @@ pub(crate) struct Connector {
     pub(crate) time: TableClock,
     /// Set once the database is known to be the shard that the address says.
     pub(crate) is_its_shard: OnceLock<()>,
+    pub(crate) restarts: Restarts,
+    /// The host that is tried first.
+    host: AtomicUsize,
+    /// The server that has last answered, or 0.
+    server: AtomicI64,
+    /// Connections of earlier generations may lead to a server that hangs, or is no longer the primary.
+    generation: AtomicU64,
+    /// Why the server has last refused all writes, and when.
+    refusal: Mutex<Option<(&'static str, Instant)>>,
+    has_clock_jumped: AtomicBool,
     tls: OnceLock<Result<Tls, String>>,
     is_pooled: AtomicBool,
     is_unicode: AtomicBool,
@@ -88,50 +118,122 @@ impl Connector {
             address,
             time: TableClock::default(),
             is_its_shard: OnceLock::new(),
+            restarts: Restarts::default(),
+            host: 0.into(),
+            server: 0.into(),
+            generation: 0.into(),
+            refusal: Mutex::default(),
+            has_clock_jumped: false.into(),
             tls: OnceLock::new(),
             is_pooled,
             is_unicode: false.into(),
         }
     }
 
+    /// Connects to the first host that takes writes, beginning with the one that has last done so.
     pub(crate) async fn connect(&self, commits: Commits) -> Result<Connection, StatementError> {
+        let count = self.address.config.get_hosts().len();
+        let first = self.host.load(Relaxed);
+        let time = if count > 1 { OPEN_WITHIN / 2 } else { OPEN_WITHIN };
+
+        let mut errors = Vec::new();
+        for host in (first..first + count).map(|host| host % count) {
+            match timeout(time, self.connect_to(host, commits)).await {
+                Ok(Ok(connection)) => {
+                    self.host.store(host, Relaxed);
+                    return Ok(connection);
+                }
+                Ok(Err(error)) => errors.push(error),
+                Err(_) => errors.insert(0, StatementError::Hangs),
+            }
+        }
+        Err(errors.swap_remove(0))
+    }
+
+    /// Whether the server's clock has been days ahead of this machine's since this process first read it.
+    pub(crate) fn is_clock_disputed(&self) -> bool {
+        self.time.ahead_ms() > JUMP_MS.cast_signed()
+    }
+
+    /// Whether a connection may be used.
+    pub(super) fn is_current(&self, connection: &Connection) -> bool {
+        connection.generation == self.generation.load(SeqCst)
+    }
+
+    /// Learns from a statement that has failed.
+    pub(super) fn note(&self, connection: &Connection, error: &StatementError) {
+        if let Some(why) = error.why_unwritable() {
+            *lock(&self.refusal) = Some((why, Instant::now()));
+        }
+        // The idle connections would each fail in the same way.
+        if matches!(error, StatementError::Silent | StatementError::Restarted) && self.is_current(connection)
+        {
+            self.generation.fetch_add(1, SeqCst);
+            self.host.store(connection.host + 1, Relaxed);
+        }
+    }
+
+    /// Why the server has lately refused writes, if it has.
+    pub(crate) fn why_unwritable(&self) -> Option<&'static str> {
+        lock(&self.refusal).filter(|(_, at)| at.elapsed() < REFUSED_FOR).map(|(why, _)| why)
+    }
+
+    async fn connect_to(&self, host: usize, commits: Commits) -> Result<Connection, StatementError> {
         let direct = match self.is_pooled.load(Relaxed) {
             true => None,
-            false => match self.open(&self.with_settings(commits)).await {
+            false => match self.open(&self.with_settings(host, commits)).await {
                 Err(StatementError::NotConnected(error)) if refuses_settings(&error) => None,
                 opened => Some(opened?),
             },
         };
         let client = match direct {
             Some(client) => client,
-            None => self.open(&self.address.with_password()).await?,
+            None => self.open(&self.address.of_host(host)).await?,
         };
         let sent = Sent::now();
         let end_when_idle =
             async { if is_function() { client.batch_execute(END_WHEN_IDLE).await } else { Ok(()) } };
         let (hello, ()) = futures_util::try_join!(client.query_typed_one(HELLO, &[]), end_when_idle)
             .map_err(StatementError::NotConnected)?;
-        self.hear(&hello, sent);
         if hello.get("is_standby") {
             return Err(StatementError::Standby);
         }
+        self.hear(&hello, sent);
+
+        let server: i64 = hello.get("server");
+        if ![0, server].contains(&self.server.swap(server, SeqCst)) {
+            self.generation.fetch_add(1, SeqCst);
+            self.restarts.record();
+        }
+
         self.is_unicode.store(hello.get("is_unicode"), Relaxed);
         let has_settings =
             !self.address.is_pooled && hello.get::<_, Option<&str>>("commits") == Some(commits.setting());
         self.is_pooled.store(!has_settings, Relaxed);
-        // With a stricter isolation level, arrivals at the same row would make each other fail.
+        // With a stricter isolation level, arrivals at the same row would make each other fail. And a connection to a pooler
+        // outlives its server, so each transaction divides by zero on another one.
         let begin = (!has_settings).then(|| {
             format!(
-                "begin isolation level read committed; set local synchronous_commit = {}; set local lock_timeout = '{LOCK_TIMEOUT}'; set local {}",
-                commits.setting(), PLANS.join("; set local ")
+                "begin isolation level read committed; set local synchronous_commit = {}; set local lock_timeout = '{LOCK_TIMEOUT}'; set local {}; \
+                 select 1 / ({} = {server})::int4",
+                commits.setting(), PLANS.join("; set local "), server!()
             )
         });
-        Ok(Connection { client, schema: self.address.schema.clone(), begin, prepared: HashMap::new() })
+        let generation = self.generation.load(SeqCst);
+        let schema = self.address.schema.clone();
+        Ok(Connection { client, host, generation, schema, begin, prepared: HashMap::new() })
     }
 
     /// Learns the time of the database from the answer to [`HELLO`].
     pub(crate) fn hear(&self, hello: &Row, sent: Sent) {
-        self.time.hear(hello.get::<_, i64>("ms").max(0) as u64, Precision::Milliseconds, sent);
+        let has_jumped = !self.time.follow(hello.get::<_, i64>("ms").max(0) as u64, sent);
+        if !self.has_clock_jumped.swap(has_jumped, Relaxed) && has_jumped {
+            tracing::error!(
+                "the clock of PostgreSQL has jumped by days: using this machine's, and removing nothing until they agree"
+            );
+            // Or this machine was suspended for that long.
+            self.restarts.record();
+        }
     }
 
     /// A text with escapes for the characters that the database cannot store.
@@ -145,8 +247,8 @@ impl Connector {
     }
 
     /// The address with the settings of a direct connection. `jointlambda.commits` shows whether they have arrived.
-    fn with_settings(&self, commits: Commits) -> Config {
-        let mut config = self.address.with_password();
+    fn with_settings(&self, host: usize, commits: Commits) -> Config {
+        let mut config = self.address.of_host(host);
         let options = format!(
             "{given} -c default_transaction_isolation=read\\ committed -c synchronous_commit={commits} \
              -c lock_timeout={LOCK_TIMEOUT} -c client_min_messages=warning -c jointlambda.commits={commits} -c {plans}",
@@ -188,6 +290,8 @@ async fn drive(connection: impl Future<Output = Result<(), Error>>) {
 
 pub(crate) struct Connection {
     client: Client,
+    host: usize,
+    generation: u64,
     schema: Option<String>,
     /// Behind a pooler: the SQL that begins the transaction of each statement.
     begin: Option<String>,
@@ -200,7 +304,11 @@ impl Connection {
         self.client.is_closed()
     }
 
-    pub(crate) async fn run(&mut self, text: &'static str, values: &Values) -> Result<Vec<Row>, Error> {
+    pub(crate) async fn run(
+        &mut self,
+        text: &'static str,
+        values: &Values,
+    ) -> Result<Vec<Row>, StatementError> {
         let (client, sql) = (&self.client, || in_schema(text, self.schema.as_deref()));
         let values = values.iter().map(|value| &**value as &(dyn ToSql + Sync));
         let Some(begin) = &self.begin else {
@@ -209,7 +317,7 @@ impl Connection {
                 Entry::Vacant(new) => new.insert(client.prepare(&sql()).await?),
             };
             let values: Vec<_> = values.collect();
-            return client.query(&*statement, &values).await;
+            return Ok(client.query(&*statement, &values).await?);
         };
         let typed: Vec<_> = values.zip(1..).map(|(value, number)| (value, type_of(text, number))).collect();
         let sql = sql();
@@ -219,7 +327,10 @@ impl Connection {
             client.query_typed(&sql, &typed),
             client.batch_execute("commit")
         );
-        begun.and(rows).and_then(|rows| committed.map(|()| rows))
+        match begun {
+            Err(error) if error.code() == Some(&SqlState::DIVISION_BY_ZERO) => Err(StatementError::Restarted),
+            begun => Ok(begun.and(rows).and_then(|rows| committed.map(|()| rows))?),
+        }
     }
 
     pub(crate) async fn run_script(&self, script: &str) -> Result<(), Error> {

@@ -16,6 +16,10 @@ pub(crate) enum StatementError {
     Busy,
     /// No connection could be opened, so nothing was sent.
     NotConnected(tokio_postgres::Error),
+    /// A server did not answer a new connection in time.
+    Hangs,
+    /// The server has restarted since the request was made, so nothing was done.
+    Restarted,
     /// TLS cannot be set up in this process.
     NoTls(String),
     /// The server is a standby, which accepts no writes.
@@ -28,6 +32,8 @@ pub(crate) enum StatementError {
 
 const STANDBY: &str =
     "the server is a standby, which takes no writes: name the primary in `database`, or both";
+pub(crate) const READ_ONLY: &str = "PostgreSQL is read-only";
+pub(crate) const DISK_FULL: &str = "the disk of PostgreSQL is full";
 const NO_SCHEMA: &str = "start a worker whose role may create the schema, or run `schema.sql` as its owner";
 
 const OTHER_AUTHORITY: &str = "download the database's CA certificates from its provider, and name the file in the URL, as \
@@ -50,6 +56,15 @@ impl StatementError {
         self.database_error().is_some_and(|error| *error.code() == SqlState::LOCK_NOT_AVAILABLE)
     }
 
+    /// Why the server takes no writes, if that is the reason.
+    pub(crate) fn why_unwritable(&self) -> Option<&'static str> {
+        match *self.database_error()?.code() {
+            SqlState::DISK_FULL => Some(DISK_FULL),
+            SqlState::READ_ONLY_SQL_TRANSACTION => Some(READ_ONLY),
+            _ => None,
+        }
+    }
+
     /// Whether the connection can be used for another statement.
     pub(crate) fn keeps_connection(&self) -> bool {
         let StatementError::Failed(error) = self else { return false };
@@ -64,12 +79,22 @@ impl StatementError {
     }
 }
 
+impl From<tokio_postgres::Error> for StatementError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        StatementError::Failed(error)
+    }
+}
+
 impl From<StatementError> for StoreError {
     fn from(trouble: StatementError) -> Self {
         let said = trouble.database_error().map(|error| (error.code().clone(), text(error)));
         let was_sent = matches!(trouble, StatementError::Failed(_));
         match (trouble, said) {
             (StatementError::Busy, _) => StoreError::Throttled,
+            (StatementError::Hangs, _) => StoreError::Unavailable(
+                "failed to connect to PostgreSQL: the server does not respond".to_owned(),
+            ),
+            (StatementError::Restarted, _) => StoreError::Unavailable("PostgreSQL has restarted".to_owned()),
             (StatementError::NoTls(why), _) => StoreError::Denied(why),
             (StatementError::Standby, _) => StoreError::Unavailable(STANDBY.to_owned()),
             (StatementError::Silent, _) => {
@@ -109,13 +134,14 @@ fn hint(error: &tokio_postgres::Error, why: &str) -> Option<&'static str> {
 /// What a SQLSTATE means. The classes are those of "PostgreSQL Error Codes" in its documentation.
 fn of_code(code: &SqlState, said: String, was_sent: bool) -> StoreError {
     match code.code() {
-        "25006" => StoreError::Unavailable(format!("{STANDBY}; it says: {said}")),
+        "25006" => StoreError::Unavailable(format!("{READ_ONLY}: {said}")),
+        "53100" => StoreError::Unavailable(format!("{DISK_FULL}: {said}")),
         // The server or an administrator ended the connection.
         "57P01" | "57P02" | "57P03" | "57P05" if !was_sent => StoreError::Unavailable(said),
         word if word.starts_with("57P") || word.starts_with("08") => StoreError::Unknown(said),
-        // Too many connections, no room, cancelled, or blocked by a lock or another transaction. In all these
+        // Too many connections, no memory, cancelled, or blocked by a lock or another transaction. In all these
         // cases nothing was done.
-        "53000" | "53100" | "53200" | "53300" | "57014" | "55P03" | "40001" | "40P01" => {
+        "53000" | "53200" | "53300" | "57014" | "55P03" | "40001" | "40P01" => {
             tracing::warn!(code = code.code(), said, "PostgreSQL cannot do it now");
             StoreError::Throttled
         }
@@ -159,7 +185,7 @@ mod tests {
     #[test]
     fn a_code_says_whether_anything_may_have_been_done() {
         let of = |code: &str, was_sent| of_code(&SqlState::from_code(code), "x".to_owned(), was_sent);
-        for code in ["53300", "53100", "57014", "40001", "40P01", "55P03"] {
+        for code in ["53300", "57014", "40001", "40P01", "55P03"] {
             assert!(matches!(of(code, true), StoreError::Throttled), "{code}");
         }
         for code in ["08006", "57P01", "57P02"] {
@@ -168,7 +194,9 @@ mod tests {
         for code in ["57P01", "57P03"] {
             assert!(matches!(of(code, false), StoreError::Unavailable(_)), "{code}");
         }
-        assert!(matches!(of("25006", true), StoreError::Unavailable(_)));
+        for code in ["25006", "53100"] {
+            assert!(matches!(of(code, true), StoreError::Unavailable(_)), "{code}");
+        }
         for (code, hint) in
             [("42P01", "schema.sql"), ("42501", "grant"), ("28P01", "PGPASSWORD"), ("22012", "22012")]
         {

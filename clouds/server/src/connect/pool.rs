@@ -21,7 +21,7 @@ use super::{
     background,
     connection::{Commits, Connection, Connector, HELLO, Values},
     error::StatementError,
-    is_function, lock,
+    is_child, is_function, lock, restarts,
 };
 use jointlambda_deploy::{table_clock::Sent, timeouts};
 
@@ -118,11 +118,20 @@ impl Pool {
     ) -> Result<Vec<Row>, StatementError> {
         let pool = self.clone();
         let longest = ANSWER + Duration::from_secs((bytes / BYTES_PER_SECOND) as u64);
+        let valid_at = restarts::valid_at();
+
         background::run(async move {
             let (_permit, mut connection) = pool.connection().await?;
+            if pool.connector.restarts.has_any_since(valid_at) {
+                pool.put_back(connection);
+                return Err(StatementError::Restarted);
+            }
+
             let rows =
-                timeout(longest, connection.run(text, &values)).await.map_err(|_| StatementError::Silent)?;
-            let rows = rows.map_err(StatementError::Failed);
+                timeout(longest, connection.run(text, &values)).await.unwrap_or(Err(StatementError::Silent));
+            if let Err(error) = &rows {
+                pool.connector.note(&connection, error);
+            }
             if rows.as_ref().err().is_none_or(StatementError::keeps_connection) {
                 pool.put_back(connection);
             }
@@ -171,13 +180,12 @@ impl Pool {
             let idle = lock(&self.idle).pop();
             match idle {
                 Some((connection, since)) if connection.is_closed() || is_stale(since) => {}
+                Some((connection, _)) if !self.connector.is_current(&connection) => {}
                 Some((connection, _)) => return Ok((permit, connection)),
                 None => break,
             }
         }
-        // The timeout is for an address that accepts connections but never answers.
-        let opened = timeout(ANSWER, self.connector.connect(self.commits)).await;
-        Ok((permit, opened.map_err(|_| StatementError::Busy)??))
+        Ok((permit, self.connector.connect(self.commits).await?))
     }
 
     fn put_back(&self, connection: Connection) {
@@ -190,8 +198,10 @@ async fn close_idle(pool: Weak<Pool>) {
         sleep(IDLE / 5).await;
         let Some(pool) = pool.upgrade() else { return };
         let mut idle = lock(&pool.idle);
+        // There may be many children, each in a long call.
+        let kept = usize::from(!is_child());
         let unused =
-            idle.partition_point(|(_, since)| idle_for(*since) > IDLE).min(idle.len().saturating_sub(1));
+            idle.partition_point(|(_, since)| idle_for(*since) > IDLE).min(idle.len().saturating_sub(kept));
         idle.drain(..unused);
         idle.retain(|(_, since)| !is_stale(*since));
     }

@@ -87,6 +87,8 @@ impl Presence {
                 sleep(REPORT_EVERY).await;
                 // The queue logs a database that is down.
                 _ = self.report().await;
+                // Its clock may have been set.
+                _ = self.pool.hear_time().await;
             }
         };
         let done = tokio::select! {

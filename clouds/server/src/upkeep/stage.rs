@@ -12,6 +12,7 @@ use tokio::sync::OnceCell;
 use super::identity;
 use crate::{
     connect::pool::{Pool, values},
+    process::basis,
     sql,
 };
 use jointlambda_deploy::{CloudSettings, Names};
@@ -45,6 +46,7 @@ impl Stage {
     /// What its keys begin with. Without a stage that is nothing.
     pub(crate) async fn prefix(&self) -> Result<&str, StoreError> {
         // Every access to a row or an object comes through here.
+        basis::confirm(&self.pool).await?;
         identity::check(&self.pool).await?;
         match &self.of_quorum {
             Some(prefix) => Ok(prefix),

@@ -1,11 +1,15 @@
 //! Delivers an event once: runs its function, and decides what to do with the event.
 
-use std::{panic::AssertUnwindSafe, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 
 use crate::{
-    process::limits::DELIVERIES,
+    connect::pool::Pool,
+    process::{
+        basis::{self, Fact},
+        limits::DELIVERIES,
+    },
     sql::queue::{Event, Verdict},
 };
 use jointlambda_providers::Provider;
@@ -13,7 +17,7 @@ use jointlambda_runtime::{
     backend::{Delivery, Handler},
     backoff::Backoff,
     envelope::Envelope,
-    error::{Cause, Fault, GivenUp, chain, message_of},
+    error::{Fault, GivenUp, chain, message_of},
 };
 
 /// The part of a delivery's time that is reserved to commit a failure.
@@ -26,16 +30,37 @@ const AGAIN: Backoff =
 const REDELIVERIES: u32 = Provider::SERVER.limits().redeliveries;
 const OLDEST: Duration = Duration::from_secs(Provider::SERVER.limits().event_age_s as u64);
 
-/// Delivers an event to `function`, which may run for `time`. `function` is the name in the workflow.
-pub(crate) async fn deliver(handler: &dyn Handler, function: &str, event: &Event, time: Duration) -> Verdict {
+/// A process that has started while the database's clock is days ahead would write times that are as far off. So it runs nothing,
+/// and checks again after this time.
+pub(super) const WHILE_DISPUTED: Duration = Duration::from_secs(1);
+
+/// Delivers an event of a database to `function`, which may run for `time`. `function` is the name in the workflow. The event may
+/// have any age, because the runtime reads an old run before it makes a call.
+pub(crate) async fn deliver(
+    pool: &Arc<Pool>,
+    handler: &dyn Handler,
+    function: &str,
+    event: &Event,
+    time: Duration,
+) -> Verdict {
+    let again = |after| Verdict::Again { attempt: event.attempt, after, given_up: event.given_up.clone() };
+    if pool.connector.is_clock_disputed() {
+        return again(WHILE_DISPUTED);
+    }
+
+    let stored = Fact::of_event(event);
+    basis::scope(pool, stored, handle(handler, function, event, time)).await.unwrap_or_else(|| {
+        tracing::warn!(
+            function,
+            "the database has lost commits that a call builds on: its run continues from what is left"
+        );
+        again(Duration::ZERO)
+    })
+}
+
+async fn handle(handler: &dyn Handler, function: &str, event: &Event, time: Duration) -> Verdict {
     if let Some(given_up) = &event.given_up {
         return report_given_up(handler, function, event, given_up.clone()).await;
-    }
-    // The event is too old: the rows that make it harmless may be gone.
-    if event.age > OLDEST + time * (REDELIVERIES + 1) {
-        let why = "the event was not handled in time".to_owned();
-        let given_up = GivenUp { cause: Cause::Surroundings, why, attempts: event.attempt };
-        return report_given_up(handler, function, event, given_up).await;
     }
     let attempt = event.attempt.saturating_add(event.lost).saturating_add(1);
     let delivery = Delivery { attempt, remaining: time.saturating_sub(MARGIN) };

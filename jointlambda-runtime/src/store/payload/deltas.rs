@@ -68,7 +68,7 @@ impl<'r> Values<'r> {
     /// Reads a value for an execution.
     pub(crate) async fn read(self, of: &Incarnation, value: &Value) -> Result<Base, Fault> {
         let caching = if self.runtime.options.stores_deltas { Caching::On } else { Caching::Off };
-        self.read_with(of, value, caching).await
+        self.read_with(of, value, caching).await.map_err(Fault::of_needed_value)
     }
 
     pub(super) async fn read_with(

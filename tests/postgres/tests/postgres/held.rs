@@ -25,6 +25,20 @@ impl Held {
         self.0.path().join("go on").display().to_string()
     }
 
+    /// Another file in its folder.
+    pub(crate) fn beside(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    /// Lets the calls up to this one return.
+    pub(crate) fn let_go_up_to(&self, call: u64) {
+        // An empty file would let all calls return.
+        let next = self.beside("next");
+        fs::write(&next, call.to_string())
+            .and_then(|()| fs::rename(next, self.file()))
+            .expect("it can be written");
+    }
+
     pub(crate) fn let_go(&self) {
         fs::write(self.file(), "").expect("it can be written");
     }

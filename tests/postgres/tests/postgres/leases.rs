@@ -78,12 +78,12 @@ async fn a_call_returns_though_ten_workers_were_killed_with_it() {
 }
 
 /// Makes the clock of the database differ from that of its workers and clients. PostgreSQL looks up names without a schema in
-/// `other` first.
+/// `other` first. If this is called again, open sessions see the jump.
 pub(crate) fn differ_by(server: &Postgres, difference: &str) {
-    server.ask("create schema other");
+    server.ask("create schema if not exists other");
     for (name, kind) in [("now", "stable"), ("clock_timestamp", "volatile")] {
         server.ask(&format!(
-            "create function other.{name}() returns timestamptz language sql {kind} as \
+            "create or replace function other.{name}() returns timestamptz language sql {kind} as \
              $$select pg_catalog.{name}() + interval '{difference}'$$"
         ));
     }

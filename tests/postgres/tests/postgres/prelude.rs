@@ -2,6 +2,7 @@
 
 pub(crate) use jointlambda_postgres_tests::{
     deployment::*,
+    till::{AMOUNTS, Till, calls},
     workflows::{count::Count, hazard::Hazard, mailing::Mailing, odd::Odd, sizes::Sizes, sums::Sums},
 };
 pub(crate) use jointlambda_server::{SCHEMA, Settings, Workers};

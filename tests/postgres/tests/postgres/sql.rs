@@ -28,7 +28,7 @@ pub(crate) async fn is_drained(server: &Postgres) {
 /// test says that they do not, however slow the machine is.
 pub(crate) async fn workers_send(server: &Postgres, count: usize, pattern: &str) {
     for _ in 0..count {
-        let now = server.ask("select clock_timestamp()");
+        let now = server.ask("select pg_catalog.clock_timestamp()");
         let is_it = format!("application_name <> 'test' and query ~ '{pattern}' and query_start > '{now}'");
         until(server, &format!("select exists (select {SESSIONS} and {is_it})")).await;
     }

@@ -222,6 +222,10 @@ impl<L: Layer> Table for Layered<L> {
         self.layer.known_time(&self.beneath)
     }
 
+    fn restarts(&self) -> u64 {
+        self.beneath.table.restarts()
+    }
+
     fn ahead_ms(&self) -> i64 {
         self.layer.ahead_ms(&self.beneath)
     }

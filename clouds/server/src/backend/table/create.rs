@@ -1,12 +1,17 @@
 //! Creates rows, with the events that follow them.
 
+use tokio::time::Instant;
+
 use super::{Table, changed, too_large};
 use crate::{
     connect::{
         lock,
         pool::{Blob, values},
     },
-    process::group::{NewEvent, Write, Written},
+    process::{
+        basis::{self, Fact},
+        group::{NewEvent, Write, Written},
+    },
     sql::{LIMIT, signed, statements},
 };
 use jointlambda_runtime::{
@@ -18,7 +23,24 @@ type Answer = Result<(Created, Sent), StoreError>;
 
 impl Table {
     pub(super) async fn create_with(&self, key: &RowKey, row: NewRow, with: &[Invocation]) -> Answer {
-        let (key, prefix) = (&self.stored(key).await?, self.stage.prefix().await?);
+        let key = self.stored(key).await?;
+        let body = Some(row.body.clone());
+        let sent_at = Instant::now();
+
+        let answer = self.create_stored(&key, row, with).await?;
+        match &answer.0 {
+            Created::New => basis::wrote(&self.pool, sent_at, || Fact::Row {
+                key: key.to_string(),
+                body,
+                slots: Vec::new(),
+            }),
+            Created::Exists(row) => basis::saw(&self.pool, || Fact::of_row(key.as_str(), row)),
+        }
+        Ok(answer)
+    }
+
+    async fn create_stored(&self, key: &RowKey, row: NewRow, with: &[Invocation]) -> Answer {
+        let prefix = self.stage.prefix().await?;
         let bytes = key.as_str().len() + row.body.len();
         if bytes > LIMIT {
             return Err(too_large(bytes));

@@ -14,7 +14,7 @@ use crate::{
         connection::Values,
         pool::{Blob, values},
     },
-    sql::{LIMIT, SLOT_BYTES, signed},
+    sql::{LIMIT, SLOT_BYTES, queue::HOLDER, signed},
 };
 
 /// The parts, in the order of their values.
@@ -41,8 +41,8 @@ const PARTS: [&str; 7] = [
   select f, e from (select unnest($1::text[]) k, unnest($2::text[]) f, unnest($3::bytea[]) e) u
   where k = any(array(select key from created)))",
     "leased as (
-  insert into jl.events (id, function, envelope, leased, visible_at) overriding system value
-  select id, f, e, true, now() + ms * interval '1 ms'
+  insert into jl.events (id, function, envelope, leased, visible_at, why) overriding system value
+  select id, f, e, true, now() + ms * interval '1 ms', $6::text
   from (select unnest($1::text[]) k, unnest($2::text[]) f, unnest($3::bytea[]) e, unnest($4::int8[]) id, unnest($5::int8[]) ms) u
   where k = any(array(select key from created)))",
     // The slots of a row are the slice `lo:hi` of the slots of all rows.
@@ -135,10 +135,12 @@ impl Statement {
             columns! { queued, |&(key, event)| key.to_owned(), event.function.clone(), Blob(event.envelope.clone()) }
         });
         self.add(Part::Leased, leased.len(), || {
-            columns! { leased, |&(key, event, reservation)|
+            let mut values = columns! { leased, |&(key, event, reservation)|
                 key.to_owned(), event.function.clone(), Blob(event.envelope.clone()), reservation.id,
                 reservation.lease.as_millis() as i64,
-            }
+            };
+            values.push(Box::new(HOLDER.as_deref()));
+            values
         });
     }
 

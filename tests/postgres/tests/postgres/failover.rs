@@ -1,0 +1,219 @@
+//! A primary that hangs or loses commits, with a real standby, and a clock that jumps.
+
+use std::fs;
+
+use jointlambda::{Client, Status};
+use jointlambda_postgres_tests::till::Book;
+
+use crate::{leases::differ_by, prelude::*};
+
+/// A primary and its streaming standby.
+struct Pair {
+    primary: Postgres,
+    standby: Postgres,
+}
+
+impl Pair {
+    fn start() -> Self {
+        let primary = Postgres::start(Disk::IsQuick);
+        primary.ask(SCHEMA);
+
+        let standby = primary.standby();
+        Pair { primary, standby }
+    }
+
+    fn address(&self) -> String {
+        format!(
+            "postgres://postgres@127.0.0.1:{},127.0.0.1:{}/postgres",
+            self.primary.port(),
+            self.standby.port()
+        )
+    }
+
+    /// Waits until the standby has all commits so far. It gets no later ones.
+    async fn cut_replication(&self) {
+        // This commit also flushes those that did not wait for the disk.
+        self.primary.ask("create table cut ()");
+        until(&self.standby, "select to_regclass('cut') is not null").await;
+
+        self.standby.ask("alter system set primary_conninfo = ''");
+        self.standby.ask("select pg_reload_conf()");
+        until(&self.standby, "select not exists (select from pg_stat_wal_receiver)").await;
+    }
+
+    fn promote(&self) {
+        assert_eq!(self.standby.ask("select pg_promote()"), "t");
+    }
+}
+
+/// Sends an amount until the database takes it.
+async fn add(client: &Client<Till>, key: &str, id: &str, amount: u64) {
+    eventually("the message to be stored", async || client.send(key, &AMOUNTS, id, amount).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn runs_continue_on_the_standby_while_the_primary_hangs() {
+    let mut pair = Pair::start();
+    let held = Held::new();
+    let _workers = worker("hazard-server", &pair.address(), &["--lease", "10s"]);
+    let client = client::<Hazard>(&pair.address());
+
+    let open = start(&client, "open", held.input()).await;
+    until(&pair.primary, &format!("select exists (select {HELD})")).await;
+    pair.cut_replication().await;
+
+    pair.primary.set_frozen(true);
+    pair.promote();
+    held.let_go();
+
+    assert_eq!(eventually("the result", async || client.result(&open).await).await, 7);
+    assert_eq!(run(&client, "new", (8, FREE.to_owned())).await, 8);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_after_lost_commits_is_read() {
+    let mut pair = Pair::start();
+    let held = Held::new();
+    let _workers = serve::<Till>(settings(&pair.address())).await;
+    let client = client::<Till>(&pair.address());
+
+    let run = start(&client, "till", held.beside("payments")).await;
+    add(&client, "till", "kept", 1).await;
+    is_drained(&pair.primary).await;
+    pair.cut_replication().await;
+
+    for number in 0..40 {
+        add(&client, "till", &format!("lost {number}"), 1_000).await;
+    }
+    is_drained(&pair.primary).await;
+    pair.primary.crash();
+    pair.promote();
+
+    add(&client, "till", "later", 20).await;
+    // The standby has never seen this id.
+    add(&client, "till", "lost 3", 300).await;
+    add(&client, "till", "end", 0).await;
+    assert_eq!(eventually("the result", async || client.result(&run).await).await, 321);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_worker_builds_nothing_on_lost_commits() {
+    const PAGES: u64 = 12;
+    let mut pair = Pair::start();
+    let held = Held::new();
+    let begun = held.beside("begun");
+    let toml = format!("deltas = true\nclouds.HOME.database = {:?}", pair.address());
+    let _workers = serve::<Book>(of_tests(Settings::toml(&toml))).await;
+    let client = jointlambda::client::<Book>(&toml).unwrap();
+
+    held.let_go_up_to(3);
+    let run = start(&client, "book", (PAGES, begun.clone(), held.file())).await;
+    eventually("the fourth call", async || calls(&begun) == 4).await;
+    pair.cut_replication().await;
+
+    held.let_go_up_to(8);
+    eventually("the ninth call", async || calls(&begun) == 9).await;
+    pair.primary.crash();
+    pair.promote();
+    held.let_go();
+
+    let pages = eventually("the result", async || client.result(&run).await).await;
+    assert!(pages == Vec::from_iter((1..=PAGES).map(|number| format!("{number:08}").repeat(5_000))));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_is_years_ahead_for_a_while_ends_no_run() {
+    let server = Postgres::shared();
+    let held = Held::new();
+    differ_by(&server, "0 days");
+    let _workers = serve::<Till>(settings(&server.address())).await;
+    let client = client::<Till>(&server.address());
+
+    let mut runs = Vec::new();
+    for key in ["one", "two", "three"] {
+        runs.push((key, start(&client, key, held.beside("payments")).await));
+        add(&client, key, "before", 1).await;
+    }
+    is_drained(&server).await;
+
+    differ_by(&server, "800 days");
+    workers_send(&server, 8, POLL).await;
+    // Workers that start meanwhile do no harm either.
+    let _late = worker("till-server", &server.address(), &[]);
+    workers_send(&server, 8, POLL).await;
+    differ_by(&server, "0 days");
+
+    for (key, run) in &runs {
+        assert_eq!(eventually("the status", async || client.status(run).await).await, Status::Running);
+        add(&client, key, "after", 20).await;
+        add(&client, key, "end", 0).await;
+        assert_eq!(in_time(client.result(run)).await.expect("it returns"), 21);
+    }
+    assert_eq!(calls(&held.beside("payments")), 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn calls_that_have_had_no_worker_for_days_run_at_once() {
+    let server = Postgres::shared();
+    register::<Sums>(&server.address()).await;
+    let client = client::<Sums>(&server.address());
+
+    let run = start(&client, "waits", (1, 3)).await;
+    server.ask(
+        "update jl.events set due_at = due_at - interval '60 h', visible_at = visible_at - interval '60 h'",
+    );
+
+    let _workers = serve::<Sums>(without_repair(&server.address())).await;
+    assert_eq!(in_time(client.result(&run)).await.expect("it returns"), 9);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_run_with_a_damaged_value_fails_and_says_why() {
+    let server = Postgres::shared();
+    let held = Held::new();
+    let begun = held.beside("begun");
+    let toml = format!("deltas = true\nclouds.HOME.database = {:?}", server.address());
+    let client = jointlambda::client::<Book>(&toml).unwrap();
+    fs::write(held.beside("jointlambda.toml"), &toml).unwrap();
+    let mut command = program("book-server");
+    let mut first = Program::spawn(command.arg("--unsafe-database").current_dir(held.beside("")));
+
+    held.let_go_up_to(6);
+    let run = start(&client, "book", (9, begun.clone(), held.file())).await;
+    eventually("the seventh call", async || calls(&begun) == 7).await;
+    first.kill();
+
+    server.ask("update jl.objects set bytes = overlay(bytes placing '\\xdeadbeef' from 9)");
+    held.let_go();
+    let _workers = serve::<Book>(of_tests(Settings::toml(&toml))).await;
+
+    let failed = in_time(client.result(&run)).await.map(drop);
+    assert!(
+        matches!(&failed, Err(jointlambda::RunError::Failed(why)) if why.cause.contains("damaged")),
+        "{failed:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_payment_in_flight_survives_a_jump_of_the_clock() {
+    let server = Postgres::shared();
+    let held = Held::new();
+    let payments = held.beside("payments");
+    differ_by(&server, "0 days");
+    let _workers = worker("till-server", &server.address(), &[]);
+    let client = client::<Till>(&server.address());
+
+    fs::write(format!("{payments}.hold"), "").unwrap();
+    let run = start(&client, "pays", payments.clone()).await;
+    eventually("the payment to begin", async || calls(&payments) == 1).await;
+
+    // Its lease seems to have ended, so the worker gives its event to a new process.
+    differ_by(&server, "30 days");
+    until(&server, "select exists (select from jl.events where lost > 0 and not leased)").await;
+    differ_by(&server, "0 days");
+    fs::remove_file(format!("{payments}.hold")).unwrap();
+
+    add(&client, "pays", "end", 0).await;
+    assert_eq!(in_time(client.result(&run)).await.expect("it returns"), 0);
+    assert_eq!(calls(&payments), 1);
+}
