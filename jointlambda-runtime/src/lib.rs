@@ -73,6 +73,8 @@ pub use definition::{
     placement,
 };
 pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
+#[doc(hidden)]
+pub use handler::once::has_found_a_begun_call;
 pub use jointlambda_providers::Cloud;
 #[doc(hidden)]
 pub use lang::private;

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
 use crate::{
-    process::is_child,
+    connect::is_child,
     upkeep::schema::{Durability, SCHEMA},
     workers::{Ended, Settings, StartError, Workers},
 };

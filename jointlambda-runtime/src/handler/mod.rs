@@ -7,7 +7,7 @@ mod chunks;
 mod dead_letter;
 mod family;
 mod interrupt;
-mod once;
+pub(crate) mod once;
 mod pure;
 mod within;
 

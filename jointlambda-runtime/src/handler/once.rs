@@ -1,7 +1,10 @@
 //! Calls with `at_most_once`: a row records that a copy has begun the call, and no other copy begins it
 //! again. A call that has moved uses the row of the run that it came from.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
 
 use crate::{
     codec,
@@ -13,6 +16,14 @@ use crate::{
     wire::row::Begun,
     wire::{continuation::BEGUN_AT, envelope::Call},
 };
+
+static HAS_FOUND_A_BEGUN_CALL: AtomicBool = AtomicBool::new(false);
+
+/// Whether this process has left a call alone because another copy had begun it.
+#[doc(hidden)]
+pub fn has_found_a_begun_call() -> bool {
+    HAS_FOUND_A_BEGUN_CALL.load(Relaxed)
+}
 
 /// Records that this copy begins a call. The copy may run it for as long as the delivery and the function's
 /// timeout allow.
@@ -39,6 +50,8 @@ pub(crate) async fn begin(
         // The first answer to this same request was lost.
         return Ok(());
     }
+
+    HAS_FOUND_A_BEGUN_CALL.store(true, Relaxed);
     let function = function.name.to_owned();
     if at >= begun.until || begun.at < runtime.ended_before {
         return Err(Fault::Interrupted { function });

@@ -6,6 +6,7 @@
 //! Short functions skip the task (`in_place.rs`).
 
 use std::{
+    cell::Cell,
     future::pending,
     pin::Pin,
     sync::{
@@ -32,6 +33,17 @@ static LEFT: AtomicUsize = AtomicUsize::new(0);
 /// thread. Only the end of the process stops them.
 pub fn functions_left() -> usize {
     LEFT.load(SeqCst) + usize::from(in_place::is_overdue())
+}
+
+tokio::task_local! {
+    /// Whether this task has abandoned a future that keeps a thread.
+    static HAS_LEFT: Cell<bool>;
+}
+
+/// Runs a delivery. Also returns whether it has left a function that keeps a thread.
+#[doc(hidden)]
+pub async fn noting_functions_left<F: Future>(delivery: F) -> (F::Output, bool) {
+    HAS_LEFT.scope(Cell::new(false), async { (delivery.await, HAS_LEFT.with(Cell::get)) }).await
 }
 
 /// How many futures are being polled now. Each keeps one of the threads that run tasks.
@@ -72,6 +84,7 @@ impl Busy {
     fn leave(&self) {
         if self.0.compare_exchange(BUSY, ABANDONED, SeqCst, SeqCst).is_ok() {
             LEFT.fetch_add(1, SeqCst);
+            _ = HAS_LEFT.try_with(|has_left| has_left.set(true));
         }
     }
 }

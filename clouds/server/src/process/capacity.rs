@@ -175,6 +175,13 @@ impl Share {
         self.load(|load| load.running.keys().copied().collect())
     }
 
+    /// The memory that the running events of the whole process declare. `None` if there are none.
+    pub(crate) fn declared_mb(&self) -> Option<u64> {
+        let loads = lock(&self.capacity.loads);
+        let busy = loads.values().filter(|load| !load.running.is_empty());
+        busy.map(|load| load.used_mb).reduce(|all, one| all + one)
+    }
+
     /// Waits until no event runs.
     pub(crate) async fn idle(&self) {
         self.until(|| self.running() == 0).await;

@@ -5,13 +5,14 @@
 //! an event. Then the event is delivered once more.
 
 mod cursors;
+mod holder;
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
-pub(crate) use self::cursors::Cursors;
+pub(crate) use self::{cursors::Cursors, holder::HOLDER};
 use super::ms;
 use crate::connect::pool::{Pool, values};
 use jointlambda_runtime::{
@@ -49,7 +50,8 @@ deferred as materialized (
         order by visible_at limit $2::int8 for update skip locked) e
     limit $2::int8 - (select count(*) from due)),
 taken as (
-    update jl.events e set leased = true, lost = e.lost + e.leased::int4, visible_at = now() + $3::int8 * interval '1 ms'
+    update jl.events e set leased = true, lost = e.lost + e.leased::int4, visible_at = now() + $3::int8 * interval '1 ms',
+        why = case when e.cause is null then $6::text else e.why end
     where e.id = any(array(select id from due union all select id from deferred))
     returning e.id, e.function, e.envelope, e.attempt, e.lost, e.cause, e.why,
         greatest(extract(epoch from now() - e.due_at) * 1000, 0)::int8 as age_ms)
@@ -83,6 +85,13 @@ update jl.events set leased = false, attempt = $2::int4, cause = $3::text, why =
 where id = $1::int8 and attempt <= $2::int4 and lost = $6::int4";
 const LET_GO: &str =
     "update jl.events set leased = false, visible_at = now() where id = any($1::int8[]) and leased";
+
+const HOLDERS: &str = "\
+select distinct why from jl.events
+where function = any($1::text[]) and visible_at > now() and leased and cause is null and starts_with(why, $2::text)";
+/// They come before all other events of their functions.
+const END_LEASES: &str = "\
+update jl.events set visible_at = 'epoch' where function = any($1::text[]) and visible_at > now() and leased and why = any($2::text[])";
 
 /// An event that this process has leased.
 #[derive(Clone, Debug, Default)]
@@ -138,8 +147,10 @@ impl Queue {
         let (began, is_rewound) = (Instant::now(), cursors.is_rewind_due());
         let skip = if is_rewound { Duration::ZERO } else { self.lease.min(LONGEST_SKIP) };
         let since: Vec<_> = functions.iter().map(|function| cursors.of(function, is_rewound)).collect();
-        let rows =
-            self.pool.ask(TAKE, values![functions, most as i64, ms(self.lease), since, ms(skip)]).await;
+        let rows = self
+            .pool
+            .ask(TAKE, values![functions, most as i64, ms(self.lease), since, ms(skip), HOLDER.as_deref()])
+            .await;
         if is_rewound {
             cursors.rewound(began.elapsed(), rows.is_ok());
         }
@@ -171,6 +182,20 @@ impl Queue {
     /// The first of these functions that has an event to take.
     pub(crate) async fn waits(&self, functions: Vec<String>) -> Result<Option<String>, StoreError> {
         Ok(self.pool.ask(WAITS, values![functions]).await?.first().map(|row| row.get("function")))
+    }
+
+    /// Ends the leases of the processes that have died on this machine.
+    pub(crate) async fn end_leases_of_dead(&self, functions: Vec<String>) -> Result<(), StoreError> {
+        let Some(machine) = holder::MACHINE.as_deref() else { return Ok(()) };
+        let holders = self.pool.ask(HOLDERS, values![functions.clone(), machine]).await?;
+
+        let dead = Vec::from_iter(
+            holders.iter().map(|row| row.get::<_, String>(0)).filter(|one| holder::is_dead(one)),
+        );
+        if !dead.is_empty() {
+            self.pool.ask(END_LEASES, values![functions, dead]).await?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn renew(&self, events: Vec<i64>) -> Result<(), StoreError> {

@@ -1,17 +1,17 @@
 //! Whether workers can do their work: the database answers, and no function blocks a thread permanently.
 
 use std::{
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
-    },
+    sync::Mutex,
     time::{Duration, Instant},
 };
 
 use futures_util::FutureExt as _;
-use tokio::{runtime::Handle, time::sleep};
+use tokio::{
+    runtime::Handle,
+    sync::watch,
+    time::{sleep, timeout},
+};
 
-use super::Ended;
 use crate::connect::lock;
 use jointlambda_runtime::current::functions_left;
 
@@ -19,13 +19,15 @@ use jointlambda_runtime::current::functions_left;
 const WELL_FOR: Duration = Duration::from_secs(10);
 /// How often to look for functions that block their thread.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// How soon after the start of its workers a program waits for their end, if it does.
+const SUPERVISED_WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Health {
     answered_at: Mutex<Option<Instant>>,
-    is_stuck: AtomicBool,
+    is_stuck: watch::Sender<bool>,
     /// How many tasks wait for the end of the workers, and so can end the process.
-    supervisors: AtomicUsize,
+    supervisors: watch::Sender<usize>,
 }
 
 /// Counts a supervisor while it lives.
@@ -33,7 +35,7 @@ pub(super) struct Supervised<'h>(&'h Health);
 
 impl Drop for Supervised<'_> {
     fn drop(&mut self) {
-        self.0.supervisors.fetch_sub(1, Relaxed);
+        self.0.supervisors.send_modify(|count| *count -= 1);
     }
 }
 
@@ -47,35 +49,45 @@ impl Health {
         if lock(&self.answered_at).is_none_or(|at| at.elapsed() > WELL_FOR) {
             return Some("the database has not responded for a while");
         }
-        self.is_stuck.load(Relaxed).then_some("a function blocks its thread long after its timeout")
+        self.is_stuck().then_some("a function blocks its thread long after its timeout")
     }
 
     pub(super) fn supervised(&self) -> Supervised<'_> {
-        self.supervisors.fetch_add(1, Relaxed);
+        self.supervisors.send_modify(|count| *count += 1);
         Supervised(self)
     }
 
-    /// Waits until functions have blocked a thread for `patience` after their timeouts, and a supervisor is there to end
-    /// the process. Without one, the workers continue on the other threads. Also returns when the runtime of the
-    /// functions has shut down.
-    pub(super) async fn watch(&self, main: &Handle, patience: Duration) -> Ended {
+    /// Whether a task waits for the end of the workers, or soon does. Only such a program is made to be started again.
+    pub(super) async fn is_supervised(&self) -> bool {
+        timeout(SUPERVISED_WITHIN, self.supervisors.subscribe().wait_for(|count| *count > 0)).await.is_ok()
+    }
+
+    pub(super) fn is_stuck(&self) -> bool {
+        *self.is_stuck.borrow()
+    }
+
+    pub(super) async fn until_stuck(&self) {
+        _ = self.is_stuck.subscribe().wait_for(|is_stuck| *is_stuck).await;
+    }
+
+    /// Marks the workers as stuck while functions have blocked a thread for `patience` after their timeouts. Returns when the
+    /// runtime of the functions has shut down.
+    pub(super) async fn watch(&self, main: &Handle, patience: Duration) {
         let mut since = None;
         loop {
             sleep(CHECK_EVERY).await;
             // If the thread that drove tokio's timers is stuck while the others are parked, no timeout fires. A new task
             // wakes a thread, which then takes the timers over.
             if main.spawn(async {}).now_or_never().is_some_and(|probe| probe.is_err()) {
-                return Ended::Stopped;
+                return;
             }
+
             since = (functions_left() > 0).then(|| since.unwrap_or_else(Instant::now));
             let is_stuck = since.is_some_and(|since| since.elapsed() >= patience);
-            if !self.is_stuck.swap(is_stuck, Relaxed) && is_stuck {
+            if !self.is_stuck.send_replace(is_stuck) && is_stuck {
                 tracing::error!(
                     "a function still blocks its thread after its timeout: only a restart of the process stops it"
                 );
-            }
-            if is_stuck && self.supervisors.load(Relaxed) > 0 {
-                return Ended::Stuck;
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Runs an event in a separate process after its process has died twice, so that it cannot take other events
+//! Runs an event in a separate process after its process has died, so that it cannot take other events
 //! down with it. If the child dies, the function is to blame: the parent survives and sees how the child
 //! ended. If the parent dies too, the cause stays unknown.
 //!
@@ -9,7 +9,9 @@ use std::{
     env, io,
     os::unix::process::{ExitStatusExt as _, parent_id},
     path::PathBuf,
+    pin::pin,
     process::{ExitStatus, Stdio},
+    sync::Arc,
     time::Duration,
 };
 
@@ -19,25 +21,25 @@ use tokio::{
     net::UnixStream,
     process::Command,
     sync::Semaphore,
+    time::timeout,
 };
 
-use super::delivery;
+use super::{delivery, quarantine::Quarantine};
 use crate::{
     backend::Connected,
-    connect::address::Address,
-    process::CHILD_VARIABLE,
+    connect::{CHILD_VARIABLE, address::Address, pool::Pool},
     sql::queue::{Event, Verdict, cause_of, word_of},
 };
 use jointlambda_deploy::SWEEPER;
 use jointlambda_runtime::{
     backend::Handler,
+    current::functions_left,
     error::{Cause, GivenUp},
+    has_found_a_begun_call,
 };
 
 /// How much longer than its function a child may run: it also has to start and to commit.
 const AROUND: Duration = Duration::from_secs(30);
-/// The delay before the next delivery if no child could be started.
-const NOT_BEGUN: Duration = Duration::from_secs(60);
 
 /// How often a child checks whether its parent still runs.
 const LOOKS_AFTER_PARENT: Duration = Duration::from_millis(200);
@@ -48,12 +50,15 @@ const MOST_LOST: u32 = 32;
 
 /// The signals with which people and supervisors end processes: SIGHUP, SIGINT, SIGTERM.
 const FROM_OUTSIDE: [i32; 3] = [1, 2, 15];
-/// How many children run at once. Each has a connection of its own.
+/// How many children begin at once. Each has a connection of its own.
 static PERMITS: Semaphore = Semaphore::const_new(16);
+/// A child that runs for longer is in its function, and has closed its connection.
+const PERMIT_FOR: Duration = Duration::from_secs(10);
 
 /// The message to a child.
 #[derive(Debug, Serialize, Deserialize)]
 struct Request {
+    id: i64,
     function: String,
     envelope: bytes::Bytes,
     attempt: u32,
@@ -66,39 +71,68 @@ struct Request {
 #[derive(Debug, Serialize, Deserialize)]
 enum Reply {
     Begins,
+    /// The function still keeps a thread after its timeout.
+    Blocks,
+    /// The function has `at_most_once`, and the dead worker had begun it.
+    WasBegun,
     Done,
-    Again { attempt: u32, after_ms: u64, given_up: Option<(String, String, u32)> },
+    Again {
+        attempt: u32,
+        after_ms: u64,
+        given_up: Option<(String, String, u32)>,
+    },
 }
 
-/// Runs an event in a child.
-pub(crate) async fn deliver(
+/// What a child has said before its verdict.
+#[derive(Default)]
+struct Heard {
+    has_begun: bool,
+    blocks: bool,
+    was_begun: bool,
+}
+
+/// Runs an event in a child, and puts its function into quarantine if that kills or blocks the child. `None` if no child could begin.
+pub(super) async fn deliver(
     handler: &dyn Handler,
     identity: &str,
+    quarantine: &Quarantine,
     function: &str,
     event: &Event,
     time: Duration,
-) -> Verdict {
+) -> Option<Verdict> {
     if event.lost > MOST_LOST {
         let why = format!("{} processes died with it, and all that saw how", event.lost);
         let given_up = GivenUp { cause: Cause::Surroundings, why, attempts: event.attempt };
-        return delivery::report_given_up(handler, function, event, given_up).await;
+        return Some(delivery::report_given_up(handler, function, event, given_up).await);
     }
-    tracing::warn!(
-        function,
-        lost = event.lost,
-        "the call has crashed its workers: running it in a child process"
-    );
-    let _permit = PERMITS.acquire().await;
-    let mut began = false;
-    let asked = tokio::time::timeout(time + AROUND, ask(identity, function, event, time, &mut began)).await;
+    if event.lost > 0 {
+        tracing::warn!(
+            function,
+            lost = event.lost,
+            "a worker has died during the call: running it in a child process"
+        );
+    }
+
+    let mut heard = Heard::default();
+    let asked =
+        with_permit(|| timeout(time + AROUND, ask(identity, function, event, time, &mut heard))).await;
     let why = match asked {
-        Ok(Ok(Ended::Verdict(verdict))) => return verdict,
+        Ok(Ok(Ended::Verdict(verdict))) => {
+            if heard.blocks && event.lost > 0 {
+                quarantine.add(&event.function).await;
+            } else if heard.was_begun && event.lost > 0 {
+                quarantine.suspect(&event.function).await;
+            }
+            return Some(verdict);
+        }
         // The signal came from outside, so it says nothing about the function.
         Ok(Ok(Ended::Process(how))) if how.signal().is_some_and(|signal| FROM_OUTSIDE.contains(&signal)) => {
-            return Verdict::Again { attempt: event.attempt, after: Duration::ZERO, given_up: None };
+            return Some(Verdict::Again { attempt: event.attempt, after: Duration::ZERO, given_up: None });
         }
-        Ok(Ok(Ended::Process(how))) if began => format!("{function} ended its process: {how}"),
-        Err(_) if began => format!("{function} was still running after {} s, and was killed", time.as_secs()),
+        Ok(Ok(Ended::Process(how))) if heard.has_begun => format!("{function} ended its process: {how}"),
+        Err(_) if heard.has_begun => {
+            format!("{function} was still running after {} s, and was killed", time.as_secs())
+        }
         other => {
             let why = match other {
                 Ok(Ok(Ended::Process(how))) => how.to_string(),
@@ -110,15 +144,28 @@ pub(crate) async fn deliver(
                 why,
                 "failed to isolate the call in a child process: start workers before anything that only one process can have, such as a port"
             );
-            return Verdict::Again { attempt: event.attempt, after: NOT_BEGUN, given_up: None };
+            return None;
         }
     };
+
+    quarantine.add(&event.function).await;
     let given_up = GivenUp { cause: Cause::Function, why, attempts: event.attempt + 1 };
-    delivery::failed(handler, function, event, given_up, Some(Duration::ZERO)).await
+    Some(delivery::failed(handler, function, event, given_up, Some(Duration::ZERO)).await)
+}
+
+async fn with_permit<F: Future>(begin: impl FnOnce() -> F) -> F::Output {
+    let permit = PERMITS.acquire().await;
+    let mut child = pin!(begin());
+    if let Ok(ended) = timeout(PERMIT_FOR, child.as_mut()).await {
+        return ended;
+    }
+
+    drop(permit);
+    child.await
 }
 
 /// The path of this program. On Linux it stays valid after an update of the file.
-fn program() -> io::Result<PathBuf> {
+pub(super) fn program() -> io::Result<PathBuf> {
     if cfg!(target_os = "linux") { Ok("/proc/self/exe".into()) } else { env::current_exe() }
 }
 
@@ -133,7 +180,7 @@ async fn ask(
     function: &str,
     event: &Event,
     time: Duration,
-    began: &mut bool,
+    heard: &mut Heard,
 ) -> io::Result<Ended> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     let mut child = Command::new(program()?)
@@ -147,6 +194,7 @@ async fn ask(
     ours.set_nonblocking(true)?;
     let mut socket = UnixStream::from_std(ours)?;
     let request = Request {
+        id: event.id,
         function: function.to_owned(),
         envelope: event.envelope.clone(),
         attempt: event.attempt,
@@ -159,7 +207,15 @@ async fn ask(
         loop {
             let given_up = match read(&mut socket).await? {
                 Reply::Begins => {
-                    *began = true;
+                    heard.has_begun = true;
+                    continue;
+                }
+                Reply::Blocks => {
+                    heard.blocks = true;
+                    continue;
+                }
+                Reply::WasBegun => {
+                    heard.was_begun = true;
                     continue;
                 }
                 Reply::Done => return Ok::<_, io::Error>(Verdict::Done),
@@ -197,13 +253,13 @@ pub(super) fn is_child_of(identity: &str) -> bool {
 }
 
 /// Handles the parent's event, and then ends the process.
-pub(super) async fn be_child(handler: &dyn Handler) -> ! {
+pub(super) async fn be_child(pool: &Arc<Pool>, handler: &dyn Handler) -> ! {
     // The parent may be gone.
-    let is_handled = handle(handler).await.is_ok();
+    let is_handled = handle(pool, handler).await.is_ok();
     std::process::exit(if is_handled { 0 } else { 1 })
 }
 
-async fn handle(handler: &dyn Handler) -> io::Result<()> {
+async fn handle(pool: &Arc<Pool>, handler: &dyn Handler) -> io::Result<()> {
     use std::os::fd::AsFd as _;
     let socket = std::os::unix::net::UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     socket.set_nonblocking(true)?;
@@ -217,9 +273,13 @@ async fn handle(handler: &dyn Handler) -> io::Result<()> {
         }
         std::process::exit(1);
     });
+    if pool.connector.time.known_time().is_none() {
+        _ = pool.hear_time().await;
+    }
+
     write(&mut socket, &Reply::Begins).await?;
     let event = Event {
-        id: 0,
+        id: request.id,
         function: request.function.clone(),
         envelope: request.envelope,
         attempt: request.attempt,
@@ -229,7 +289,7 @@ async fn handle(handler: &dyn Handler) -> io::Result<()> {
         age: Duration::from_millis(request.age_ms),
     };
     let time = Duration::from_millis(request.time_ms);
-    let reply = match delivery::deliver(handler, &request.function, &event, time).await {
+    let reply = match delivery::deliver(pool, handler, &request.function, &event, time).await {
         Verdict::Done => Reply::Done,
         Verdict::Again { attempt, after, given_up } => Reply::Again {
             attempt,
@@ -237,6 +297,12 @@ async fn handle(handler: &dyn Handler) -> io::Result<()> {
             given_up: given_up.map(|last| (word_of(last.cause).to_owned(), last.why, last.attempts)),
         },
     };
+    if functions_left() > 0 {
+        write(&mut socket, &Reply::Blocks).await?;
+    }
+    if has_found_a_begun_call() {
+        write(&mut socket, &Reply::WasBegun).await?;
+    }
     write(&mut socket, &reply).await
 }
 

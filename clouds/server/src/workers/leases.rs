@@ -1,6 +1,9 @@
 //! The events that workers have leased: begins them when there is room, renews their leases, and reports their results.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use tokio::{
     sync::mpsc,
@@ -9,13 +12,18 @@ use tokio::{
 
 use super::{
     Served, delivery, isolated,
+    quarantine::Trial,
     queue_worker::{DOWN, QueueWorker, stop_requested},
 };
 use crate::{
-    process::inbox::{HandOff, Offer},
+    connect::{lock, restarts},
+    process::{
+        basis::Fact,
+        inbox::{HandOff, Offer},
+    },
     sql::queue::{Event, Verdict},
 };
-use jointlambda_runtime::error::chain;
+use jointlambda_runtime::{backend::StoreError, current::noting_functions_left, error::chain};
 
 /// How long an event waits for room before it is left to other workers. Its sender usually frees some at once.
 const ROOM_WITHIN: Duration = Duration::from_millis(20);
@@ -24,10 +32,18 @@ const MOST: usize = 1_024;
 /// How often to retry the report of an event's result. After that its lease runs out, and the event is
 /// delivered once more.
 const REPORT_TRIES: u32 = 5;
-/// After this many dead processes, an event gets a process of its own.
-const ISOLATED_AFTER: u32 = 2;
+/// After this many dead processes, an event never runs in a worker again.
+const ALWAYS_ISOLATED_AFTER: u32 = 2;
+/// The delay before its next delivery if no child could be started.
+const NOT_BEGUN: Duration = Duration::from_secs(60);
 
-pub(super) type Ends = mpsc::UnboundedSender<(Event, Verdict)>;
+pub(super) type Ends = mpsc::UnboundedSender<Delivered>;
+
+pub(super) struct Delivered {
+    event: Event,
+    verdict: Verdict,
+    began: Instant,
+}
 
 impl QueueWorker {
     /// The hand-offs that these workers accept, and where they arrive.
@@ -65,14 +81,26 @@ impl QueueWorker {
     /// Begins events, and returns those that find no room to the queue. Only the background thread takes room, so none is
     /// taken between the check and the beginning.
     pub(super) async fn begin_all(self: &Arc<Self>, events: Vec<Event>, ends: &Ends) {
-        let (until, mut left) = (Instant::now() + ROOM_WITHIN, Vec::new());
-        for event in events {
-            let Served { memory_mb, time, .. } = self.functions[&event.function];
-            if left.is_empty() && timeout_at(until, self.share.room_for(memory_mb)).await.is_ok() {
+        let until = Instant::now() + ROOM_WITHIN;
+        let is_suspect = |event: &Event| event.lost > 0 && event.given_up.is_none();
+        // These begin first, because other events of the poll may have to wait for them.
+        let trials = events
+            .iter()
+            .map(|event| is_suspect(event).then(|| self.quarantine.begin_trial(&event.function)));
+        let trials = Vec::from_iter(trials);
+
+        let mut left = Vec::new();
+        for (event, trial) in events.into_iter().zip(trials) {
+            let function = &self.functions[&event.function];
+            if left.is_empty() && timeout_at(until, self.share.room_for(function.memory_mb)).await.is_ok() {
                 // An isolated event may first wait for its process.
-                let ends_by = (event.lost < ISOLATED_AFTER).then(|| until + time + self.queue.lease / 3);
-                self.share.begin(event.id, memory_mb, ends_by);
-                self.main.spawn(self.clone().deliver(event, ends.clone()));
+                let may_be_isolated = event.given_up.is_none() && self.quarantine.may_have(&event.function);
+                self.share.begin(
+                    event.id,
+                    function.memory_mb,
+                    (!may_be_isolated).then(|| self.ends_by(function)),
+                );
+                self.main.spawn(self.clone().deliver(event, may_be_isolated, trial, ends.clone()));
             } else {
                 left.push(event.id);
             }
@@ -80,16 +108,62 @@ impl QueueWorker {
         self.let_go(left).await;
     }
 
-    async fn deliver(self: Arc<Self>, event: Event, ends: Ends) {
-        let (handler, function) = (&*self.handler, &self.functions[&event.function]);
-        let verdict = if event.lost >= ISOLATED_AFTER && event.given_up.is_none() {
-            Box::pin(isolated::deliver(handler, &self.identity, &function.name, &event, function.time)).await
-        } else {
-            delivery::deliver(handler, &function.name, &event, function.time).await
+    /// When a delivery that begins now has ended, unless a function blocks it.
+    fn ends_by(&self, function: &Served) -> Instant {
+        Instant::now() + ROOM_WITHIN + function.time + self.queue.lease / 3
+    }
+
+    async fn deliver(self: Arc<Self>, event: Event, may_be_isolated: bool, trial: Option<Trial>, ends: Ends) {
+        let began = Instant::now();
+        let isolated = if may_be_isolated { Box::pin(self.deliver_isolated(&event)).await } else { None };
+        drop(trial);
+
+        let verdict = match isolated {
+            Some(verdict) => verdict,
+            None => self.deliver_here(&event).await,
         };
         self.share.end(event.id);
         // The receiver is gone once the workers have ended. Then the lease was already given back.
-        _ = ends.send((event, verdict));
+        _ = ends.send(Delivered { event, verdict, began });
+    }
+
+    /// `None` if the event is to run in this process after all.
+    async fn deliver_isolated(&self, event: &Event) -> Option<Verdict> {
+        let function = &self.functions[&event.function];
+        let is_wanted = event.lost >= ALWAYS_ISOLATED_AFTER
+            || event.lost > 0 && self.health.is_supervised().await
+            || event.lost == 0 && self.quarantine.has(&event.function).await;
+
+        if is_wanted {
+            let Served { name, time, .. } = function;
+            match isolated::deliver(&*self.handler, &self.identity, &self.quarantine, name, event, *time)
+                .await
+            {
+                None if event.lost < ALWAYS_ISOLATED_AFTER => {}
+                None => {
+                    return Some(Verdict::Again { attempt: event.attempt, after: NOT_BEGUN, given_up: None });
+                }
+                verdict => return verdict,
+            }
+        }
+
+        self.share.begin(event.id, function.memory_mb, Some(self.ends_by(function)));
+        None
+    }
+
+    async fn deliver_here(&self, event: &Event) -> Verdict {
+        let Served { name, time, .. } = &self.functions[&event.function];
+        let running = &self.running[&event.function];
+
+        running.fetch_add(1, Relaxed);
+        let delivery = delivery::deliver(&self.database.pool, &*self.handler, name, event, *time);
+        let (verdict, blocks) = noting_functions_left(delivery).await;
+        running.fetch_sub(1, Relaxed);
+
+        if blocks {
+            lock(&self.blockers).insert(event.function.clone());
+        }
+        verdict
     }
 
     /// Returns events to the queue, which then has a backlog.
@@ -108,33 +182,54 @@ impl QueueWorker {
     }
 
     /// Reports the results of events. One statement covers all that have ended meanwhile.
-    pub(super) async fn report_results(
-        self: Arc<Self>,
-        mut ended: mpsc::UnboundedReceiver<(Event, Verdict)>,
-    ) {
+    pub(super) async fn report_results(self: Arc<Self>, mut ended: mpsc::UnboundedReceiver<Delivered>) {
         let mut some = Vec::new();
         while ended.recv_many(&mut some, MOST).await > 0 {
-            let done = some.extract_if(.., |(_, verdict)| *verdict == Verdict::Done);
-            let mut done: Vec<_> = done.map(|(event, _)| event.id).collect();
-            if !done.is_empty() && self.database.groups.finish(done.clone()).await {
-                done.clear();
-            }
             for round in 1..=REPORT_TRIES {
-                if !done.is_empty() && self.queue.done(done.clone()).await.is_ok() {
-                    done.clear();
-                }
-                for (event, verdict) in std::mem::take(&mut some) {
-                    if self.queue.again(&event, &verdict).await.is_err() {
-                        some.push((event, verdict));
-                    }
-                }
-                if done.is_empty() && some.is_empty() {
+                restarts::scope(Instant::now(), self.report(&mut some)).await;
+                if some.is_empty() {
                     break;
                 }
                 DOWN.pause(round).await;
             }
             some.clear();
         }
+    }
+
+    /// Leaves the results that must be reported again.
+    async fn report(&self, some: &mut Vec<Delivered>) {
+        if self.forget_lost(some).await.is_err() {
+            return;
+        }
+
+        let is_done = |one: &Delivered| one.verdict == Verdict::Done;
+        let done = Vec::from_iter(some.iter().filter(|one| is_done(one)).map(|one| one.event.id));
+        if done.is_empty()
+            || self.database.groups.finish(done.clone()).await
+            || self.queue.done(done).await.is_ok()
+        {
+            some.retain(|one| !is_done(one));
+        }
+
+        for one in std::mem::take(some) {
+            if is_done(&one) || self.queue.again(&one.event, &one.verdict).await.is_err() {
+                some.push(one);
+            }
+        }
+    }
+
+    /// A database that has lost an event gives its id to another one.
+    async fn forget_lost(&self, some: &mut Vec<Delivered>) -> Result<(), StoreError> {
+        let pool = &self.queue.pool;
+        let mut lost = Vec::new();
+        for Delivered { event, began, .. } in &*some {
+            if pool.connector.restarts.has_any_since(*began) && !Fact::of_event(event).holds(pool).await? {
+                lost.push((event.id, *began));
+            }
+        }
+
+        some.retain(|one| !lost.contains(&(one.event.id, one.began)));
+        Ok(())
     }
 
     /// Renews the leases of all running events. If that fails, another process may run an event too, and the

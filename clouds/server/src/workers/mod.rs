@@ -7,8 +7,11 @@ mod front;
 mod health;
 mod isolated;
 mod leases;
+mod memory;
 mod owner;
+mod quarantine;
 mod queue_worker;
+mod registration;
 mod settings;
 mod sweeps;
 
@@ -27,20 +30,20 @@ use self::{
     deployment::Deployment,
     endpoint::{Listening, Member},
     health::Health,
+    quarantine::Quarantine,
     queue_worker::QueueWorker,
+    registration::Registration,
 };
 use crate::{
     backend::Connected,
-    connect::{background, lock},
-    process::{
-        capacity::{self, Room, Share, Siblings},
-        is_child,
-    },
-    sql::queue::Queue,
+    connect::{background, is_child, lock},
+    process::capacity::{self, Room, Share, Siblings},
+    sql::{clock::Times, queue::Queue},
     upkeep::{
         identity, metrics,
         presence::{self, Presence},
         schema::{self, DatabaseError},
+        turn::Turn,
     },
 };
 use jointlambda_deploy::{Mistake, Names, SWEEPER, SettingsError, callbacks::Callbacks, http::Api};
@@ -107,7 +110,7 @@ pub enum Ended {
     /// They were stopped.
     Stopped,
     /// A function still blocks its thread [long](Settings::stuck_after) after its timeout. Only the end of the process
-    /// stops it. Other workers take all other events.
+    /// stops it. The other running functions have had their [grace](Settings::grace).
     Stuck,
 }
 
@@ -120,7 +123,7 @@ pub struct Workers {
 /// The workers of one workflow.
 struct Running {
     stop: watch::Sender<Option<Duration>>,
-    ended: watch::Receiver<Option<Ended>>,
+    has_ended: watch::Receiver<bool>,
     health: Arc<Health>,
 }
 
@@ -143,8 +146,8 @@ impl Workers {
     /// Starts workers for a workflow or an application in this process. Functions run on the current tokio runtime; it
     /// needs several threads if functions do long computations. The queue has a separate thread.
     ///
-    /// Call this before you open anything that only one process can have, such as a port. If a function has
-    /// killed its process twice, the workers start the same program once more for it. In that
+    /// Call this before you open anything that only one process can have, such as a port. If a function may have
+    /// killed its process, the workers start the same program once more for it. In that
     /// child process, the call for the function's workflow runs it and then ends the process. Calls for other workflows
     /// start nothing there.
     ///
@@ -176,6 +179,7 @@ impl Workers {
                     owner::claim(own, name, runtime.definition().name).await?;
                 }
                 deployment.share_stage().await?;
+                deployment.keep_old_keys().await?;
                 ready.push(deployment.located(&settings).await?);
             }
             Deployment::add_renamed_children(&mut ready, &settings)?;
@@ -221,13 +225,18 @@ impl Workers {
     /// Waits until the workers have ended: after [`stop`](Workers::stop), or because they are [stuck](Ended::Stuck). In
     /// the second case, end the process and start it again. Workers end that way only while a task waits here.
     pub async fn ended(&self) -> Ended {
-        let mut each: FuturesUnordered<_> = self.all.iter().map(Running::supervised).collect();
-        while let Some(how) = each.next().await {
-            if how == Ended::Stuck {
-                return how;
+        let _supervised = Vec::from_iter(self.all.iter().map(|running| running.health.supervised()));
+        let mut stuck: FuturesUnordered<_> =
+            self.all.iter().map(|running| running.health.until_stuck()).collect();
+
+        tokio::select! {
+            biased;
+            Some(()) = stuck.next() => {
+                self.stop().await;
+                Ended::Stuck
             }
+            _ = join_all(self.all.iter().map(Running::ended)) => Ended::Stopped,
         }
-        Ended::Stopped
     }
 
     /// Stops the workers. They take no more events, and wait for running ones for as long as the settings say. Other
@@ -247,12 +256,11 @@ impl Running {
             return Running::begin(settings, own, functions, Arc::new(runtime), upkeep, siblings).await;
         }
         if isolated::is_child_of(&isolated::identity(&own)) {
-            isolated::be_child(&runtime).await;
+            isolated::be_child(&own.database.pool, &runtime).await;
         }
         // The program continues, and starts the workers that the event is for.
         Ok(Running::new(Arc::default(), |mut stopped| async move {
             queue_worker::stop_requested(&mut stopped).await;
-            Ended::Stopped
         }))
     }
 
@@ -267,12 +275,18 @@ impl Running {
         let Connected { database, names, .. } = &own;
         let mut functions: BTreeMap<_, _> =
             functions.into_iter().map(|one| (names.of(&one.name), one)).collect();
-        own.stage.record().await?;
-        schema::register(&database.pool, functions.keys().cloned().collect(), kept).await?;
-        lock(&database.registered).extend(functions.keys().cloned());
         let runtime = sweeps.as_ref().map(|sweeps| &sweeps.runtime);
-        runtime.into_iter().for_each(metrics::begin);
         let limits = runtime.map(Runtime::own_limits).unwrap_or_default();
+        let has_limits = !limits.is_empty();
+
+        let stored_names = Vec::from_iter(functions.keys().cloned());
+        let times = Times { functions: stored_names.clone(), has_limits, lease: settings.lease };
+        let registration =
+            Registration { stage: own.stage.clone(), functions: stored_names, kept, has_limits };
+        registration.record().await?;
+        lock(&database.registered).extend(functions.keys().cloned());
+
+        runtime.into_iter().for_each(metrics::begin);
         *lock(&database.limits.lease) = settings.lease;
         let subject = Arc::new(metrics::Subject {
             database: database.clone(),
@@ -300,13 +314,25 @@ impl Running {
             .chain(schedule)
             .chain(runtime.into_iter().flat_map(Runtime::secret_ids))
             .collect();
+
+        let queue = Queue { pool: database.quick.clone(), lease: settings.lease };
+        let shards = own.shards.iter().map(|shard| shard.pool.clone());
+        let quarantine = Quarantine::new(database.pool.clone(), shards.collect());
+        quarantine.refresh().await?;
+        queue.end_leases_of_dead(functions.keys().cloned().collect()).await?;
+
         let presence = Presence::announce(&own.stage, ids, runtime.cloned()).await?;
         let (stuck_after, stage) = (settings.stuck_after, own.stage.clone());
         let has_lock_file = runtime.is_none_or(|runtime| runtime.definition().lock.is_some());
+        let turn = Arc::new(Turn::new(stage.clone(), subject.deployment, settings.sweep_every));
+        let sweeping = sweeps.map(|sweeps| main.spawn(sweeps.run(stage.clone(), turn.clone(), times)));
+
         Ok(Running::new(health.clone(), |stopped| {
             let worker = Arc::new(QueueWorker {
-                queue: Queue { pool: database.quick.clone(), lease: settings.lease },
-                stage: own.stage.clone(),
+                queue,
+                quarantine,
+                running: functions.keys().map(|name| (name.clone(), 0.into())).collect(),
+                blockers: Default::default(),
                 database: database.clone(),
                 inbox: database.inbox(names),
                 functions,
@@ -321,16 +347,19 @@ impl Running {
                 let (database, inbox) = (worker.database.clone(), worker.inbox.clone());
                 let work = async {
                     tokio::select! {
-                        how = worker.run(sweeps, stuck_after) => how,
-                        never = database.limits.check_keys(&inbox), if !subject.limits.is_empty() => match never {},
+                        () = worker.run(sweeping, stuck_after) => {}
+                        never = database.limits.check_keys(&inbox), if has_limits => match never {},
+                        never = registration.keep() => match never {},
                     }
                 };
-                let (how, has_left) = presence.during(work).await;
+                let ((), has_left) = presence.during(work).await;
+                if has_left {
+                    _ = turn.leave().await;
+                }
                 if has_left && !has_lock_file {
                     _ = presence::warn_of_runs_left(&stage, subject.workflow, subject.deployment).await;
                 }
                 join_all(listening.into_iter().map(Listening::leave)).await;
-                how
             }
         }))
     }
@@ -338,23 +367,21 @@ impl Running {
     /// Runs `work` in the background. It gets the grace when it is to stop.
     fn new<F>(health: Arc<Health>, work: impl FnOnce(watch::Receiver<Option<Duration>>) -> F) -> Self
     where
-        F: Future<Output = Ended> + Send + 'static,
+        F: Future<Output = ()> + Send + 'static,
     {
-        let ((stop, stopped), (end, ended)) = (watch::channel(None), watch::channel(None));
+        let (stop, stopped) = watch::channel(None);
+        let (end, has_ended) = watch::channel(false);
+
         let work = work(stopped);
-        background::spawn(async move { end.send_replace(Some(work.await)) });
-        Running { stop, ended, health }
+        background::spawn(async move {
+            work.await;
+            end.send_replace(true);
+        });
+        Running { stop, has_ended, health }
     }
 
-    async fn supervised(&self) -> Ended {
-        let _supervised = self.health.supervised();
-        self.ended().await
-    }
-
-    async fn ended(&self) -> Ended {
-        let mut ended = self.ended.clone();
-        let how = ended.wait_for(Option::is_some).await;
-        how.ok().and_then(|how| how.clone()).unwrap_or(Ended::Stopped)
+    async fn ended(&self) {
+        _ = self.has_ended.clone().wait_for(|has_ended| *has_ended).await;
     }
 }
 

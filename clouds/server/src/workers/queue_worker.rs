@@ -2,13 +2,18 @@
 
 use std::{
     cmp::Reverse,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     future::pending,
+    mem,
     pin::pin,
-    sync::Arc,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
 
+use futures_util::future::join_all;
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
@@ -16,17 +21,20 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Ended, Served, health::Health, leases::Ends, sweeps::Sweeps};
+use super::{
+    Served, delivery::WHILE_DISPUTED, health::Health, leases::Ends, memory::MemoryWatch,
+    quarantine::Quarantine,
+};
 use crate::{
+    connect::lock,
     process::{
         capacity::{Room, Share},
         database::Database,
         inbox::{Inbox, Offer},
     },
     sql::queue::{Cursors, Queue},
-    upkeep::stage::Stage,
 };
-use jointlambda_runtime::{backend::Handler, backoff::Backoff, error::chain};
+use jointlambda_runtime::{backend::Handler, backoff::Backoff, current::functions_left, error::chain};
 
 /// How many events are taken at once.
 const TAKEN: usize = 64;
@@ -46,13 +54,17 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct QueueWorker {
     pub(super) queue: Queue,
-    pub(super) stage: Arc<Stage>,
     pub(super) database: Arc<Database>,
     pub(super) inbox: Arc<Inbox>,
     /// The functions whose events to take, by their names in the database.
     pub(super) functions: BTreeMap<String, Served>,
     pub(super) share: Share,
     pub(super) health: Arc<Health>,
+    pub(super) quarantine: Arc<Quarantine>,
+    /// How many events of each function run in this process.
+    pub(super) running: BTreeMap<String, AtomicUsize>,
+    /// The functions whose events have left a thread blocked, while any is.
+    pub(super) blockers: Mutex<BTreeSet<String>>,
     /// Tells a child process which workers of the program its event is for.
     pub(super) identity: Arc<str>,
     pub(super) handler: Arc<dyn Handler>,
@@ -63,10 +75,9 @@ pub(super) struct QueueWorker {
 }
 
 impl QueueWorker {
-    /// Runs until the workers are stopped, or a function cannot be ended.
-    pub(super) async fn run(self: Arc<Self>, sweeps: Option<Sweeps>, stuck_after: Duration) -> Ended {
+    /// Runs until the workers are stopped.
+    pub(super) async fn run(self: Arc<Self>, sweeping: Option<JoinHandle<()>>, stuck_after: Duration) {
         let (ends, ended) = mpsc::unbounded_channel();
-        let sweeping = sweeps.map(|sweeps| self.main.spawn(sweeps.run(self.stage.clone())));
         let renewing = tokio::spawn(self.clone().renew());
         let reporting = tokio::spawn(self.clone().report_results(ended));
         let work = async {
@@ -78,10 +89,12 @@ impl QueueWorker {
             let grace = self.stopped.borrow().unwrap_or_default();
             _ = timeout(grace, self.share.idle()).await;
         };
-        let how = tokio::select! {
-            () = work => Ended::Stopped,
-            how = self.health.watch(&self.main, stuck_after) => how,
-        };
+        tokio::select! {
+            () = work => {}
+            () = self.health.watch(&self.main, stuck_after) => {}
+            () = self.watch_functions() => {}
+        }
+
         sweeping.iter().for_each(JoinHandle::abort);
         renewing.abort();
         let left = self.share.events();
@@ -94,7 +107,31 @@ impl QueueWorker {
         let aborts = reporting.abort_handle();
         _ = timeout(LAST_REPORTS, reporting).await;
         aborts.abort();
-        how
+
+        // They have ended this worker, and would end the next one too.
+        if self.health.is_stuck() && self.health.is_supervised().await {
+            let blockers = mem::take(&mut *lock(&self.blockers));
+            join_all(blockers.iter().map(|function| self.quarantine.add(function))).await;
+        }
+    }
+
+    /// Keeps track of the functions that harm a process.
+    async fn watch_functions(&self) {
+        let mut memory = MemoryWatch::default();
+        loop {
+            let running = self
+                .functions
+                .iter()
+                .filter(|(name, one)| one.memory_mb > 0 && self.running[*name].load(Relaxed) > 0);
+            memory.check(self.share.declared_mb(), running.map(|(_, one)| &one.name));
+
+            if functions_left() == 0 {
+                lock(&self.blockers).clear();
+            }
+            sleep(CHECK_EVERY).await;
+            // The poll logs a database that is down.
+            _ = self.quarantine.refresh().await;
+        }
     }
 
     /// Takes events while there is room, and starts their functions.
@@ -104,6 +141,11 @@ impl QueueWorker {
         // Memory is kept free for this function, until there is enough for one of its events.
         let (mut starved, mut looked) = (None, Instant::now());
         while stopped.borrow().is_none() {
+            if self.database.pool.connector.is_clock_disputed() {
+                sleep(WHILE_DISPUTED).await;
+                continue;
+            }
+
             if looked.elapsed() > CHECK_EVERY {
                 looked = Instant::now();
                 starved = match starved {

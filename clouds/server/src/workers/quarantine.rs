@@ -1,0 +1,143 @@
+//! The functions that have killed a worker. Each of their calls runs in a [process of its own](super::isolated), on all workers.
+//!
+//! A row `x/BINARY/FUNCTION` says so. The size of the binary stands for its code, so a release with a fix begins without one.
+
+use std::{
+    collections::{HashMap, HashSet},
+    fs,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout, timeout_at},
+};
+
+use super::isolated;
+use crate::connect::{
+    lock,
+    pool::{Pool, values},
+};
+use crate::sql::ms;
+use jointlambda_runtime::backend::StoreError;
+
+/// How long new calls of a function wait for the trials of the calls that a dead worker had.
+const VERDICT_WITHIN: Duration = Duration::from_secs(5);
+
+/// The row of a binary that is gone expires after this time.
+const PROVEN_FOR: Duration = Duration::from_hours(400 * 24);
+/// A worker may have died for any other reason, so a suspicion must not cost much.
+const SUSPECTED_FOR: Duration = Duration::from_hours(1);
+
+const LIST: &str = "\
+select substr(key, length($1::text) + 1) from jl.rows
+where key > $1::text and key < $1::text || chr(127) and expires_at + 0 > (extract(epoch from now()) * 1000)::int8";
+const ADD: &str = "\
+insert into jl.rows as r (key, bytes, expires_at) values ($1::text, 0, (extract(epoch from now()) * 1000)::int8 + $2::int8)
+on conflict (key) do update set expires_at = greatest(r.expires_at, excluded.expires_at)";
+
+/// Functions have their names in the database here.
+pub(super) struct Quarantine {
+    pool: Arc<Pool>,
+    /// The workers of each shard read the rows there.
+    shards: Vec<Arc<Pool>>,
+    prefix: String,
+    functions: Mutex<HashSet<String>>,
+    /// The functions with calls on trial: how many, and since when.
+    trials: watch::Sender<HashMap<String, (usize, Instant)>>,
+}
+
+/// The trial of a call that a dead worker had. It ends when this is dropped.
+pub(super) struct Trial(Arc<Quarantine>, String);
+
+impl Quarantine {
+    pub(super) fn new(pool: Arc<Pool>, shards: Vec<Arc<Pool>>) -> Arc<Self> {
+        let size = isolated::program().and_then(fs::metadata).map_or(0, |file| file.len());
+        let prefix = format!("x/{size:x}/");
+        Arc::new(Quarantine {
+            pool,
+            shards,
+            prefix,
+            functions: Mutex::default(),
+            trials: watch::Sender::default(),
+        })
+    }
+
+    /// Learns what other workers and operators have changed.
+    pub(super) async fn refresh(&self) -> Result<(), StoreError> {
+        let before = lock(&self.functions).clone();
+        let rows = self.pool.ask(LIST, values![self.prefix.clone()]).await?;
+
+        let mut functions = lock(&self.functions);
+        functions.retain(|function| !before.contains(function));
+        functions.extend(rows.iter().map(|row| row.get::<_, String>(0)));
+        Ok(())
+    }
+
+    pub(super) async fn add(&self, function: &str) {
+        let row = self.store(function, PROVEN_FOR).await;
+        tracing::error!(
+            function,
+            row,
+            "the function kills workers: each of its calls now gets a process of its own"
+        );
+    }
+
+    /// A call with `at_most_once` is not repeated, so its trial proves nothing. The next calls of its function must.
+    pub(super) async fn suspect(&self, function: &str) {
+        if !lock(&self.functions).contains(function) {
+            let row = self.store(function, SUSPECTED_FOR).await;
+            tracing::warn!(
+                function,
+                row,
+                "the function may have killed a worker: for an hour, each of its calls gets a process of its own"
+            );
+        }
+    }
+
+    /// Returns the key of the row. If that cannot be written, the function has to kill another worker.
+    async fn store(&self, function: &str, time: Duration) -> String {
+        let key = format!("{}{function}", self.prefix);
+        let write = async |pool: &Arc<Pool>| pool.ask(ADD, values![key.clone(), ms(time)]).await;
+        _ = write(&self.pool).await;
+        lock(&self.functions).insert(function.to_owned());
+
+        // A shard that is down must not delay the call's verdict for long.
+        _ = timeout(VERDICT_WITHIN, join_all(self.shards.iter().map(write))).await;
+        key
+    }
+
+    /// Whether the calls of a function are isolated, or may soon be.
+    pub(super) fn may_have(&self, function: &str) -> bool {
+        self.trials.borrow().contains_key(function) || lock(&self.functions).contains(function)
+    }
+
+    /// Whether the calls of a function are isolated, once its trials have had some time.
+    pub(super) async fn has(&self, function: &str) -> bool {
+        let mut trials = self.trials.subscribe();
+        let since = trials.borrow().get(function).map(|(_, since)| *since);
+        if let Some(since) = since {
+            _ = timeout_at(since + VERDICT_WITHIN, trials.wait_for(|all| !all.contains_key(function)))
+                .await
+                .map(drop);
+        }
+        lock(&self.functions).contains(function)
+    }
+
+    pub(super) fn begin_trial(self: &Arc<Self>, function: &str) -> Trial {
+        self.trials.send_modify(|all| all.entry(function.to_owned()).or_insert((0, Instant::now())).0 += 1);
+        Trial(self.clone(), function.to_owned())
+    }
+}
+
+impl Drop for Trial {
+    fn drop(&mut self) {
+        let Trial(quarantine, function) = self;
+        quarantine.trials.send_modify(|all| {
+            all.entry(function.clone()).and_modify(|(count, _)| *count -= 1);
+            all.retain(|_, (count, _)| *count > 0);
+        });
+    }
+}
