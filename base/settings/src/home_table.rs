@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use jointlambda_providers::Provider;
 
 use crate::{
-    CloudSettings, Endpoints, FILE, Mistake,
+    CloudSettings, Endpoints, FILE, Mistake, database,
     quorum::{Quorum, position_of_lost, without_suffix},
     resolve,
 };
@@ -123,12 +123,20 @@ impl HomeTable {
         Ok(())
     }
 
-    /// Whether two settings name the same table. A missing account matches any account.
+    /// How many shards it has, if it is a database and no variable hides that.
+    fn shards(&self) -> Option<usize> {
+        let address = self.endpoint.as_deref().filter(|address| database::variable_in(address).is_none());
+        address.map(|address| database::urls(address).len())
+    }
+
+    /// Whether two settings name the same table. A missing account matches any account. A database may change its host,
+    /// but not its number of shards.
     pub fn is_same(&self, other: &Self) -> bool {
         let account = |table: &HomeTable| table.account.clone();
         let accounts = account(self).zip(account(other));
         (self.provider, &self.region, &self.table) == (other.provider, &other.region, &other.table)
             && accounts.is_none_or(|(one, other)| one == other)
+            && self.shards().zip(other.shards()).is_none_or(|(one, other)| one == other)
             && self.generation == other.generation
             && self.with.iter().zip(&other.with).all(|(one, other)| one.is_same(other))
     }

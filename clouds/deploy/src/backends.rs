@@ -97,7 +97,7 @@ impl<'p> Backends<'p> {
         }
     }
 
-    fn own(&mut self, settings: &CloudSettings) -> Result<Backend, SettingsError> {
+    pub(crate) fn own(&mut self, settings: &CloudSettings) -> Result<Backend, SettingsError> {
         if let Some((_, backend)) = self.made.iter().find(|(made, _)| made == settings) {
             return Ok(backend.clone());
         }

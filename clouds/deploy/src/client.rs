@@ -6,14 +6,16 @@ use jointlambda_runtime::{
 };
 
 use crate::{
-    CloudSettings, Platform, SettingsError, backends, from_toml, keys_of_environment, moved_from, options,
+    CloudSettings, Platform, SettingsError, backends, from_toml, keys_of_environment, old_tables, options,
     placed,
 };
 
 /// Asks a store under which settings a deployment was first made in it. `None` if it does not know the deployment.
+/// It refuses a client without old tables if its keys may still be in one.
 pub type Locate = fn(
-    &'static Definition,
-    Vec<CloudSettings>,
+    definition: &'static Definition,
+    clouds: Vec<CloudSettings>,
+    has_old_tables: bool,
 ) -> BoxFuture<'static, Result<Option<Vec<CloudSettings>>, StoreError>>;
 
 /// A workflow where it is deployed.
@@ -84,8 +86,9 @@ impl Deployed {
     ) -> Result<Client, SettingsError> {
         let Deployed { definition, clouds, options, text } = self;
         let own = backends(platforms, definition, &clouds)?;
-        let old = if text.is_empty() { Vec::new() } else { moved_from(platforms, &text, definition)? };
-        let client = Client::of(workflow, own, options).moved_from(old);
+        let old = old_tables(platforms, &text, definition)?;
+        let has_old_tables = !old.is_empty();
+        let client = Client::of(workflow, own, options).moved_from_stores(old);
         let home = clouds[usize::from(definition.home)].provider;
         let Some(locate) =
             platforms.iter().find(|platform| platform.provider == home).and_then(|home| home.locate)
@@ -93,7 +96,7 @@ impl Deployed {
             return Ok(client);
         };
         Ok(client.located_by(Box::new(move || {
-            let located = locate(definition, clouds.clone());
+            let located = locate(definition, clouds.clone(), has_old_tables);
             Box::pin(async move {
                 let located = located.await?.map(|clouds| backends(platforms, definition, &clouds));
                 located.transpose().map_err(|error| StoreError::Denied(error.to_string()))

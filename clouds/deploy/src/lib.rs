@@ -24,6 +24,7 @@ pub mod http;
 pub mod in_flight;
 pub mod logs;
 mod names;
+mod old_tables;
 mod options;
 pub mod poll_backoff;
 pub mod process;
@@ -33,7 +34,7 @@ pub mod secret;
 pub mod table_clock;
 pub mod timeouts;
 
-use std::{env, process::ExitCode, sync::Arc, time::Duration};
+use std::{env, process::ExitCode, time::Duration};
 
 pub use self::{
     app::{check_app, reached_by},
@@ -42,6 +43,7 @@ pub use self::{
     database::on_database,
     error::SettingsError,
     names::{Names, workflow_name},
+    old_tables::{moved_from, old_tables},
     options::{keys_of_environment, options, options_of_environment, telemetry, telemetry_of_environment},
 };
 use jointlambda_providers::{
@@ -50,7 +52,6 @@ use jointlambda_providers::{
 };
 use jointlambda_runtime::{
     app::AnyApp,
-    backend::Table,
     definition::{
         CloudDef, CloudIndex, Definition, FunctionDef,
         fusion_plan::{Needs, Processes},
@@ -68,7 +69,7 @@ pub use jointlambda_providers::deployed::{
 pub use jointlambda_quorum as quorum;
 pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
 use jointlambda_settings::{
-    Declared, File, HomeTable, Section, Sections, check_endpoint,
+    Declared, File, Section, Sections, check_endpoint,
     description::{self, Description},
     from_json,
     quorum::Written,
@@ -155,36 +156,6 @@ fn placed_as(
     let bad =
         |error| Mistake::new(format!("`functions` in {place}: {error}"), "correct it, or change the source");
     Ok(placed.with_policies(policy_of).map_err(bad)?)
-}
-
-/// The tables that held the run rows of earlier deployments: `moved_from` in `text`, the content of a
-/// `jointlambda.toml`. Give them to [`Client::moved_from`](jointlambda_runtime::Client::moved_from). This
-/// does not connect to them yet.
-///
-/// # Errors
-/// The text is no valid `jointlambda.toml`, a table has no credentials, or the program was built without its
-/// backend.
-pub fn moved_from(
-    platforms: &[Platform],
-    text: &str,
-    definition: &Definition,
-) -> Result<Vec<Arc<dyn Table>>, SettingsError> {
-    let clouds = from_toml(text, definition)?;
-    let (home, mut backends) =
-        (&clouds[usize::from(definition.home)], Backends::new(platforms, definition, &clouds));
-    let old = File::read(text)?.moved_from.into_iter().map(|old| settings_of_old(old, definition, &clouds));
-    // If the run rows are back in a table, they have not moved.
-    old.filter(|old| old.place() != home.place()).map(|old| backends.table(&old)).collect()
-}
-
-/// The settings with which the deployment on `clouds` reads an earlier table.
-fn settings_of_old(mut old: HomeTable, definition: &Definition, clouds: &[CloudSettings]) -> CloudSettings {
-    // The variable with the password of a database is named after its cloud.
-    let same = clouds.iter().find(|cloud| {
-        cloud.quorum.is_some() && cloud.database().is_some_and(|url| Some(url) == old.endpoint.as_deref())
-    });
-    old.name = old.name.or_else(|| Some(same?.name.clone()));
-    old.settings_in(clouds[usize::from(definition.home)].stage.as_deref())
 }
 
 /// Checks that requests may go to the address in a variable of the environment. An unset variable is fine.

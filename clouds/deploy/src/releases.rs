@@ -18,7 +18,10 @@ use jointlambda_settings::{
     description::{Lock, Obstacle, Pruned},
 };
 
-use crate::{Backends, Deployed, Platform, SWEEPER, backends, deployment_of, process, reach};
+use crate::{
+    Backends, Deployed, Platform, SWEEPER, backends, deployment_of, old_tables::settings_of_old, process,
+    reach,
+};
 
 /// How long the stores have to respond to each question.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -153,7 +156,7 @@ impl Current {
         let cloud = own.unwrap_or_else(|| {
             let moved_from = File::read(self.deployed.text()).unwrap_or_default().moved_from;
             let written = moved_from.into_iter().find(|old| old.is_same(home));
-            crate::settings_of_old(written.unwrap_or_else(|| home.clone()), definition, clouds)
+            settings_of_old(written.unwrap_or_else(|| home.clone()), definition, clouds)
         });
         backends.table(&cloud).map_err(|error| chain(&error))
     }
@@ -182,7 +185,8 @@ impl Deployed {
         let home =
             platforms.iter().find(|home| home.provider == clouds[usize::from(definition.home)].provider);
         let located = match home.and_then(|home| home.locate) {
-            Some(locate) => locate(definition, clouds.clone()).await.map_err(|error| chain(&error))?,
+            // This starts no run, so it needs no old keys.
+            Some(locate) => locate(definition, clouds.clone(), true).await.map_err(|error| chain(&error))?,
             None => None,
         };
         let clouds = located.as_ref().unwrap_or(clouds);

@@ -19,7 +19,7 @@ use crate::{
         untyped::{AnyInput, AnyOutput, AnyWorkflow, Untyped},
     },
     recovery::traced::Traced,
-    runtime::{Options, Runtime, clocks::ClocksApart},
+    runtime::{OldTable, Options, Runtime, clocks::ClocksApart},
     time::Timestamp,
     waits::wake::Notify,
     wire::ticket::Ticket,
@@ -401,8 +401,15 @@ impl<W> Client<W> {
     /// deployment, and is not started again.
     #[must_use]
     #[doc(hidden)]
-    pub fn moved_from(mut self, tables: Vec<Arc<dyn Table>>) -> Self {
-        self.core.moved_from = tables;
+    pub fn moved_from(self, tables: Vec<Arc<dyn Table>>) -> Self {
+        self.moved_from_stores(tables.into_iter().map(|table| OldTable { table, objects: None }).collect())
+    }
+
+    /// Like [`moved_from`](Self::moved_from). The client also reads the runs of a table that comes with its objects.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn moved_from_stores(mut self, tables: Vec<OldTable>) -> Self {
+        self.core.runtime = self.core.runtime.moved_from(tables);
         self
     }
 

@@ -24,6 +24,7 @@ pub use self::{
         locate::Locate,
         old_tables::Versions,
         schedule::{ScheduleChange, ScheduleError, ScheduleReport},
+        survey::{Keys, Survey},
     },
     errors::{PurgeError, RunError, SignalError},
     lists::{
@@ -52,7 +53,7 @@ pub use self::{
     },
 };
 use crate::{
-    backend::{Sql, Table},
+    backend::Sql,
     dispatch::start,
     id::RunId,
     lang::untyped::AnyInput,
@@ -75,9 +76,6 @@ pub use crate::{
 #[derive(Clone)]
 struct Core {
     runtime: Runtime,
-    /// Tables that hold run rows of earlier deployments, and none of this one.
-    moved_from: Vec<Arc<dyn Table>>,
-
     /// Runs that lost their events with an earlier process, and whose calls this client has already sent again.
     sent_again: Arc<Mutex<HashSet<RunId>>>,
     notify: Notify,
@@ -100,7 +98,6 @@ impl Core {
     fn new(runtime: Runtime) -> Self {
         Core {
             runtime,
-            moved_from: Vec::new(),
             sent_again: Arc::default(),
             notify: Notify::Now,
             tags: Vec::new(),
@@ -132,13 +129,22 @@ impl Core {
             crate::id::check_key(key)?;
             start::check_tags(&self.tags)?;
             let context = start::context_of(runtime, &self.context)?;
-            if let Some((_, OtherDeployment { theirs, ours })) = self.find_in_old_tables(&run).await? {
+            let moved = runtime.find_in_old_tables(&run).await?;
+            if let Some((_, old)) = moved.as_ref().filter(|(table, _)| table.objects.is_none()) {
+                let OtherDeployment { theirs, ours } = self.other_deployment(old);
                 return Err(StartError::OtherDeployment { key: key.to_owned(), theirs, ours });
             }
+
             let (request, input) = start::Request::of(input)?;
             let extras =
                 start::Extras { context: context.clone(), tags: &self.tags, transaction, message: None };
-            Ok(match start::start(runtime, key, input, &request, extras).await? {
+            let is_moved = moved.is_some();
+            let existing = match moved {
+                Some((_, old)) => Some(old),
+                None => start::start(runtime, key, input, &request, extras).await?,
+            };
+
+            Ok(match existing {
                 None => (run, Started::Now),
                 Some(old)
                     if !request.has_started(&old)?
@@ -146,8 +152,8 @@ impl Core {
                 {
                     return Err(StartError::OtherInput { key: key.to_owned() });
                 }
-                // Nobody else may see that run yet, so nothing is sent again.
-                Some(_) if transaction.is_some() => (run, Started::Before),
+                // Nobody else may see that run yet, or the workers of its table look after it. So nothing is sent again.
+                Some(_) if transaction.is_some() || is_moved => (run, Started::Before),
                 Some(old) => {
                     Box::pin(self.start_again(key, &old)).await?;
                     (run, Started::Before)
@@ -157,7 +163,7 @@ impl Core {
     }
 
     fn status<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Status, RunError>> {
-        Box::pin(async move { Ok(Status::of(&self.find_run(run).await?)) })
+        Box::pin(async move { Ok(Status::of(&self.reading(run).await?.latest(run).await?)) })
     }
 
     /// The run that counts for a key now. It must not be in a table of `moved_from`.

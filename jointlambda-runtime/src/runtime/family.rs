@@ -26,7 +26,11 @@ impl Runtime {
             return Ok(guest.clone());
         }
         let child = self.relative((self.code.links.child_at(node)?.workflow)())?;
-        let guest = Runtime(Arc::new(Parts { is_guest: true, ..Parts::clone(&child) }));
+        let guest = Runtime(Arc::new(Parts {
+            is_guest: true,
+            old_tables: self.old_tables.clone(),
+            ..Parts::clone(&child)
+        }));
         Ok(guests.entry(node).or_insert(guest).clone())
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod clocks;
 mod details;
 mod family;
 mod object_cache;
+mod old_tables;
 mod options;
 pub mod pace;
 pub(crate) mod process;
@@ -46,7 +47,7 @@ use crate::{
 };
 use jointlambda_providers::{Prices, deployed::kept_after_deadline};
 
-pub use self::options::Options;
+pub use self::{old_tables::OldTable, options::Options};
 
 /// A workflow and the clouds where it is deployed. A clone is cheap: each call has one.
 #[derive(Clone)]
@@ -73,6 +74,8 @@ pub struct Parts {
     pub(crate) definition: &'static Definition,
     pub(crate) code: &'static Code,
     pub(crate) clouds: Arc<[Backend]>,
+    /// The tables that hold run rows of earlier deployments, and none of this one.
+    pub(crate) old_tables: Arc<[OldTable]>,
     pub(crate) options: Options,
     /// Which clouds take invocations.
     pub(crate) circuit_breaker: Arc<CircuitBreaker>,
@@ -159,6 +162,7 @@ impl Runtime {
             definition,
             code,
             clouds,
+            old_tables: Arc::default(),
             options,
             circuit_breaker,
             served_clouds: Arc::default(),
@@ -200,6 +204,7 @@ impl Runtime {
             served_clouds: Arc::default(),
             guests: Arc::default(),
             versions: Arc::default(),
+            log_lengths: Arc::default(),
             ..Parts::clone(self)
         }))
     }

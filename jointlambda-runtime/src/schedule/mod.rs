@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::bounds::FOR_EVER;
+use tokio::time::Instant;
 
 pub(crate) use self::state::State;
 use self::state::{Version, WEEK_MS};
@@ -45,7 +46,13 @@ impl Runtime {
     /// Starts the run of each tick at its time, for ever. It checks for changes of the schedule after at most `pause`.
     /// Returns at once if the workflow has no schedule.
     pub async fn run_schedule(&self, pause: Duration) {
-        while self.code.links.schedule.is_some() {
+        if self.code.links.schedule.is_none() {
+            return;
+        }
+
+        loop {
+            self.wait_for_old_schedules(pause).await;
+
             let next = self.start_due_ticks().await.unwrap_or_else(|error| {
                 tracing::warn!(
                     workflow = self.definition.name,
@@ -58,6 +65,29 @@ impl Runtime {
         }
     }
 
+    /// Waits while workers run the schedule in a table of `moved_from`. Otherwise each tick would get a run in both tables.
+    async fn wait_for_old_schedules(&self, warn_every: Duration) {
+        let runs_there = async |old: Runtime| {
+            let state: State = cell(&old, self.definition.name).await?.value()?;
+            let Some(owner) = state.owner.filter(|_| !state.is_paused) else { return Ok(false) };
+            Ok::<_, Fault>(old.home_rows().has_workers(owner.0).await? == Some(true))
+        };
+
+        let mut warn_at = Instant::now();
+        for table in self.old_tables.iter() {
+            while runs_there(self.on_old_table(table)).await.unwrap_or(true) {
+                if backoff::is_past(Some(warn_at)) {
+                    warn_at = Instant::now() + warn_every;
+                    tracing::warn!(
+                        workflow = self.definition.name,
+                        "the schedule may still run in a table of `moved_from`: run `schedule --pause` with the old settings"
+                    );
+                }
+                backoff::pause(WHILE_WAITING).await;
+            }
+        }
+    }
+
     /// Starts the runs of the ticks that are due. Returns how soon the next one is, if there is any.
     ///
     /// # Errors
@@ -67,6 +97,10 @@ impl Runtime {
             let Some(scheduler) = Scheduler::of(self) else { return Ok(None) };
             for _ in 0..MAX_SWAPS {
                 let (cell, read) = scheduler.read().await?;
+                if self.is_clock_disputed() {
+                    break;
+                }
+
                 let now = self.home_rows().now();
                 let mut state = read.clone();
                 let is_due = scheduler.step(&mut state, now, cell.shard()).await?;
@@ -160,6 +194,10 @@ impl<'r> Scheduler<'r> {
 
     /// Creates the run of a tick, unless its key has one, of any version. Returns whether it is new.
     async fn start(self, tick: Tick) -> Result<bool, StartError> {
+        if self.runtime.find_in_old_tables(&self.run_of(tick.at_ms())).await?.is_some() {
+            return Ok(false);
+        }
+
         let ((request, input), key) =
             (start::Request::of((self.schedule.input)(tick))?, tick.key(self.runtime.definition.name));
         Ok(start::start(self.runtime, &key, input, &request, start::Extras::default()).await?.is_none())

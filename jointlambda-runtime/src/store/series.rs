@@ -145,6 +145,12 @@ impl SeriesRows<'_> {
     pub(crate) async fn first_try(self, id: &str, now: Member) -> Result<Member, Fault> {
         let rows = self.runtime.home_rows();
         let key = self.row_of_id(&Digest::of(id.as_bytes()));
+        for old in self.runtime.old_rows() {
+            if let Some(body) = old.get(&key).await?.and_then(|row| row.body) {
+                return codec::unpack_row(&body, "the id of a message");
+            }
+        }
+
         // A message may wait unread for longer than the retention, while its run is held or pauses before a retry.
         let expires_at = match self.runtime.code.links.holds_series {
             true => self.runtime.expiry_of_new_runs(),

@@ -34,9 +34,9 @@ pub(crate) fn moved(
     // Include providers that have no cloud in this deployment any more.
     for &provider in Provider::ALL {
         let earlier = Earlier::read(&out.join(provider.id()), described.deployment())?;
-        homes.extend(
-            earlier.others.into_iter().filter_map(|entry| entry.home_of(&described.definition.name, in_use)),
-        );
+        // More shards with the name of the old database keep the id of the deployment.
+        let entries = earlier.others.into_iter().chain(earlier.own);
+        homes.extend(entries.filter_map(|entry| entry.home_of(&described.definition.name, in_use)));
     }
     let moved = settings.move_from(&home, described.object_days(), homes)?;
     Ok((!moved.is_empty()).then(|| {

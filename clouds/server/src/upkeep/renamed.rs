@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, select_ok};
 
+use super::moved;
 use crate::{
     connect::{
         address,
@@ -26,12 +27,24 @@ select exists (select from jl.functions where name = $1::text) as is_registered,
 pub(crate) fn locate(
     definition: &'static Definition,
     clouds: Vec<CloudSettings>,
+    has_old_tables: bool,
 ) -> BoxFuture<'static, Result<Option<Vec<CloudSettings>>, StoreError>> {
     Box::pin(async move {
         let address = address::of(&clouds[usize::from(definition.home)]);
         let shards = Database::all(address.map_err(|mistake| StoreError::Denied(mistake.to_string()))?, None);
-        // Each shard has the name.
-        Ok(select_ok(shards.iter().map(|one| Box::pin(find(&one.pool, definition, &clouds)))).await?.0)
+        let names = &Names::of_deployment(definition, &clouds);
+        let clouds = &clouds;
+
+        // Any shard can answer.
+        let each = shards.iter().map(|one| {
+            Box::pin(async move {
+                if !has_old_tables && clouds[usize::from(definition.home)].quorum.is_none() {
+                    moved::check(&one.pool, names).await?;
+                }
+                find(&one.pool, definition, clouds).await
+            })
+        });
+        Ok(select_ok(each).await?.0)
     })
 }
 

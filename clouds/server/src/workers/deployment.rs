@@ -5,7 +5,12 @@ use super::{
     settings::{Settings, Source},
     sweeps::Sweeps,
 };
-use crate::{backend::Connected, connect::address, process::database::Database, upkeep::renamed};
+use crate::{
+    backend::Connected,
+    connect::address,
+    process::database::Database,
+    upkeep::{moved, renamed},
+};
 use std::sync::Arc;
 
 use jointlambda_deploy::{
@@ -25,6 +30,7 @@ pub(super) struct Deployment {
     pub(super) upkeep: Upkeep,
     workflow: AnyWorkflow,
     deployed: Deployed,
+    has_old_tables: bool,
 }
 
 impl Deployment {
@@ -100,6 +106,20 @@ impl Deployment {
         Ok(Deployment::on(own.shards.clone(), own.shard(), workflow, deployed, settings)?)
     }
 
+    /// Records that the settings have `moved_from`, or checks that they need none.
+    pub(super) async fn keep_old_keys(&self) -> Result<(), StartError> {
+        let Connected { database, names, .. } = &self.own;
+        let home = &self.deployed.clouds[usize::from(self.deployed.definition.home)];
+        if home.quorum.is_some() || *home.name != *self.own.backend.name {
+            return Ok(());
+        }
+
+        match self.has_old_tables {
+            true => Ok(moved::record(&database.pool, names, self.upkeep.kept).await?),
+            false => Ok(moved::check(&database.pool, names).await?),
+        }
+    }
+
     /// Checks that the descendants of the workflow find the rows that it writes for them.
     pub(super) async fn share_stage(&self) -> Result<(), StartError> {
         for descendant in self.runtime.family().iter().skip(1) {
@@ -168,17 +188,16 @@ impl Deployment {
         let kept = objects_kept(options.last_deadline_of(workflow), options.retention);
         let is_public = definition.public_callbacks && !options.keys.is_empty();
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        let old_tables = deployment::old_tables(&settings.platforms, deployed.text(), definition)?;
+        let has_old_tables = !old_tables.is_empty();
         let api = || {
-            let old = match deployed.text() {
-                "" => Vec::new(),
-                text => deployment::moved_from(&settings.platforms, text, definition)?,
-            };
-            let client = Client::of(workflow, backends.clone(), options.clone()).moved_from(old);
+            let client =
+                Client::of(workflow, backends.clone(), options.clone()).moved_from_stores(old_tables.clone());
             Api::new([(workflow, client)], options.keys.clone()).map_err(SettingsError::from)
         };
         let api =
             (settings.listen.is_some() && workflow.http().is_some() && served == 0).then(api).transpose()?;
-        let runtime = Runtime::of(workflow, backends.into(), options).on(here);
+        let runtime = Runtime::of(workflow, backends.into(), options).on(here).moved_from(old_tables);
         let functions = functions(&runtime, clouds, here);
 
         let exporter = exporter::of_settings(definition, deployed.text())?;
@@ -189,7 +208,7 @@ impl Deployment {
             runs_schedule: settings.runs_schedules && served == 0,
         });
         let upkeep = Upkeep { sweeps, callbacks, api, kept };
-        Ok(Deployment { own, functions, runtime, upkeep, workflow, deployed })
+        Ok(Deployment { own, functions, runtime, upkeep, workflow, deployed, has_old_tables })
     }
 }
 

@@ -1,16 +1,15 @@
 //! Runs in the tables of earlier deployments: `moved_from` in the settings. They cannot move to this one.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use futures_util::future::BoxFuture;
-
-use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunSummary, Which};
+use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunList, Which};
 use crate::{
     backend::Table,
     error::Fault,
     id::{DeploymentId, RunId},
+    runtime::{OldTable, Runtime},
     schedule::{self, State},
-    store::{rows::Rows, runs::Run},
+    store::runs::Run,
     waits::wake::Notify,
 };
 
@@ -28,13 +27,22 @@ pub enum Versions<'w> {
 
 #[doc(hidden)]
 impl<W> Client<W> {
+    #[doc(hidden)]
+    pub fn has_old_tables(&self) -> bool {
+        !self.core.runtime.old_tables.is_empty()
+    }
+
     /// The open runs in the tables of `moved_from`.
-    pub async fn open_in_old_tables(&self) -> Result<Vec<RunSummary>, RunError> {
-        let (core, mut runs) = (self.core.located().await?, Vec::new());
-        for table in &core.moved_from {
-            runs.extend(core.on_table(table).list_matching(Which::Open, MAX_LISTED, &|_| true).await?.runs);
+    pub async fn open_in_old_tables(&self) -> Result<RunList, RunError> {
+        let core = self.core.located().await?;
+
+        let mut all = RunList::default();
+        for table in core.runtime.old_tables.iter() {
+            let list = core.on_old_table(table).list_matching(Which::Open, MAX_LISTED, &|_| true).await?;
+            all.runs.extend(list.runs);
+            all.truncated |= list.truncated;
         }
-        Ok(runs)
+        Ok(all)
     }
 
     /// The key of a run that would be stranded without some deployments, whose run rows are in `table`. A damaged run
@@ -93,45 +101,40 @@ impl Core {
         }
     }
 
-    /// The tables of `moved_from`.
-    pub(in crate::client) fn old_rows(&self) -> impl Iterator<Item = Rows<'_>> {
-        self.moved_from.iter().map(|table| Rows::of(&self.runtime, &**table))
-    }
-
     /// The table of `moved_from` that has a run, and the deployment of that run.
-    pub(in crate::client) fn find_in_old_tables<'a>(
-        &'a self,
-        run: &'a RunId,
-    ) -> BoxFuture<'a, Result<Option<Found<'a>>, Fault>> {
-        Box::pin(async move {
-            for (table, rows) in self.moved_from.iter().zip(self.old_rows()) {
-                let old = rows.unexpired_run(run).await;
-                // A run of this table does not wait for an old one that is down.
-                if old.is_err() && self.rows().unexpired_run(run).await?.is_some() {
-                    return Ok(None);
-                }
-                if let Some(old) = old? {
-                    return Ok(Some((table, self.other_deployment(&old))));
-                }
-            }
-            Ok(None)
-        })
+    pub(in crate::client) async fn find_in_old_tables(
+        &self,
+        run: &RunId,
+    ) -> Result<Option<(&OldTable, OtherDeployment)>, Fault> {
+        let found = self.runtime.find_in_old_tables(run).await?;
+        Ok(found.map(|(table, old)| (table, self.other_deployment(&old))))
     }
 
     /// This client, on the table that has a run.
     pub(in crate::client) async fn holding(&self, run: &RunId) -> Result<Core, Fault> {
-        Ok(self
-            .find_in_old_tables(run)
-            .await?
-            .map_or_else(|| self.clone(), |(table, _)| self.on_table(table)))
+        let found = self.find_in_old_tables(run).await?;
+        Ok(found.map_or_else(|| self.clone(), |(table, _)| self.on_old_table(table)))
     }
 
-    /// This client, as if its run rows were in `table`. Its functions do not reach the sweepers of that table.
-    pub(in crate::client) fn on_table(&self, table: &Arc<dyn Table>) -> Core {
-        let mut clouds = self.runtime.clouds.to_vec();
-        clouds[usize::from(self.runtime.definition.home)].table = table.clone();
-        let runtime = self.runtime.with_clouds(clouds.into());
-        Core { runtime, moved_from: Vec::new(), locator: None, notify: Notify::NextSweep, ..self.clone() }
+    /// The same for a client that reads the result. That refuses an old table without its objects.
+    pub(in crate::client) async fn reading(&self, run: &RunId) -> Result<Cow<'_, Core>, RunError> {
+        match self.find_in_old_tables(run).await? {
+            Some((table, _)) if table.objects.is_some() => Ok(Cow::Owned(self.on_old_table(table))),
+            Some((_, other)) => Err(other.into()),
+            None => Ok(Cow::Borrowed(self)),
+        }
+    }
+
+    pub(in crate::client) fn on_old_table(&self, table: &OldTable) -> Core {
+        self.elsewhere(self.runtime.on_old_table(table))
+    }
+
+    fn on_table(&self, table: &Arc<dyn Table>) -> Core {
+        self.elsewhere(self.runtime.on_table(table))
+    }
+
+    fn elsewhere(&self, runtime: Runtime) -> Core {
+        Core { runtime, locator: None, notify: Notify::NextSweep, ..self.clone() }
     }
 
     /// A run of a deployment that is open or awaits its cleanup, or a child whose parent may not know of its end yet.
@@ -159,5 +162,3 @@ impl Core {
         Err(Fault::Bound(format!("over {MAX_LISTED} ended runs are still in the run index")))
     }
 }
-
-type Found<'c> = (&'c Arc<dyn Table>, OtherDeployment);

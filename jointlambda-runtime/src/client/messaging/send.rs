@@ -240,7 +240,7 @@ impl Core {
         Box::pin(async move {
             message.check()?;
             match self.find_in_old_tables(&self.run_id(key)).await? {
-                Some((table, other)) => self.on_table(table).send_here(key, message, Some(other)).await,
+                Some((table, other)) => self.on_old_table(table).send_here(key, message, Some(other)).await,
                 None => self.send_here(key, message, None).await,
             }
         })

@@ -232,7 +232,7 @@ impl Sender<'_> {
         if self.rows.advance(member).await? != member {
             return self.core.run_with(&key).await?.map(drop).ok_or(SendError::Purged);
         }
-        if let Some(holder) = self.rows.lost_holder(member).await? {
+        if let Some(holder) = self.lost_holder(member).await? {
             return Err(self.held_by(holder));
         }
         let (input, topic) =
@@ -254,6 +254,20 @@ impl Sender<'_> {
             Err(StartError::Fault(fault)) => Err(fault.into()),
             Err(error) => Err(SendError::NotStarted(error)),
         }
+    }
+
+    /// The run that held the series when it expired. Once the series has had a state here, the old tables do not count.
+    async fn lost_holder(&self, missing: Member) -> Result<Option<Member>, Fault> {
+        let runtime = &self.core.runtime;
+        for table in runtime.old_tables.iter() {
+            let old = SeriesRows { runtime: &runtime.on_old_table(table), key: self.rows.key };
+            let holder =
+                old.lost_holder(missing).await?.filter(|holder| [*holder, holder.next()].contains(&missing));
+            if holder.is_some() && self.rows.holder().await?.is_none() {
+                return Ok(holder);
+            }
+        }
+        self.rows.lost_holder(missing).await
     }
 
     /// Waits until the next run may begin. A run that has closed its topic may still be about to start it, with its state.
@@ -331,10 +345,9 @@ impl Core {
 
     /// The run that the cell of a series names.
     pub(in crate::client) async fn member_of(&self, key: &str) -> Result<Option<Member>, Fault> {
-        match (SeriesRows { runtime: &self.runtime, key }).current().await? {
-            None => self.member_in_old_tables(key).await,
-            member => Ok(member),
-        }
+        let own = SeriesRows { runtime: &self.runtime, key }.current().await?;
+        let old = self.member_in_old_tables(key).await?;
+        Ok(own.filter(|own| old.is_none_or(|old| own.is_after(old))).or(old))
     }
 
     /// The run that counts for a key, in any table.
@@ -343,15 +356,10 @@ impl Core {
         self.holding(&run).await?.rows().latest(&run).await
     }
 
-    /// Where a series was in a table of `moved_from`, unless it has begun here.
+    /// Where a series is in a table of `moved_from`. It may still continue itself there.
     async fn member_in_old_tables(&self, key: &str) -> Result<Option<Member>, Fault> {
-        if self.moved_from.is_empty()
-            || (SeriesRows { runtime: &self.runtime, key }).current().await?.is_some()
-        {
-            return Ok(None);
-        }
-        for table in &self.moved_from {
-            let member = SeriesRows { runtime: &self.on_table(table).runtime, key }.current().await?;
+        for table in self.runtime.old_tables.iter() {
+            let member = SeriesRows { runtime: &self.runtime.on_old_table(table), key }.current().await?;
             if member.is_some() {
                 return Ok(member);
             }

@@ -117,7 +117,7 @@ impl Core {
     /// Finds the run that waits for the answer to a ticket.
     async fn asked(&self, claims: &Claims) -> Result<WaitingRun<'_>, SignalError> {
         // Runs of earlier deployments may be in other tables.
-        for rows in iter::once(self.rows()).chain(self.old_rows()) {
+        for rows in iter::once(self.rows()).chain(self.runtime.old_rows()) {
             let mut runs: Vec<_> = rows.chain(&claims.run, MAX_REDRIVES).try_collect().await?;
             let chain: Vec<_> = runs.iter().map(|run| run.actor.of).collect();
             if let Some(run) =

@@ -129,6 +129,6 @@ impl Core {
     }
 
     pub(in crate::client) fn guest(&self, node: NodeIndex) -> Result<Core, Fault> {
-        Ok(Core { runtime: self.runtime.guest(node)?, moved_from: Vec::new(), locator: None, ..self.clone() })
+        Ok(Core { runtime: self.runtime.guest(node)?, locator: None, ..self.clone() })
     }
 }

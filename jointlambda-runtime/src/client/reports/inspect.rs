@@ -192,7 +192,7 @@ impl Core {
         })
     }
 
-    fn is_stranded<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<bool, Fault>> {
+    pub(in crate::client) fn is_stranded<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<bool, Fault>> {
         Box::pin(async move {
             let Some(run) = self.rows().latest(run).await?.filter(Run::is_open) else { return Ok(false) };
             Ok(self.runtime.is_unserved(run.record.deployment).await? && !self.will_take_over(&run).await?)

@@ -37,17 +37,17 @@ impl Core {
         run: &'a RunId,
     ) -> BoxFuture<'a, Result<AnyOutput, RunError>> {
         Box::pin(async move {
-            self.check_table::<RunError>(run).await?;
+            let core = self.reading(run).await?;
             let mut expected = run.clone();
             loop {
-                let subscription = self.rows().subscribe(&expected);
-                let latest = self.latest(run).await?;
-                if let Some(output) = self.output(&latest).await? {
+                let subscription = core.rows().subscribe(&expected);
+                let latest = core.latest(run).await?;
+                if let Some(output) = core.output(&latest).await? {
                     return Ok(output);
                 }
                 let latest = latest.actor.run;
                 let subscription = subscription.filter(|_| latest == expected);
-                if let Some(output) = self.after_change(&latest, subscription).await? {
+                if let Some(output) = core.after_change(&latest, subscription).await? {
                     return Ok(output);
                 }
                 expected = latest;

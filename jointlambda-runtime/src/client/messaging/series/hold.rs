@@ -95,7 +95,11 @@ impl Core {
         let conditions = vec![Condition::Failed, Condition::Err, Condition::Cancelled];
         let mut filter = Filter { conditions, text: "@".to_owned(), ..Filter::default() };
 
-        while self.runtime.code.links.holds_series && held.len() < MAX_LISTED {
+        if !self.runtime.code.links.holds_series {
+            return Ok(held);
+        }
+
+        loop {
             let page = self.find(filter.clone(), MAX_LISTED).await?;
             for found in page.runs {
                 if let Some(run) = self.rows().latest(&found.run).await?
