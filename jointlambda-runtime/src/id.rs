@@ -146,10 +146,17 @@ impl DeploymentId {
     /// The deployment of runs that were migrated from a store of the release 930fd55.
     pub(crate) const UNNUMBERED: Self = DeploymentId(0x0930_fd55);
 
+    /// The run index has the tickets for removals under this id, whatever their workflow.
+    #[doc(hidden)]
+    pub const REMOVALS: Self = DeploymentId(0x0de1_e7ed);
+
     /// Says whose run it is, and what to do, if it is not of the deployment `ours`. `remedy` is the usual advice.
     pub(crate) fn instead_of(self, ours: Self, remedy: &str) -> String {
         if self == Self::UNNUMBERED {
             return "of an earlier release: its steps need a build of jointlambda 930fd55, and the original store, which is in the directory `930fd55` of this one".to_owned();
+        }
+        if self == ours {
+            return format!("in an earlier database, which `moved_from` names: {remedy}");
         }
         format!("of another deployment of the workflow ({self}, this one is {ours}): {remedy}")
     }
@@ -272,6 +279,16 @@ impl RowKey {
     /// The row with the tags of a run, by its first incarnation.
     pub(crate) fn tags(origin: &Incarnation) -> Self {
         RowKey(format!("{origin}/g"))
+    }
+
+    /// The ticket for the removal of a run, by its first incarnation.
+    pub(crate) fn removal(origin: &Incarnation) -> Self {
+        RowKey(format!("{origin}/z"))
+    }
+
+    /// The row that says that a run with this id was removed.
+    pub(crate) fn tombstone(run: &RunId) -> Self {
+        RowKey(format!("{run}/y"))
     }
 
     /// The row that keeps the `Err` of an attempt of this row's call.

@@ -31,6 +31,7 @@ mod pure;
 mod quorum;
 mod redriving;
 mod redundancy;
+mod removal;
 mod repair;
 mod replays;
 mod reporting;

@@ -50,14 +50,15 @@ impl<'r> Cleaner<'r> {
         })
     }
 
-    /// Whether the run was cancelled while the actor's process was frozen or cut off. Only where workers report can
+    /// Whether the run was cancelled or removed while the actor's process was frozen or cut off. Only where workers report can
     /// another version end a run without fencing its calls: see `recovery/stranded.rs`.
     pub(crate) async fn has_missed_cancellation(self, actor: &Actor) -> Result<bool, Fault> {
         if !matches!(self.runtime.here().provider.row().storage, Storage::Database) || !actor.is_stale() {
             return Ok(false);
         }
         let asked_at = Instant::now();
-        let is_cancelled = Box::pin(self.rows.state_of(actor)).await?.is_cancelled();
+        let state = Box::pin(self.rows.state_of(actor)).await?;
+        let is_cancelled = state.is_cancelled() || matches!(state, RunState::Gone);
         actor.confirm((!is_cancelled).then_some(asked_at));
         Ok(is_cancelled)
     }
@@ -121,6 +122,7 @@ impl<'r> Cleaner<'r> {
                 self.rows.check_by(&run, self.rows.soon()).await?;
             }
             let then = if is_exported || is_related { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
+            self.rows.plan_removal(actor).await?;
             let answer = self.rows.end_run(actor, &arrived, then).await?;
             if is_related && let Some(run) = self.readable(actor).await? {
                 self.notify_parent(&run).await?;
@@ -150,6 +152,7 @@ impl<'r> Cleaner<'r> {
         Box::pin(async move {
             let Run { actor, record, .. } = run;
             let ending = Ending::of(Ended::Cancelled, record.objects, self.runtime.stamp(actor));
+            self.rows.plan_removal(actor).await?;
             if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
                 self.record(actor, &ending.ended);
                 let may_hold = self.runtime.code.links.holds_series;
@@ -171,6 +174,7 @@ impl<'r> Cleaner<'r> {
         if run.note.cleanup.is_none() && record.relations.parent.is_none() {
             return self.end_as(actor, ending).await;
         }
+        self.rows.plan_removal(actor).await?;
         if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
             self.record(actor, &ending.ended);
         }

@@ -462,7 +462,8 @@ impl<'r> Decider<'r> {
             let of = &join.actor.of;
             let runtime = self.runtime;
             let home = join_home(runtime.definition, join.node);
-            let branches = self.values.fetch_outputs(of, home, values).await?;
+            let branches =
+                self.values.fetch_outputs(of, home, values).await.map_err(Fault::of_needed_value)?;
             let Loaded { frames, vars, bases } =
                 self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
             let input = self.caught_failure(full).map_or(Input::Branches(branches), Input::Failed);

@@ -8,6 +8,7 @@ pub(crate) mod fail_fast;
 pub(crate) mod finish;
 pub(crate) mod first_ok;
 pub(crate) mod join;
+pub(crate) mod late;
 pub(crate) mod losers;
 mod turns;
 mod write;

@@ -199,7 +199,7 @@ pub(crate) fn start<'a>(
             return Ok(Some(existing));
         }
         runtime.log_clocks_apart();
-        check_clock(runtime)?;
+        check_clock(runtime).await?;
         if let Some((topic, entry, content)) = message {
             let log = topics::messages(runtime, &actor, topic);
             Box::pin(log.append(entry, content, runtime.definition.max_turns)).await?;
@@ -278,14 +278,26 @@ impl<'a> RunSpec<'a> {
     }
 }
 
-/// Creates the row of a run that another one starts, and sends nothing. Returns the run if it existed.
+/// Creates the row of a run that another one has wanted `since` a time, and sends nothing. Returns the run if it existed.
 pub(crate) async fn create_as_guest(
     (guest, site): (&Runtime, &ChildSite),
     actor: &Actor,
     (key, input): (&str, &Bytes),
     parent: Option<&Parent>,
     note: Note,
+    since: Timestamp,
 ) -> Result<Option<Run>, Fault> {
+    let rows = guest.home_rows();
+    if let Some((_, old)) = guest.find_in_old_tables(&actor.run).await? {
+        return Ok(Some(old));
+    }
+    // It has been started, has ended, and is gone.
+    if rows.was_removed_after(&actor.run, since).await? {
+        return Ok(None);
+    }
+
+    let is_started_by_workflow = parent.is_none() && rows.gets_ticket(&actor.term, actor.term.started_at);
+    let note = Note { is_started_by_workflow, ..note };
     let first = match (site.decode)(input) {
         #[cfg(feature = "testing")]
         Ok(input) => match crate::lang::rig::mocked_child(site.name, input) {
@@ -434,8 +446,13 @@ pub(crate) async fn dispatch_first(
 }
 
 /// Refuses to start a run on a machine whose clock is far from that of the home table.
-fn check_clock(runtime: &Runtime) -> Result<(), StartError> {
+async fn check_clock(runtime: &Runtime) -> Result<(), StartError> {
     let rows = runtime.home_rows();
+    if rows.ahead_ms().unsigned_abs() > MAX_CLOCK_OFF_MS {
+        // The table's clock may have been corrected since this process heard it.
+        rows.ask_time().await?;
+    }
+
     let (ahead_ms, theirs) = (rows.ahead_ms(), rows.now());
     if ahead_ms.unsigned_abs() <= MAX_CLOCK_OFF_MS {
         return Ok(());

@@ -14,7 +14,7 @@ use crate::{
     backoff::{self, CONCURRENCY},
     codec,
     commit::Commit,
-    commit::{Decider, execute::Loaded},
+    commit::{Decider, execute::Loaded, late},
     definition::{FunctionIndex, NodeDef},
     dispatch,
     error::{Fault, chain},
@@ -73,6 +73,7 @@ impl<'r> Batches<'r> {
             }
             let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
             let (members, mut done) = self.members(actor, batch.function, row).await;
+            let checked_at = runtime.now();
             let looks = stream::iter(members)
                 .map(|member| async move {
                     let actor = member.instance.actor.clone();
@@ -91,6 +92,12 @@ impl<'r> Batches<'r> {
             if open.is_empty() {
                 return done;
             }
+
+            // The process may have been frozen while it looked at the other members.
+            for (member, _) in &open {
+                late::check_run(runtime, &member.instance.actor, checked_at).await?;
+            }
+
             let remaining = delivery.remaining.saturating_sub(early);
             let args: Vec<_> = open.iter().map(|(_, args)| args.clone()).collect();
             // Usually the same calls follow all members of a node.
@@ -170,7 +177,7 @@ impl<'r> Batches<'r> {
             return Ok(is_ours(&row)?.then_some(row));
         }
         let seal = codec::pack_row(&Seal { event: actor.event });
-        match rows.create(&key, &actor.term, seal).await? {
+        match rows.create(&key, &rows.term_of_batch(&actor.term), seal).await? {
             Some(row) => Ok(is_ours(&row)?.then_some(row)),
             None if row.slots.len() >= gathers.size as usize => Ok(Some(row)),
             None => rows.get(&key).await,
@@ -237,6 +244,7 @@ impl<'r> Batches<'r> {
         match self.decider.settled_or_lost(instance).await? {
             None if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? => Ok(None),
             None => {
+                late::check_run(self.runtime, &instance.actor, instance.actor.term.started_at).await?;
                 let args = self.decider.values.fetch(&instance.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))
             }

@@ -18,6 +18,7 @@ use crate::{
     commit::{
         Commit, Decider, Settled,
         execute::{Answer, Attempts, Loaded, noted_by},
+        late,
         losers::Guard,
     },
     dispatch::{
@@ -346,6 +347,9 @@ impl<'r> Receiver<'r> {
         let (Receiver { runtime, decider, sender }, Line { at, call, frames, .. }) = (self, line);
         let ((node, function), actor) = (runtime.callee(call.node)?, &instance.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
+        let checked_at = runtime.now();
+        late::check_run(runtime, actor, actor.term.started_at).await?;
+
         let args = decider.values.read(&actor.of, &call.args).await?;
         // This comes before the mark of `at_most_once`, and before a waiter would load its variables in vain.
         if let Some(permit) = decider.executor.permit
@@ -359,6 +363,9 @@ impl<'r> Receiver<'r> {
             Ok::<_, Fault>(loaded)
         };
         let user = async {
+            // The process may have been frozen in a request since the first check.
+            late::check_run(runtime, actor, checked_at).await?;
+
             let about =
                 call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone())
                     .with(function, &actor.external_work);
@@ -378,7 +385,8 @@ impl<'r> Receiver<'r> {
             // Every other step that can fail comes first, because another delivery would not run the function.
             let loaded = load.await?;
             once::begin(runtime, instance, call, function, remaining()).await?;
-            let for_good = |fault: Fault| if fault.cause() == Cause::Call { fault } else { fault.after(1) };
+            let is_final = |fault: &Fault| fault.cause() == Cause::Call || matches!(fault, Fault::Foreign(_));
+            let for_good = |fault: Fault| if is_final(&fault) { fault } else { fault.after(1) };
             return Ok((user.await.map_err(for_good)?, loaded));
         }
         let warm = async {

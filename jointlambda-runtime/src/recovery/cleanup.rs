@@ -171,7 +171,11 @@ impl<'r> CleanupStarter<'r> {
         let (actor, note) =
             (Actor::client_or_sweep(id, term), Note { aborted: Some(aborted.into()), ..Note::default() });
         // If this event is lost, the first check of the new run sends its calls.
-        if start::create_as_guest((&guest, &site.run), &actor, (&key, input), None, note).await?.is_none() {
+        let since = run.ended_at().unwrap_or(actor.term.started_at);
+        if start::create_as_guest((&guest, &site.run), &actor, (&key, input), None, note, since)
+            .await?
+            .is_none()
+        {
             SweeperOf::own(&guest).attend(&actor).await;
         }
         Ok(())

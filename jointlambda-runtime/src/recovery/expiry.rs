@@ -88,6 +88,9 @@ pub(crate) async fn extend(runtime: &Runtime, runs: &[Run], until: Timestamp) ->
 
 async fn steps_kept_until(runtime: &Runtime, run: &Run) -> Result<Timestamp, Fault> {
     let rows = runtime.home_rows();
+    if rows.is_removed_soon(run).await? {
+        return Ok(0);
+    }
     if rows.soon() > run.record.kept_until && !is_in_held_series(runtime, run).await? {
         let gave_err = matches!(run.state.ended(), Some(Ended::Err(_)));
         match redrive::without_values(runtime, run, gave_err, &Branches::new()).await {

@@ -2,6 +2,7 @@
 
 pub(crate) mod branches;
 pub(crate) mod cleanup;
+pub(crate) mod erase;
 pub(crate) mod expiry;
 pub(crate) mod recoverer;
 pub(crate) mod redrive;

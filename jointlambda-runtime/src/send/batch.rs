@@ -95,7 +95,7 @@ impl<'r> Sender<'r> {
             let first = batch.index;
             // The rows after the first one, read when they are needed.
             let mut others: Option<VecDeque<u32>> = None;
-            let arrival = table.arrival(&one.envelope.term, slot, gathers.size);
+            let arrival = table.arrival(&table.term_of_batch(&one.envelope.term), slot, gathers.size);
             let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
             loop {
                 let key = batch_key(self.runtime, &batch);

@@ -9,9 +9,11 @@ pub(crate) mod instance;
 #[doc(hidden)]
 pub mod layout;
 pub(crate) mod log;
+mod old_tables;
 pub(crate) mod parts;
 pub(crate) mod payload;
 mod read_only;
+pub(crate) mod removals;
 pub(crate) mod repairs;
 pub(crate) mod rows;
 pub(crate) mod runs;

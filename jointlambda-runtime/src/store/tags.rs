@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use jointlambda_providers::bounds::SLOTS;
 
-use super::rows::Rows;
+use super::{rows::Rows, runs::Run};
 use crate::{
     backend::{Arrival, Row},
     backoff, codec,
@@ -81,7 +81,38 @@ impl<'r> Rows<'r> {
 
     /// How the catalog names a tag of this workflow.
     pub(crate) fn tag_digest(self, tag: &str) -> Digest {
-        Digest::of(format!("{}\0{tag}", self.runtime.definition.name).as_bytes())
+        digest(self.runtime.definition.name, tag)
+    }
+
+    /// Takes a run of a workflow out of the catalog.
+    pub(crate) async fn unindex_tags(self, workflow: &str, actor: &Actor) -> Result<(), Fault> {
+        let Some(catalog) = self.table.catalog() else { return Ok(()) };
+
+        let tags = self.tags(&[actor.origin()]).await?.remove(0);
+        let digests = Vec::from_iter(tags.iter().map(|tag| digest(workflow, tag)));
+        if !digests.is_empty() {
+            backoff::store(|| catalog.untag(&actor.run, actor.term.started_at, &digests)).await?;
+        }
+
+        let run = if actor.term.origin.is_some() { self.run_of(actor).await.ok().flatten() } else { None };
+        if let Some(first_started_at) = run.and_then(|run| run.note.first_started_at) {
+            let successors = [digest(workflow, "")];
+            backoff::store(|| catalog.untag(&actor.run, first_started_at, &successors)).await?;
+        }
+        Ok(())
+    }
+
+    /// Records in the catalog that a run cannot move to this deployment.
+    pub(crate) async fn index_as_stranded(self, run: &Run) -> Result<(), Fault> {
+        let Some(catalog) = self.table.catalog() else { return Ok(()) };
+        let tag = [self.tag_of_stranded_runs()];
+        let until = run.record.term.deadline;
+        Ok(backoff::store(|| catalog.tag(&run.actor.run, run.record.term.started_at, &tag, until)).await?)
+    }
+
+    /// The tag of such runs. Each tag of a user has a `=`.
+    pub(crate) fn tag_of_stranded_runs(self) -> Digest {
+        self.tag_digest("stranded")
     }
 
     fn add_tags(self, actor: &'r Actor, wanted: Tags) -> BoxFuture<'r, Result<(), Fault>> {
@@ -127,4 +158,8 @@ impl<'r> Rows<'r> {
         })
         .await?)
     }
+}
+
+fn digest(workflow: &str, tag: &str) -> Digest {
+    Digest::of(format!("{workflow}\0{tag}").as_bytes())
 }

@@ -26,6 +26,8 @@ use crate::{
 const YOUNG_FOR: Duration = Duration::from_secs(8 * 60);
 /// How many rows a scan reads from the index at once.
 pub(crate) const PAGE: usize = 1_000;
+/// When a scan has seen more rows, it forgets those that are no longer due.
+const MOST_SEEN: usize = 20 * PAGE;
 
 /// What a timer is for. The timers of a run row name its incarnation, because a key may be used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,8 @@ pub(crate) enum Timer {
     RunCheck { started_at: Timestamp },
     /// Exports a run that has ended. It takes the place of the run's check.
     Export { started_at: Timestamp },
+    /// Removes a run. It is on the run's [ticket](super::removals).
+    Removal,
 }
 
 impl Timer {
@@ -86,7 +90,7 @@ impl<'r> Timers<'r> {
         looked_at: Timestamp,
     ) -> BoxFuture<'r, Result<(), Fault>> {
         let inc = match timer {
-            Timer::Wait | Timer::Retry => None,
+            Timer::Wait | Timer::Retry | Timer::Removal => None,
             Timer::RunCheck { started_at } | Timer::Export { started_at } => Some(started_at),
         };
         let look = Look { next: self.entry(timer, at), looked_at, inc };
@@ -111,7 +115,7 @@ impl<'r> Timers<'r> {
 
     /// Reads up to `most` due timers of a band page by page, until `until`, while the caller handles them.
     pub(crate) fn scan(self, band: Band, most: usize, until: Option<Instant>) -> Scan<'r> {
-        Scan { timers: self, band, most, until, seen: HashSet::new() }
+        Scan { timers: self, band, most, until, returned: 0, seen: HashSet::new() }
     }
 
     pub(super) fn entry(self, timer: Timer, at: Timestamp) -> Check {
@@ -121,7 +125,7 @@ impl<'r> Timers<'r> {
                 let age = Duration::from_millis(at.saturating_sub(started_at));
                 if age < YOUNG_FOR { Band::Young } else { Band::Old }
             }
-            Timer::Export { .. } => Band::Ended,
+            Timer::Export { .. } | Timer::Removal => Band::Ended,
         };
         Check { part: IndexPart { deployment: self.deployment, band }, at }
     }
@@ -157,6 +161,7 @@ pub(crate) struct Scan<'r> {
     band: Band,
     most: usize,
     until: Option<Instant>,
+    returned: usize,
     seen: HashSet<RowKey>,
 }
 
@@ -165,12 +170,17 @@ impl Scan<'_> {
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<RowKey>>, Fault> {
         // Waits are read together, and their rows are larger.
         let page = if self.band == Band::Waits { PAGE / 2 } else { PAGE };
-        let limit = page.min(self.most - self.seen.len());
+        let limit = page.min(self.most - self.returned);
         if limit == 0 || is_past(self.until) {
             return Ok(None);
         }
         let mut due = self.timers.due(self.band, self.timers.rows.now(), limit).await?;
+        if self.seen.len() > MOST_SEEN {
+            self.seen = due.iter().filter(|key| self.seen.contains(key)).cloned().collect();
+        }
+
         due.retain(|key| self.seen.insert(key.clone()));
+        self.returned += due.len();
         Ok((!due.is_empty()).then_some(due))
     }
 }

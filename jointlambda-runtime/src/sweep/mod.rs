@@ -8,6 +8,7 @@ mod export;
 mod keeper;
 mod needs;
 mod other_versions;
+mod removals;
 mod takeover;
 mod waits;
 
@@ -98,7 +99,8 @@ impl SweepResult {
 }
 
 /// One sweep for the workflows that a process serves on one table, as every host runs it. It checks their due runs, and
-/// exports the ended ones if there is an `exporter`. Then it checks the runs of versions without workers.
+/// exports the ended ones if there is an `exporter`. Then it checks the runs of versions without workers, and removes
+/// those whose retention is over.
 ///
 /// # Errors
 /// The first error of a part that cannot read the run index. The other parts still run.
@@ -117,7 +119,12 @@ pub async fn sweep_all(
     // Other versions must not delay the next sweep of these for long.
     let pause = Duration::from_millis(served.first().map_or(0, |runtime| runtime.pause(0)));
     let until = (Instant::now() + pause).min(began + time / 100 * OTHERS_PERCENT);
-    done.and(other_versions::sweep(served, until).await).map(|()| swept)
+    done = done.and(other_versions::sweep(served, until).await);
+
+    if let Some(first) = served.first() {
+        done = done.and(removals::sweep(first, Instant::now() + pause).await);
+    }
+    done.map(|()| swept)
 }
 
 impl Runtime {
@@ -170,6 +177,10 @@ impl<'r> Sweeper<'r> {
             let began = Instant::now();
             // The table's time decides what is due. A new process with a slow clock would otherwise find nothing.
             self.rows.learn_time().await?;
+            if self.runtime.is_clock_disputed() {
+                return Ok(Swept::default());
+            }
+
             let used = time.map(|time| time / 100 * USED_PERCENT);
             let after = |percent| used.map(|used| began + used / 100 * percent);
             let is_exported = self.runtime.options.is_exported;

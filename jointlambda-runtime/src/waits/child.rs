@@ -11,6 +11,7 @@ use super::{Gate, Poller};
 use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
+    commit::late,
     dispatch::start,
     error::{Failed, Fault},
     flow::bounds::repetitions,
@@ -234,6 +235,9 @@ impl<'r> Gate<'r> {
         let (guest, site) = (self.guest()?, self.runtime.code.links.child_at(self.waiting.frame.join)?);
         let (run, rows) = (RunId::derive(site.name, key), guest.home_rows());
         let (own, now) = (&self.actor.term, rows.start_time(&run));
+        // If the process is frozen after this, the new run is as late as this one.
+        late::check_run(self.runtime, self.actor, own.started_at).await?;
+
         let links = &self.runtime.code.links;
         let term = match parent {
             Some(Parent { root, .. }) => {
@@ -248,8 +252,15 @@ impl<'r> Gate<'r> {
         };
         let actor = Actor::client_or_sweep(run, term);
         rows.inherit_tags(&actor, inherited).await?;
-        let existing =
-            start::create_as_guest((&guest, site), &actor, (key, input), parent, Note::default()).await?;
+        let existing = start::create_as_guest(
+            (&guest, site),
+            &actor,
+            (key, input),
+            parent,
+            Note::default(),
+            self.waiting.since,
+        )
+        .await?;
         Ok((existing.as_ref().map_or(actor, |run| run.actor.clone()), existing))
     }
 

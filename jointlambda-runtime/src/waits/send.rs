@@ -6,6 +6,7 @@
 use super::Gate;
 use crate::{
     codec,
+    commit::late,
     error::Fault,
     id::{Birth, Digest, Incarnation, RowKey, RunId},
     lang::send::{NotSent, Outgoing},
@@ -13,6 +14,7 @@ use crate::{
     store::{
         log::{Appended, Content},
         payload::Values,
+        rows::Rows,
         runs::Run,
         topics::{self, Entry},
     },
@@ -29,6 +31,8 @@ impl Gate<'_> {
         let request = Values::of(self.runtime)
             .fetch(&self.actor.of, self.variable(REQUEST).ok_or_else(missing)?)
             .await?;
+        late::check_run(self.runtime, self.actor, self.actor.term.started_at).await?;
+
         let sent = self.deliver(birth, codec::unpack(&request, "a message")?).await?;
         let mut ending = self.ending(Ended::Returned(Value::Inline(codec::pack(&sent))));
         // If the refusal ends the run with an `Err`, a redrive sends the message again.
@@ -42,10 +46,15 @@ impl Gate<'_> {
         if let Some(sent) = crate::lang::rig::mocked_send(&message.topics[0], &message.key, &value) {
             return Ok(sent);
         }
-        let Some(run) = self.recipient(&message).await? else { return Ok(Err(NotSent::NoSuchRun)) };
+        let first = RunId::derive(&message.workflow, &message.key);
+        let old_table = self.runtime.on_old_table_of(&first).await?;
+        let holder = old_table.as_ref().unwrap_or(self.runtime);
+        let rows = holder.home_rows();
+
+        let Some(run) = self.recipient(rows, &first).await? else { return Ok(Err(NotSent::NoSuchRun)) };
         let topic = run.record.relations.topics.iter().find(|known| message.topics.contains(&known.name));
         let Some(topic) = topic else { return Ok(Err(NotSent::NoSuchTopic)) };
-        let (rows, log) = (self.runtime.home_rows(), topics::messages(self.runtime, &run.actor, &topic.name));
+        let log = topics::messages(holder, &run.actor, &topic.name);
         let id =
             Digest::of(RowKey::child(&self.actor.origin(), birth, &self.waiting.path()).as_str().as_bytes());
         let content = Content { digest: Digest::of(&codec::canonical(&value)), request: None };
@@ -58,6 +67,8 @@ impl Gate<'_> {
             log.find(&entry, content, topic.capacity).await?
         };
         Ok(match appended {
+            // No event reaches the workers of that table. Their next sweep finds the message.
+            Appended::At(_) if old_table.is_some() => Ok(()),
             Appended::At(position) => {
                 if let Some((run, gate, _)) =
                     topics::open_gate(self.runtime, &run, &topic.name, position).await?
@@ -79,16 +90,17 @@ impl Gate<'_> {
     }
 
     /// The run that had the key when the first execution looked.
-    async fn recipient(self, message: &Outgoing) -> Result<Option<Run>, Fault> {
-        let (rows, first) = (self.runtime.home_rows(), RunId::derive(&message.workflow, &message.key));
+    async fn recipient(self, rows: Rows<'_>, first: &RunId) -> Result<Option<Run>, Fault> {
         let origin = |run: &Run| run.actor.origin();
-        let mut run = rows.latest(&first).await?;
+        let mut run = rows.latest(first).await?;
         let found = codec::pack_row(&run.as_ref().map(origin));
-        if let Some(row) = rows.create(&self.key().recipient(), &self.actor.term, found).await? {
+        if let Some(row) =
+            self.runtime.home_rows().create(&self.key().recipient(), &self.actor.term, found).await?
+        {
             let recorded: Option<Incarnation> =
                 codec::unpack_row(&row.body.unwrap_or_default(), "a recipient")?;
             if run.is_none() && recorded.is_some() {
-                run = rows.latest(&first).await?;
+                run = rows.latest(first).await?;
             }
             run = run.filter(|run| Some(origin(run)) == recorded);
         }

@@ -50,6 +50,9 @@ pub(crate) struct Note {
     /// For a run of a series: whether its workflow has `series = "hold"`.
     #[serde(rename = "h", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_hold: bool,
+    /// For a detached run with a long deadline: it leaves a tombstone when it is removed.
+    #[serde(rename = "n", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_started_by_workflow: bool,
     /// For a run that a repair or a fork has made.
     #[serde(rename = "e", skip_serializing_if = "Option::is_none")]
     pub(crate) repaired: Option<Box<Repaired>>,

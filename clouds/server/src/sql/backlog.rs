@@ -17,8 +17,8 @@ use jointlambda_runtime::{
 };
 
 /// The place of the run's mark in an envelope, as `substring` counts.
-const MARK_FROM: i32 = RUN_MARK.start as i32 + 1;
-const MARK_BYTES: i32 = (RUN_MARK.end - RUN_MARK.start) as i32;
+pub(super) const MARK_FROM: i32 = RUN_MARK.start as i32 + 1;
+pub(super) const MARK_BYTES: i32 = (RUN_MARK.end - RUN_MARK.start) as i32;
 
 /// How long one scan of a function's events answers all questions. A sweep asks for thousands of runs.
 const FRESH_FOR: Duration = Duration::from_secs(5);

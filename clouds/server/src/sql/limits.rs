@@ -26,6 +26,13 @@ const WITHDRAW: &str = "\
 delete from jl.limit_waiters where call = any(array(
     select call from jl.limit_waiters where call >= $1::text and call < $2::text for update skip locked))";
 
+const WITHDRAW_ALL: &str = "\
+delete from jl.limit_waiters where call = any(array(
+    select w.call from unnest($1::text[]) p(prefix), lateral (
+        select call from jl.limit_waiters where call >= prefix and call < prefix || chr(127) for update skip locked) w))";
+
+const HAS_TABLES: &str = "select to_regproc('jl.limit_step') is not null";
+
 macro_rules! loads {
     () => {
         "\
@@ -101,6 +108,18 @@ pub(crate) async fn find(pool: &Arc<Pool>, prefix: &str, call: &str) -> Result<S
 /// Removes the waiters whose calls begin with `run`.
 pub(crate) async fn withdraw(pool: &Arc<Pool>, run: String) -> Result<(), StoreError> {
     ask(pool, WITHDRAW, values![run.clone(), format!("{run}{LAST}")]).await.map(drop)
+}
+
+/// The same for many runs.
+pub(crate) async fn withdraw_all(pool: &Arc<Pool>, runs: Vec<String>) -> Result<(), StoreError> {
+    if has_tables(pool).await? {
+        pool.ask(WITHDRAW_ALL, values![runs]).await?;
+    }
+    Ok(())
+}
+
+pub(crate) async fn has_tables(pool: &Arc<Pool>) -> Result<bool, StoreError> {
+    Ok(pool.ask(HAS_TABLES, Vec::new()).await?.first().is_some_and(|row| row.get(0)))
 }
 
 pub(crate) async fn loads(

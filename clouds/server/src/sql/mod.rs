@@ -1,9 +1,11 @@
 //! Statements on rows and events, and the types of their columns.
 
 pub(crate) mod backlog;
+pub(crate) mod clock;
 pub(crate) mod expiry;
 pub(crate) mod limits;
 pub(crate) mod queue;
+pub(crate) mod remains;
 pub(crate) mod statements;
 
 use std::{sync::Arc, time::Duration};

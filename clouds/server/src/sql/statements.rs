@@ -170,11 +170,7 @@ pub(crate) const EXTEND: &str = "\
 update jl.rows set expires_at = $3::int8
 where key >= $1::text and key < $2::text and expires_at + 0 between (extract(epoch from now()) * 1000)::int8 and $3::int8";
 
-pub(crate) const PURGE: &str = "delete from jl.rows where key >= $1::text and key < $2::text";
-pub(crate) const PURGE_RUN: &str = "delete from jl.rows where key = $1::text and inc = $2::int8";
-
-/// While a snapshot is open, finished events stay in the index, and some polls read them all. Any role may read
-/// these columns.
-pub(crate) const OLD_SNAPSHOT: &str = "\
-select pid, greatest(age(backend_xmin), age(backend_xid)) as age from pg_stat_activity
-where datname = current_database() and greatest(age(backend_xmin), age(backend_xid)) > 10000 order by 2 desc limit 1";
+/// One transaction, because the rows of a run have the timer that would repeat this.
+pub(crate) const PURGE: &str = "\
+with steps as (delete from jl.rows where key >= $1::text and key < $2::text)
+delete from jl.rows where key = $3::text and inc = $4::int8";

@@ -8,32 +8,31 @@ use futures_util::{
 };
 
 use super::damaged::Damaged;
-use crate::client::{CleanupReport, CleanupState, Core, MAX_REDRIVES, ParentRun, PurgeError, Status};
+use crate::client::{CleanupReport, CleanupState, Client, Core, MAX_REDRIVES, ParentRun, PurgeError, Status};
 use crate::{
     backoff::CONCURRENCY,
     error::Fault,
-    id::{ObjectsOf, RunId},
-    limits::Limits,
-    recovery::traced,
+    id::RunId,
+    recovery::{erase::erase, traced},
     runtime::{actor::Actor, clocks::EVENTS_LEFT_FOR},
-    store::{
-        parts::RunPart,
-        payload::Values,
-        series::{Member, SeriesRows},
-    },
+    store::series::{Member, SeriesRows},
     time::Timestamp,
-    wire::envelope::CloudSet,
 };
+
+/// An incarnation of a run, with the name of its workflow.
+type Purged = (&'static str, Actor);
+
+impl<W> Client<W> {
+    /// Returns the error that [`purge`](Self::purge) would, and changes nothing.
+    #[doc(hidden)]
+    pub async fn check_purge(&self, run: &RunId) -> Result<(), PurgeError> {
+        self.core.located().await?.all_of(run).await.map(drop)
+    }
+}
 
 impl Core {
     pub(in crate::client) fn purge<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<(), PurgeError>> {
-        Box::pin(async move {
-            let runs = self.purgeable(run).await?;
-            if runs.is_empty() {
-                return Err(PurgeError::NoSuchRun(run.clone()));
-            }
-            Ok(self.purge_all(&runs).await?)
-        })
+        Box::pin(async move { Ok(self.purge_all(&self.all_of(run).await?).await?) })
     }
 
     /// Purges all runs of a series, and returns their number.
@@ -61,8 +60,16 @@ impl Core {
         })
     }
 
+    /// Like [`purgeable`](Self::purgeable), for a run that must exist.
+    fn all_of<'a>(&'a self, run: &'a RunId) -> BoxFuture<'a, Result<Vec<Purged>, PurgeError>> {
+        Box::pin(async move {
+            let runs = self.purgeable(run).await?;
+            if runs.is_empty() { Err(PurgeError::NoSuchRun(run.clone())) } else { Ok(runs) }
+        })
+    }
+
     /// All that goes with a run, also if it is damaged.
-    async fn purgeable(&self, run: &RunId) -> Result<Vec<Actor>, PurgeError> {
+    async fn purgeable(&self, run: &RunId) -> Result<Vec<Purged>, PurgeError> {
         self.check_table::<PurgeError>(run).await?;
 
         let mut runs = Vec::new();
@@ -72,7 +79,9 @@ impl Core {
                     Damaged { status: Some(open @ (Status::Running | Status::Cancelling)), .. } => {
                         Err(PurgeError::NotEnded(open))
                     }
-                    Damaged { chain, .. } => Ok(chain),
+                    Damaged { chain, .. } => {
+                        Ok(chain.into_iter().map(|actor| (self.runtime.definition.name, actor)).collect())
+                    }
                 }
             }
             collected => collected.map(|()| runs),
@@ -80,9 +89,13 @@ impl Core {
     }
 
     /// The key leads to the first run, so that one is purged last.
-    async fn purge_all(&self, runs: &[Actor]) -> Result<(), Fault> {
-        for run in runs.iter().rev() {
-            self.purge_one(run).await?;
+    async fn purge_all(&self, runs: &[Purged]) -> Result<(), Fault> {
+        let actors = Vec::from_iter(runs.iter().map(|(_, actor)| actor.clone()));
+        self.rows().discard_remains(&actors).await?;
+
+        let clouds = self.runtime.clouds_with_home_last();
+        for (workflow, actor) in runs.iter().rev() {
+            erase(&self.runtime, workflow, actor, &clouds).await?;
         }
         Ok(())
     }
@@ -91,7 +104,7 @@ impl Core {
     fn collect<'a>(
         &'a self,
         run: &'a RunId,
-        runs: &'a mut Vec<Actor>,
+        runs: &'a mut Vec<Purged>,
     ) -> BoxFuture<'a, Result<(), PurgeError>> {
         Box::pin(async move {
             let (runtime, mut chain) = (&self.runtime, self.rows().chain(run, MAX_REDRIVES));
@@ -133,7 +146,7 @@ impl Core {
                     return Err(PurgeError::IsChild(ParentRun::of(parent)));
                 }
                 self.check_late(ended_at).await?;
-                runs.push(run.actor.clone());
+                runs.push((runtime.definition.name, run.actor.clone()));
                 if let Some(cleanup) = self.cleanup_of(&run).await? {
                     self.collect_cleanup(cleanup, runs).await?;
                 }
@@ -153,7 +166,11 @@ impl Core {
     }
 
     /// The cleanup run has a copy of the run's compensations.
-    async fn collect_cleanup(&self, cleanup: CleanupReport, runs: &mut Vec<Actor>) -> Result<(), PurgeError> {
+    async fn collect_cleanup(
+        &self,
+        cleanup: CleanupReport,
+        runs: &mut Vec<Purged>,
+    ) -> Result<(), PurgeError> {
         let CleanupReport { workflow, key, state, status, .. } = cleanup;
         if state == CleanupState::Waiting || matches!(status, Some(Status::Running | Status::Cancelling)) {
             return Err(PurgeError::CleanupIsOpen { workflow, key });
@@ -173,32 +190,5 @@ impl Core {
         let now = self.runtime.earliest().unwrap_or_default();
         let left_ms = ended_at.saturating_add(EVENTS_LEFT_FOR.as_millis() as u64).saturating_sub(now);
         if left_ms > 0 { Err(PurgeError::TooEarly { minutes: left_ms.div_ceil(60_000) }) } else { Ok(()) }
-    }
-
-    async fn purge_one(&self, actor: &Actor) -> Result<(), Fault> {
-        use RunPart::*;
-
-        for part in RunPart::ALL {
-            match part {
-                Waiters => Limits::of(&self.runtime).withdraw(actor).await,
-                Objects => Values::of(&self.runtime).delete(&actor.of, ObjectsOf::Run, CloudSet::ALL).await?,
-                Steps => self.purge_rows(actor).await?,
-                // These go with the steps: the keys of their rows begin with an incarnation of the run.
-                Attempts | Signals | Messages | Readers | Replies | Streams | Compensations | Tags
-                | Context | Records => {}
-                // Each was collected as a run of its own.
-                Children => {}
-                // The other runs of the series need it, and it holds only two numbers.
-                Series => {}
-            }
-        }
-        Ok(())
-    }
-
-    async fn purge_rows(&self, actor: &Actor) -> Result<(), Fault> {
-        for cloud in self.runtime.clouds_with_home_last() {
-            self.runtime.rows(cloud)?.purge(&actor.run, actor.term.started_at).await?;
-        }
-        Ok(())
     }
 }
