@@ -386,7 +386,24 @@ pub(super) fn command(
                 .action(clap::ArgAction::SetTrue)
                 .help("KEY names a series: remove all its runs"),
         )
-        .after_help(format!("Example:\n  {name} purge monday --store runs"));
+        .arg(
+            Arg::new("dry-run")
+                .long("dry-run")
+                .action(clap::ArgAction::SetTrue)
+                .conflicts_with("series")
+                .help("Say what would be removed, and change nothing"),
+        )
+        .arg(
+            Arg::new("json")
+                .long("json")
+                .action(clap::ArgAction::SetTrue)
+                .conflicts_with_all(["key", "id"])
+                .help("With a filter: print one JSON object"),
+        )
+        .after_help(format!(
+            "Examples:\n  {name} purge monday --store runs\n  {name} purge --tag customer=42 --dry-run --store runs"
+        ));
+    let purge = bulk::augment(purge, &["key", "id", "series"]);
     let resume = named(ResumeArgs::augment_args(Command::new("resume")))
         .about("Resume a run that stopped half-way, without its input")
         .after_help(format!("Example:\n  {name} resume monday --store runs"));

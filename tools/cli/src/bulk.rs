@@ -1,4 +1,4 @@
-//! `cancel`, `redrive`, `repair` and `upgrade` for all runs of a filter: the count first, then the progress.
+//! `cancel`, `redrive`, `repair`, `upgrade` and `purge` for all runs of a filter: the count first, then the progress.
 
 use std::{
     io::{IsTerminal as _, stdin},
@@ -9,7 +9,7 @@ use std::{
 use clap::{ArgGroup, ArgMatches, Args, Command, builder::Resettable};
 use futures_util::{StreamExt as _, stream};
 use indicatif::ProgressBar;
-use jointlambda_runtime::{Client, Filter, Repair, RepairMode, RunRepair, client::Bulk};
+use jointlambda_runtime::{Client, Condition, Filter, Repair, RepairMode, RunRepair, client::Bulk};
 use serde::Serialize;
 
 use crate::{
@@ -59,6 +59,7 @@ struct Outcome {
 pub(super) enum Action {
     Change(Bulk),
     Repair(Repair, RepairMode),
+    Purge(RepairMode),
 }
 
 impl Action {
@@ -69,6 +70,15 @@ impl Action {
                 let run = client.run_id(key);
                 Bulk::check_matches(client, &run, filter).await?;
                 client.repair(&run, repair, *mode).await.map(Some).map_err(|error| chain(&error))
+            }
+            Action::Purge(mode) => {
+                let run = client.run_id(key);
+                Bulk::check_matches(client, &run, filter).await?;
+                let purged = match mode {
+                    RepairMode::DryRun => client.check_purge(&run).await,
+                    _ => client.purge(&run).await,
+                };
+                purged.map(|()| None).map_err(|error| chain(&error))
             }
         }
     }
@@ -118,6 +128,7 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
         Action::Repair(_, mode) => {
             (["repair", "repaired"], Bulk::restrict_to_repairs(args.filter.filter()), *mode)
         }
+        Action::Purge(mode) => (["purge", "purged"], only_ended(args.filter.filter()), *mode),
     };
     // An unset variable of the shell must not select all runs.
     if let Some(flag) = ["prefix", "error"]
@@ -127,8 +138,15 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
         return Err(Trouble::new(format!("`--{flag}` is empty")).hint("for all runs, write `--all`"));
     }
     let filter = filter.ok_or_else(|| Trouble::new(format!("no run with this status can be {done}")))?;
-    let (runtime, find) =
-        (runtime()?, async |client: &Client| filter::find(client, &filter, Bulk::MAX_RUNS).await);
+    let runtime = runtime()?;
+    let find = async |client: &Client| {
+        if client.has_old_tables() {
+            say(format!(
+                "note: this leaves out the runs in the tables of `moved_from`; to {verb} those, pass the old settings"
+            ));
+        }
+        filter::find(client, &filter, Bulk::MAX_RUNS).await
+    };
     let found = runtime.block_on(at.ask(cli, Use::Look, find))?.map_err(|error| Trouble::of(&error))?;
     let keys: Vec<_> = found.runs.into_iter().map(|run| run.key).collect();
     let example = keys.first().map(|key| format!(", such as {}", typable(key))).unwrap_or_default();
@@ -160,6 +178,9 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
             if mode == RepairMode::DryRun { "would be " } else { "" },
             if found.truncated { "; repeat this for more" } else { "" }
         ));
+        if found.truncated && !outcome.refused.is_empty() {
+            say("note: a repetition begins with the refused runs again; `--until` passes over them");
+        }
         if repeated > 0 {
             say(format!(
                 "{} had this repair already; another `--why` makes it a new one",
@@ -169,7 +190,7 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
         if at.store.is_some()
             && outcome.changed > 0
             && mode == RepairMode::Apply
-            && !matches!(action, Action::Change(Bulk::Cancel | Bulk::CancelWithoutCleanup))
+            && !matches!(action, Action::Change(Bulk::Cancel | Bulk::CancelWithoutCleanup) | Action::Purge(_))
         {
             say("note: if no process has the store open, `resume KEY` continues a run");
         }
@@ -185,6 +206,15 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
         0 => Ok(ExitCode::SUCCESS),
         refused => Err(Trouble::new(format!("{} could not be {done}", figures::runs(refused)))),
     }
+}
+
+/// Restricts a filter to the runs that have ended. `None` if there can be none.
+fn only_ended(mut filter: Filter) -> Option<Filter> {
+    if filter.conditions.is_empty() {
+        filter.conditions = Condition::ALL.map(|(condition, _)| condition).to_vec();
+    }
+    filter.conditions.retain(|condition| !condition.is_open());
+    (!filter.conditions.is_empty()).then_some(filter)
 }
 
 pub(super) fn confirms(verb: &str) -> bool {

@@ -75,6 +75,7 @@ use serde::de::DeserializeOwned;
 
 use jointlambda_graph as graph;
 use jointlambda_runtime::{
+    RepairMode,
     definition::Definition,
     from_json::{self, Parameters},
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
@@ -188,7 +189,13 @@ impl Cli {
             "fork" => repair::fork(&args::parse(matches)?, &self),
             "reset" => series::reset(&args::parse(matches)?, &self),
             "purge" if matches.get_flag("series") => series::purge(&args::parse(matches)?, &self),
-            "purge" => operate::purge(&args::parse::<StoredRun>(matches)?, &self),
+            "purge" => {
+                let mode = if matches.get_flag("dry-run") { RepairMode::DryRun } else { RepairMode::Apply };
+                match bulk::has_filter(matches) {
+                    true => bulk::bulk(&bulk::Action::Purge(mode), matches, &self),
+                    false => operate::purge(&args::parse::<StoredRun>(matches)?, mode, &self),
+                }
+            }
             "graph" => {
                 let args: GraphArgs = args::parse(matches)?;
                 let text = match args.data {

@@ -25,7 +25,7 @@ use jointlambda_runtime::CleanupState;
 use jointlambda_runtime::{
     InstanceReport, InstanceState, ValuesOf, WaitsFor,
     backend::Timestamp,
-    client::{Client, PurgeError, RunError, RunReport, Status},
+    client::{Client, PurgeError, RepairMode, RunError, RunReport, Status},
     definition::Definition,
     id::RunId,
 };
@@ -200,17 +200,22 @@ fn open_descendants(report: &RunReport) -> usize {
 }
 
 /// Removes the data of a run.
-pub(super) fn purge(run: &StoredRun, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let purged = of_run(run, cli, Use::Change, async |client, run| match client.purge(run).await {
-        Err(PurgeError::NoSuchRun(run)) => Err(RunError::NoSuchRun(run)),
-        purged => Ok(purged),
+pub(super) fn purge(run: &StoredRun, mode: RepairMode, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let is_dry_run = mode == RepairMode::DryRun;
+    let purged = of_run(run, cli, crate::repair::use_of(mode), async |client, run| {
+        match if is_dry_run { client.check_purge(run).await } else { client.purge(run).await } {
+            Err(PurgeError::NoSuchRun(run)) => Err(RunError::NoSuchRun(run)),
+            purged => Ok(purged),
+        }
     })?;
     purged.map_err(|error| match error {
         PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::of(&error)
             .hint("or as soon as the process that has the store open has ended: its events end with it"),
         error => Trouble::of(&error),
     })?;
-    say(format!("nothing is left of run {}", typable(run.key())));
+
+    let is_left = if is_dry_run { "would be left" } else { "is left" };
+    say(format!("nothing {is_left} of run {}", typable(run.key())));
     Ok(ExitCode::SUCCESS)
 }
 
