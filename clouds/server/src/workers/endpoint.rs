@@ -42,6 +42,12 @@ pub(super) struct Member {
     pub(super) main: Handle,
 }
 
+impl Member {
+    fn problem(&self) -> Option<&'static str> {
+        self.subject.database.pool.connector.why_unwritable().or_else(|| self.health.problem())
+    }
+}
+
 type Members = Arc<Mutex<Vec<Weak<Member>>>>;
 
 struct Endpoint {
@@ -114,7 +120,7 @@ async fn answer(request: Request<Body>, members: &[Arc<Member>]) -> Response {
             response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
             response
         }
-        (true, "/health") => match members.iter().find_map(|member| member.health.problem()) {
+        (true, "/health") => match members.iter().find_map(|member| member.problem()) {
             Some(problem) => plain(StatusCode::SERVICE_UNAVAILABLE, &format!("{problem}\n")),
             None if members.is_empty() => {
                 plain(StatusCode::SERVICE_UNAVAILABLE, "the workers have stopped\n")

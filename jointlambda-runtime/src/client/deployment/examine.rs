@@ -28,6 +28,9 @@ pub struct StoreProbe {
     /// Conditions of the table that slow workflows down: each as a fact and a remedy.
     #[serde(default)]
     pub warnings: Vec<(String, String)>,
+    /// Why the table takes no writes, as a fact and a remedy. Only PostgreSQL can tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unwritable: Option<(String, String)>,
 }
 
 impl Core {
@@ -44,7 +47,13 @@ impl Core {
                 let table = rows.probe(&row).await;
                 let objects = Values::of(&self.runtime).probe(index.into(), &object).await;
                 let warnings = if table.is_ok() { rows.warnings().await } else { Vec::new() };
-                all.push(StoreProbe { cloud: def.name, table, objects, ahead_ms: rows.ahead_ms(), warnings });
+                let unwritable = match rows.catalog().filter(|_| table.is_ok()) {
+                    Some(catalog) => catalog.why_unwritable().await,
+                    None => None,
+                };
+
+                let ahead_ms = rows.ahead_ms();
+                all.push(StoreProbe { cloud: def.name, table, objects, ahead_ms, warnings, unwritable });
             }
             all
         })
