@@ -44,6 +44,18 @@ pub trait Catalog: Send + Sync {
         tags: &[Digest],
         expires_at: Timestamp,
     ) -> Result<(), StoreError>;
+
+    /// Undoes [`tag`](Self::tag).
+    async fn untag(&self, run: &RunId, started_at: Timestamp, tags: &[Digest]) -> Result<(), StoreError>;
+
+    /// The oldest runs of a deployment in the run index that a sweep has not left idle for a day, with their start times.
+    async fn busy(&self, of: DeploymentId, limit: usize) -> Result<Vec<(Timestamp, RunId)>, StoreError>;
+
+    /// Removes the events, the waiters and the objects of runs with these start times. This reads the whole queue.
+    async fn discard_remains(&self, runs: &[(RunId, Timestamp)]) -> Result<(), StoreError>;
+
+    /// Tries writes, and undoes them. Returns why the store takes none from anybody, as a fact and a remedy.
+    async fn why_unwritable(&self) -> Option<(String, String)>;
 }
 
 /// What the runs of a search have.
@@ -66,6 +78,18 @@ pub struct Search {
 impl Search {
     /// The [`ends`](Self::ends) of all runs.
     pub const ANY_END: &str = "orefx";
+
+    /// The search for all open runs of some deployments.
+    pub(crate) fn of_open_runs(deployments: &[DeploymentId]) -> Self {
+        Search {
+            deployments: deployments.to_vec(),
+            ends: "o".to_owned(),
+            started: 0..Timestamp::MAX,
+            prefix: String::new(),
+            tags: Vec::new(),
+            started_by: None,
+        }
+    }
 }
 
 /// The calls of a function that wait for a worker.

@@ -12,6 +12,7 @@ use crate::{
     definition::Definition,
     id::{DeploymentId, Digest, RowKey, RunId},
     lang::{lock::Described, machine::Code, untyped::AnyWorkflow},
+    time::Timestamp,
     wire::record::{Locked, RunRecord},
 };
 
@@ -30,6 +31,8 @@ pub(crate) struct Adoption {
     pub(crate) is_in_lock_file: Option<bool>,
     /// The runs that it has not visited. `None` until they are listed.
     pub(crate) unvisited: Option<Vec<RowKey>>,
+    /// Set if the run index had too many for that list: the runs that started before this time have yet to be listed.
+    pub(crate) unlisted_before: Option<Timestamp>,
     /// One of the runs that cannot move.
     pub(crate) stranded: Option<RunId>,
 }
@@ -95,6 +98,12 @@ impl Runtime {
 
     pub(crate) fn adoptions(&self) -> MutexGuard<'_, HashMap<DeploymentId, Adoption>> {
         self.versions.adoptions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Forgets what it has learnt of other deployments, because another process sweeps now.
+    #[doc(hidden)]
+    pub fn forget_adoptions(&self) {
+        self.adoptions().clear();
     }
 
     /// The ids under which workers report on the deployments whose runs they take over.

@@ -242,8 +242,7 @@ impl<'r> Keeper<'r> {
     }
 
     async fn move_if_busy(self) -> Result<(), Fault> {
-        let Visited::Idle(waits) = takeover::move_if_busy(self.runtime, self.run).await?.logged(self.run)
-        else {
+        let Visited::Idle(waits) = takeover::check(self.runtime, self.run).await?.logged(self.run) else {
             return Ok(());
         };
         self.schedule(&Resumed { sent: 0, is_whole: true, done: Ok(()), parts: waits.asked.len(), waits })

@@ -36,7 +36,7 @@ impl Runtime {
 
 pub(super) fn sweep(served: &[Runtime], until: Instant) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
-        let Some(first) = served.first() else { return Ok(()) };
+        let Some(first) = served.first().filter(|first| !first.is_clock_disputed()) else { return Ok(()) };
         let all: Vec<_> = served.iter().flat_map(Runtime::family).collect();
         let unserved = find_unserved(first, &all).await?;
 

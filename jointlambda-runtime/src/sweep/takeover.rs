@@ -18,7 +18,6 @@ use crate::{
     backend::{Band, Row},
     backoff::is_past,
     carryover::{self, Obstacle, OpenRun},
-    client::MAX_UPGRADED,
     commit::Decider,
     error::{Fault, chain},
     id::{DeploymentId, RowKey},
@@ -27,12 +26,15 @@ use crate::{
     runtime::{Runtime, actor::Actor, versions::Adoption},
     store::{
         runs::Run,
-        timers::{Timer, Timers},
+        timers::{PAGE, Timer, Timers},
     },
     time::Timestamp,
     waits::Gate,
     wire::wait::Waiting,
 };
+
+/// How many runs of a band are read from the run index at once.
+const MOST_LISTED: usize = 50_000;
 
 /// A deployment without workers, and a runtime whose lock file may have its definition.
 #[derive(Clone, Copy)]
@@ -71,6 +73,12 @@ enum Occasion {
 /// Moves an open run if a worker of its own version would have something to do.
 pub(super) fn move_if_busy<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<Visited, Fault>> {
     Box::pin(visit_open(runtime, run, Occasion::Timer))
+}
+
+/// The same at the daily check of a run, which also finds out whether an idle one could move.
+pub(super) fn check<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<Visited, Fault>> {
+    let occasion = if needs::is_left_idle(run) { Occasion::Release } else { Occasion::Timer };
+    Box::pin(visit_open(runtime, run, occasion))
 }
 
 impl Visited {
@@ -119,12 +127,45 @@ impl<'r> Takeover<'r> {
 
             let unvisited = match self.adoption(|adoption| adoption.unvisited.take()) {
                 Some(keys) => keys,
-                None => self.runs_due_by(Timestamp::MAX).await?,
+                None => self.first_to_visit().await?,
             };
-            let unvisited = self.visit_all(unvisited, Occasion::Release).await;
-            self.adoption(|adoption| adoption.unvisited = Some(unvisited));
+            let mut unvisited = self.visit_all(unvisited, Occasion::Release).await;
+
+            while unvisited.len() < PAGE && !is_past(Some(self.until)) {
+                let page =
+                    self.next_to_visit().await.inspect_err(|_| self.keep_unvisited(unvisited.clone()))?;
+                if page.is_empty() {
+                    break;
+                }
+                unvisited.extend(self.visit_all(page, Occasion::Release).await);
+            }
+            self.keep_unvisited(unvisited);
             Ok(())
         })
+    }
+
+    fn keep_unvisited(self, keys: Vec<RowKey>) {
+        self.adoption(|adoption| adoption.unvisited = Some(keys));
+    }
+
+    /// The runs with the earliest timers. If that may not be all, the catalog has the others.
+    async fn first_to_visit(self) -> Result<Vec<RowKey>, Fault> {
+        let keys = self.runs_due_by(Timestamp::MAX).await?;
+        let rest = (keys.len() >= MOST_LISTED).then_some(Timestamp::MAX);
+        self.adoption(|adoption| adoption.unlisted_before = rest);
+        Ok(keys)
+    }
+
+    /// The next open runs from the catalog. Without one, the daily check of each run finds out whether it can move.
+    async fn next_to_visit(self) -> Result<Vec<RowKey>, Fault> {
+        let before = self
+            .adoption(|adoption| adoption.unlisted_before.filter(|_| adoption.is_in_lock_file == Some(true)));
+        let Some(before) = before else { return Ok(Vec::new()) };
+
+        let page =
+            self.runtime.home_rows().open_runs(&[self.deployment], before, PAGE).await?.unwrap_or_default();
+        self.adoption(|adoption| adoption.unlisted_before = page.last().map(|(started_at, _)| *started_at));
+        Ok(page.iter().map(|(_, run)| RowKey::run(run)).collect())
     }
 
     /// Once the run that could not move has ended or moved, all runs are visited again, in search of another.
@@ -141,8 +182,8 @@ impl<'r> Takeover<'r> {
     }
 
     async fn runs_due_by(self, time: Timestamp) -> Result<Vec<RowKey>, Fault> {
-        let mut keys = self.timers().due(Band::Young, time, MAX_UPGRADED).await?;
-        keys.extend(self.timers().due(Band::Old, time, MAX_UPGRADED).await?);
+        let mut keys = self.timers().due(Band::Young, time, MOST_LISTED).await?;
+        keys.extend(self.timers().due(Band::Old, time, MOST_LISTED).await?);
         // They are visited from the end, and a busy run has an earlier timer than an idle one.
         keys.reverse();
         Ok(keys)
@@ -305,6 +346,7 @@ async fn visit_open(runtime: &Runtime, run: &Run, occasion: Occasion) -> Result<
         Err(Obstacle::Fault(fault)) if fault.is_of_the_code() && !runtime.owns(run) => chain(&fault),
         Err(Obstacle::Fault(fault)) => return Err(fault),
     };
+    runtime.home_rows().index_as_stranded(run).await?;
     runtime
         .adoptions()
         .entry(run.record.deployment)

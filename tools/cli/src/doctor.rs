@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, process::ExitCode, time::Duration};
 
 use clap::{Args, Command};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 
 use super::{
@@ -19,17 +18,15 @@ use jointlambda_providers::span;
 use jointlambda_runtime::{
     ClocksApart, ValuesOf,
     client::{
-        CleanupTrouble, Client, MAX_LISTED, RunError, RunList, RunReport, RunSummary, Status, StoreProbe,
-        Which,
+        CleanupTrouble, Client, Keys, MAX_LISTED, RunError, RunReport, RunSummary, Status, StoreProbe,
+        Survey, Which,
     },
     definition::Definition,
     error::{StoreError, chain},
 };
 
-/// How many open runs are checked.
+/// Of how many open runs the steps are read.
 const MOST_RUNS: usize = 100;
-/// How many runs without a worker are checked concurrently.
-const AT_ONCE: usize = 32;
 /// How many runs are listed by name.
 const MOST_NAMED: usize = 5;
 /// Sweeps run every minute. After this long without one, the sweeper is considered dead.
@@ -120,14 +117,13 @@ struct Seen {
     shares_secret: Option<bool>,
     clocks_apart: Option<ClocksApart>,
     unswept_for: Option<Duration>,
-    /// The open runs that were checked.
+    survey: Survey,
+    /// The open runs whose steps were read.
     open: Vec<RunReport>,
-    /// The keys of open runs of other versions. `None` if the run index showed none, and nobody asked to read all rows.
-    of_other_versions: Option<Vec<String>>,
+    /// The open runs of other versions. `None` if the run index showed none, and nobody asked to read all rows.
+    of_other_versions: Option<Keys>,
     /// Why a table of `moved_from` cannot be read.
     old_table: Option<String>,
-    /// The keys of open runs that no worker will continue, of any version.
-    stranded: Vec<String>,
     /// The keys of damaged runs, or their ids if the keys cannot be read.
     damaged: BTreeSet<String>,
     cleanups: CleanupTrouble,
@@ -147,7 +143,7 @@ impl Seen {
             open: Vec::new(),
             of_other_versions: None,
             old_table: None,
-            stranded: Vec::new(),
+            survey: Survey::default(),
             damaged: BTreeSet::new(),
             cleanups: CleanupTrouble::default(),
             held: Vec::new(),
@@ -161,37 +157,32 @@ impl Seen {
         seen.unswept_for = client.unswept_for().await?;
         seen.cleanups = client.cleanup_trouble().await?;
         seen.held = client.held_series().await?;
-        let RunList { runs: open, damaged, .. } = client.scan(Which::Open, MAX_LISTED, |_| true).await?;
-        seen.damaged.extend(damaged);
-        let unserved = open.iter().filter(|run| run.has_no_worker);
-        let checks = unserved
-            .map(async |run| Ok::<_, RunError>(client.is_stranded(&run.run).await?.then(|| run.key.clone())));
-        let checked = stream::iter(checks).buffered(AT_ONCE).try_collect::<Vec<_>>();
-        seen.stranded = checked.await?.into_iter().flatten().collect();
-        let others = open.iter().filter(|run| run.is_of_another_version).map(|run| run.key.clone());
-        seen.of_other_versions = Some(Vec::from_iter(others)).filter(|keys| !keys.is_empty());
-        for run in open.iter().filter(|run| !run.is_of_another_version).take(MOST_RUNS) {
-            match client.inspect(&run.run, ValuesOf::Nothing).await {
+
+        seen.survey = client.survey().await?;
+        seen.damaged.extend(seen.survey.damaged.iter().cloned());
+        seen.of_other_versions = Some(seen.survey.of_other_versions.clone()).filter(|keys| keys.count > 0);
+
+        for (run, key) in seen.survey.suspects.iter().take(MOST_RUNS) {
+            match client.inspect(run, ValuesOf::Nothing).await {
                 Ok(report) => seen.open.push(report),
                 // The run is gone by now.
                 Err(RunError::NoSuchRun(_)) => {}
-                Err(RunError::Fault(fault)) if fault.is_damage() => _ = seen.damaged.insert(run.key.clone()),
+                Err(RunError::Fault(fault)) if fault.is_damage() => _ = seen.damaged.insert(key.clone()),
                 Err(error) => return Err(error),
             }
         }
+
         if args.all {
             let is_other = |run: &RunSummary| {
                 run.is_of_another_version && matches!(run.status, Status::Running | Status::Cancelling)
             };
-            let list = client.scan(Which::All, MOST_RUNS, is_other).await?;
-            seen.damaged.extend(list.damaged);
-            seen.of_other_versions = Some(list.runs.into_iter().map(|run| run.key).collect());
+            let list = client.scan(Which::All, MAX_LISTED, is_other).await?;
+            seen.damaged.extend(list.damaged.iter().cloned());
+            seen.of_other_versions = Some(list.into());
         }
         match client.open_in_old_tables().await {
-            Ok(old) if old.is_empty() => {}
-            Ok(old) => {
-                seen.of_other_versions.get_or_insert_default().extend(old.into_iter().map(|run| run.key))
-            }
+            Ok(old) if old.runs.is_empty() => {}
+            Ok(old) => seen.of_other_versions.get_or_insert_default().add(old.into()),
             Err(error) => seen.old_table = Some(chain(&error)),
         }
         Ok(seen)
@@ -301,6 +292,18 @@ fn findings(
     warnings.dedup();
     all.extend(warnings.into_iter().map(|(text, todo)| Finding::note(About::Stores, text, todo)));
     all.extend(clocks(&seen.answers, seen.clocks_apart.as_ref()));
+
+    // Workers cannot report or sweep then, so the other findings would blame them.
+    let mut unwritable = Vec::from_iter(seen.answers.iter().filter_map(|answer| answer.unwritable.as_ref()));
+    unwritable.dedup();
+    if !unwritable.is_empty() {
+        let problem = |(why, todo): &(String, String)| {
+            Finding::problem(About::Stores, format!("{why}, so no run can continue"), todo)
+        };
+        all.extend(unwritable.into_iter().map(problem));
+        return all;
+    }
+
     if !is_embedded {
         all.push(secrets(seen, now));
         all.push(match seen.unswept_for.filter(|time| *time > UNSWEPT) {
@@ -312,8 +315,8 @@ fn findings(
             None => Finding::good(About::Sweepers, "nothing waits for a sweep"),
         });
     }
-    if !seen.open.is_empty() || seen.of_other_versions.as_ref().is_none_or(Vec::is_empty) {
-        all.push(runs(definition, &seen.open, command, now));
+    if !seen.open.is_empty() || seen.of_other_versions.as_ref().is_none_or(|keys| keys.count == 0) {
+        all.push(runs(definition, seen, command, now));
     }
     if !seen.damaged.is_empty() {
         let text = format!("these runs are damaged: {}", named(seen.damaged.iter().map(String::as_str)));
@@ -324,7 +327,9 @@ fn findings(
         let todo = "`status` says why; `redrive` or `repair` them to keep their state, with `--upgrade` after a release and `--give` for a child that is undone, or `reset` them";
         all.push(Finding::problem(About::Runs, text, todo));
     }
-    all.extend(stranded(&seen.stranded));
+    all.extend(stranded(&seen.survey.stranded));
+    all.extend(unchecked(seen.survey.unchecked));
+    all.extend(seen.survey.has_unread_busy_runs.then(unread));
     all.extend(cleanups(&seen.cleanups));
     all.extend(match &seen.old_table {
         Some(why) => Some(Finding::problem(
@@ -332,7 +337,7 @@ fn findings(
             format!("a table of `moved_from` cannot be read: {}", one_line(why)),
             "no run starts without it: check the permissions, or remove it from the settings if it is gone",
         )),
-        None => seen.of_other_versions.as_ref().map(|keys| versions(keys)),
+        None => seen.of_other_versions.as_ref().map(versions),
     });
     all.extend(failover(definition));
     all
@@ -402,11 +407,13 @@ fn secrets(seen: &Seen, now: u64) -> Finding {
         }
         count => count,
     };
-    let others = seen.of_other_versions.as_ref().is_some_and(|keys| !keys.is_empty());
-    let oldest = seen.open.iter().map(|run| run.started_at).min();
-    let open = match oldest {
-        // The list is full, and has only the newest runs.
-        Some(_) if seen.open.len() == MOST_RUNS => format!("{MOST_RUNS} runs or more are open"),
+    let others = seen.of_other_versions.as_ref().is_some_and(|keys| keys.count > 0);
+    let own = &seen.survey.own;
+    let open = match seen.survey.oldest {
+        // The oldest one may not have been read.
+        Some(_) if own.is_truncated || own.count > own.some.len() as u64 => {
+            format!("{} runs are open", number(own))
+        }
         Some(oldest) => {
             let age = Duration::from_millis(now.saturating_sub(oldest));
             format!("the oldest open run began {} ago", figures::duration(age))
@@ -442,7 +449,7 @@ fn clocks(answers: &[StoreProbe], apart: Option<&ClocksApart>) -> Vec<Finding> {
         all.push(Finding::problem(
             About::Clocks,
             format!("the clock of this machine is {by} {side} that of {}", off.cloud),
-            "set the clock, for example with `timedatectl set-ntp true`",
+            "set the clock that is wrong, for example with `timedatectl set-ntp true`",
         ));
     }
     if all.is_empty() {
@@ -451,23 +458,27 @@ fn clocks(answers: &[StoreProbe], apart: Option<&ClocksApart>) -> Vec<Finding> {
     all
 }
 
-fn runs(definition: &Definition, open: &[RunReport], command: &str, now: u64) -> Finding {
+fn runs(definition: &Definition, Seen { open, survey, .. }: &Seen, command: &str, now: u64) -> Finding {
     let still =
         open.iter().filter_map(|run| Some((run, jointlambda_page::stands_still(definition, run, now)?)));
     let still: Vec<_> = still.collect();
-    let count = |runs: usize| figures::count(runs as u64);
     if open.is_empty() {
         return Finding::good(About::Runs, "no run is open");
     }
+
+    let count = |runs: usize| figures::count(runs as u64);
+    let is_sample = survey.own.count > MOST_RUNS as u64;
+    let sample = format!("the {} oldest busy runs, of {} open ones,", count(open.len()), number(&survey.own));
     if still.is_empty() {
-        let open = if open.len() == MOST_RUNS { "the newest open".to_owned() } else { count(open.len()) };
-        return Finding::good(About::Runs, format!("none of {open} runs is stalled"));
+        let read = if is_sample { sample } else { format!("{} runs", count(open.len())) };
+        return Finding::good(About::Runs, format!("none of {read} is stalled"));
     }
+
+    let read = if is_sample { sample } else { format!("{} open runs", count(open.len())) };
     let longest = still.iter().map(|(_, time)| *time).max().unwrap_or_default();
     let text = format!(
-        "{} of {} open runs are stalled, one for {}: {}",
+        "{} of {read} are stalled, one for {}: {}",
         count(still.len()),
-        count(open.len()),
         figures::duration(longest),
         named(still.iter().map(|(run, _)| &*run.key)),
     );
@@ -475,30 +486,49 @@ fn runs(definition: &Definition, open: &[RunReport], command: &str, now: u64) ->
     Finding::problem(About::Runs, text, todo)
 }
 
-fn stranded(keys: &[String]) -> Option<Finding> {
-    let count = figures::count(keys.len() as u64);
-    let have = if keys.len() == 1 { "run has" } else { "runs have" };
-    let text = format!("{count} open {have} no worker: {}", named(keys.iter().map(String::as_str)));
+fn stranded(keys: &Keys) -> Option<Finding> {
+    let have = if keys.count == 1 { "run has" } else { "runs have" };
+    let text = format!("{} open {have} no worker: {}", number(keys), some_named(keys));
     let todo = "start workers of the version that began them, and keep those until they have ended; or `cancel` them";
-    (!keys.is_empty()).then(|| Finding::problem(About::Versions, text, todo))
+    (keys.count > 0).then(|| Finding::problem(About::Versions, text, todo))
 }
 
-fn versions(keys: &[String]) -> Finding {
-    if keys.is_empty() {
+fn unread() -> Finding {
+    let text =
+        format!("only the {} oldest busy runs of a version were read", figures::count(MAX_LISTED as u64));
+    Finding::note(
+        About::Runs,
+        text,
+        "a newer one may be stalled or wait for its cleanup: run this again when fewer are busy",
+    )
+}
+
+fn unchecked(runs: u64) -> Option<Finding> {
+    let text = format!("{} open runs of versions without workers were not read here", figures::count(runs));
+    let todo = "workers try each of them after a release, and this command then names those that cannot move";
+    (runs > 0).then(|| Finding::note(About::Versions, text, todo))
+}
+
+fn versions(keys: &Keys) -> Finding {
+    if keys.count == 0 {
         let text = "no run of another version is open: what is deployed of other versions can be removed";
         return Finding::good(About::Versions, text);
     }
-    let text = format!(
-        "{} of other versions {} open: {}",
-        figures::runs(keys.len()),
-        if keys.len() == 1 { "is" } else { "are" },
-        named(keys.iter().map(String::as_str))
-    );
+
+    let are = if keys.count == 1 { "run of other versions is" } else { "runs of other versions are" };
     Finding::note(
         About::Versions,
-        text,
+        format!("{} {are} open: {}", number(keys), some_named(keys)),
         "keep the functions of those versions until these have ended; with a lock file, `upgrade` moves them",
     )
+}
+
+fn number(keys: &Keys) -> String {
+    format!("{}{}", if keys.is_truncated { "at least " } else { "" }, figures::count(keys.count))
+}
+
+fn some_named(keys: &Keys) -> String {
+    first_of(keys.some.iter().map(String::as_str), keys.count as usize)
 }
 
 /// Notes functions without failover, which wait while their cloud is down.
@@ -521,7 +551,12 @@ fn failover(definition: &Definition) -> Option<Finding> {
 
 /// The first of some names, and how many more there are.
 fn named<'n>(names: impl ExactSizeIterator<Item = &'n str>) -> String {
-    let more = names.len().saturating_sub(MOST_NAMED);
+    let count = names.len();
+    first_of(names, count)
+}
+
+fn first_of<'n>(names: impl Iterator<Item = &'n str>, count: usize) -> String {
+    let more = count.saturating_sub(MOST_NAMED);
     let first: Vec<_> = names.take(MOST_NAMED).map(one_line).collect();
     let more = if more > 0 { format!(" and {} more", figures::count(more as u64)) } else { String::new() };
     first.join(", ") + &more
@@ -538,7 +573,7 @@ fn text(findings: &[Finding]) -> String {
         let of = workflow.map(|name| format!("{name}: ")).unwrap_or_default();
         text.push_str(&format!("{mark} {of}{said}\n"));
         if let Some(todo) = todo {
-            text.push_str(&format!("          → {todo}\n"));
+            text.push_str(&format!("          → {}\n", todo.replace('\n', "\n            ")));
         }
     }
     text
@@ -563,7 +598,7 @@ mod tests {
             clocks_apart: None,
             unswept_for: None,
             open,
-            stranded: Vec::new(),
+            survey: Survey::default(),
             of_other_versions: None,
             old_table: None,
         }
@@ -592,7 +627,8 @@ mod tests {
         assert!(of(&unswept, 1_500).contains(&(About::Sweepers, Level::Problem)));
         // An old secret can be removed when no open run may have been signed with it.
         let with_secrets = |secrets, open| {
-            let seen = Seen { secrets, open, ..seen() };
+            let oldest = Vec::first(&open).map(|run: &RunReport| run.started_at);
+            let seen = Seen { secrets, open, survey: Survey { oldest, ..Survey::default() }, ..seen() };
             findings(&ALL, &seen, false, "w resume KEY", 3_601_000)
         };
         let open = || seen().open;
@@ -602,7 +638,7 @@ mod tests {
         let needed = of_secrets(with_secrets(2, open())).text;
         assert_eq!(needed, "there are 2 secrets, and the oldest open run began 60 min 0 s ago");
         assert!(of_secrets(with_secrets(2, Vec::new())).text.contains("no open run needs an old one"));
-        let others = Seen { of_other_versions: Some(vec!["old".to_owned()]), ..seen() };
+        let others = Seen { of_other_versions: Some(Keys { count: 1, ..Keys::default() }), ..seen() };
         assert!(of(&others, 1_500).contains(&(About::Versions, Level::Note)));
         // A waiting run is not stuck.
         let waits = InstanceState::Waiting { arrived: 0, of: 0, until: Some(2 * late) };
@@ -649,7 +685,7 @@ PROBLEM  the bucket of ALI cannot be read: the store is unavailable: no route
     fn the_schema_knows_each_kind_of_finding() {
         let schema: serde_json::Value = serde_json::from_str(include_str!("../schema.json")).unwrap();
         let known = schema.pointer("/$defs/doctor/properties/findings/items/properties/about/enum").unwrap();
-        let seen = Seen { of_other_versions: Some(Vec::new()), ..seen() };
+        let seen = Seen { of_other_versions: Some(Keys::default()), ..seen() };
         let found: Vec<_> = of(&seen, 1_500).into_iter().map(|(about, _)| about).collect();
         let found = serde_json::to_value(found).unwrap();
         let known = known.as_array().unwrap();

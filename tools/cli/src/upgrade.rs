@@ -6,7 +6,7 @@ use clap::{Args, Command};
 use indicatif::ProgressBar;
 use jointlambda_runtime::{
     Client, MAX_UPGRADED, RunError, RunUpgrade, UpgradeError, UpgradeMode, Upgraded,
-    client::{MAX_LISTED, Which},
+    client::{MAX_LISTED, RunList, Which},
     error::chain,
 };
 use jointlambda_text::typable;
@@ -50,6 +50,9 @@ pub(super) struct UpgradeArgs {
 #[derive(Serialize)]
 struct Document<'a> {
     dry_run: bool,
+    /// Whether there may be runs that were not tried.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    truncated: bool,
     runs: Vec<Entry<'a>>,
 }
 
@@ -77,13 +80,15 @@ pub(super) fn upgrade(args: &UpgradeArgs, all: &[Cli]) -> Result<ExitCode, Troub
     workflows.sort_by_key(|cli| cli.ancestors.len());
     let (runtime, mut moved, mut unlocked, mut elsewhere) = (runtime()?, Vec::new(), Vec::new(), Vec::new());
     for cli in workflows {
-        let count = |runs: usize| {
-            (runs > 0).then(|| format!("{} of `{}`", figures::runs(runs), cli.definition().name))
+        let count = |RunList { runs, truncated, .. }| {
+            let over = if truncated { "over " } else { "" };
+            (!runs.is_empty())
+                .then(|| format!("{over}{} of `{}`", figures::runs(runs.len()), cli.definition().name))
         };
         if args.keys.is_empty() {
             let asked = args.at.ask(cli, Use::Look, async |client| client.open_in_old_tables().await);
             // The runs of this table move also while an old one is down.
-            elsewhere.push(runtime.block_on(asked)?.map(|runs| count(runs.len())));
+            elsewhere.push(runtime.block_on(asked)?.map(count));
         }
         if is_locked(cli) || all.len() == 1 {
             #[cfg(feature = "deployed")]
@@ -97,7 +102,7 @@ pub(super) fn upgrade(args: &UpgradeArgs, all: &[Cli]) -> Result<ExitCode, Troub
             let asked = args.at.ask(cli, Use::Look, async |client| {
                 client.scan(Which::Open, MAX_LISTED, |run| run.is_of_another_version).await
             });
-            let left = runtime.block_on(asked)?.map_err(|error| Trouble::of(&error))?.runs.len();
+            let left = runtime.block_on(asked)?.map_err(|error| Trouble::of(&error))?;
             unlocked.extend(count(left));
         }
     }
@@ -108,8 +113,16 @@ pub(super) fn upgrade(args: &UpgradeArgs, all: &[Cli]) -> Result<ExitCode, Troub
     let runs: Vec<_> = entries.collect();
     let refused = runs.iter().filter(|entry| matches!(entry.run.outcome, Upgraded::Refused { .. })).count();
     let busy = runs.iter().filter(|entry| entry.run.outcome == Upgraded::Busy).count();
+
+    // A pass goes on to further runs only where these have moved.
+    let stays = |run: &&RunUpgrade| args.dry_run || run.outcome != Upgraded::Moved;
+    let truncated = moved.iter().any(|(_, runs)| runs.iter().filter(stays).count() >= MAX_UPGRADED * 9 / 10);
+    if truncated {
+        say(format!("note: only the first {} were tried", figures::runs(MAX_UPGRADED)));
+    }
+
     print(&if args.json {
-        json::document(crate::name_of(all), Document { dry_run: args.dry_run, runs })?
+        json::document(crate::name_of(all), Document { dry_run: args.dry_run, truncated, runs })?
     } else if runs.is_empty() && is_rest_done {
         "no run of another definition is open\n".to_owned()
     } else {

@@ -213,6 +213,10 @@ impl Table for Sharded<table::Table> {
         near.or_else(|| (0..=now).rfind(has_rows_here)).unwrap_or(now)
     }
 
+    fn restarts(&self) -> u64 {
+        self.all.iter().map(Table::restarts).sum()
+    }
+
     fn now(&self) -> Timestamp {
         self.known_time().unwrap_or_else(|| self.all[self.own.start].now())
     }

@@ -14,14 +14,22 @@ use std::{
 };
 
 use async_trait::async_trait;
+use tokio::time::Instant;
 use tokio_postgres::Row as Stored;
 
 use self::arrivals::Arrivals;
 use crate::{
     connect::pool::{Pool, values},
-    process::{database::Database, group::Timer, inbox::Inbox, reads::Found, waiters::Waiters},
+    process::{
+        basis::{self, Fact},
+        database::Database,
+        group::Timer,
+        inbox::Inbox,
+        reads::Found,
+        waiters::Waiters,
+    },
     sql::{LAST, LIMIT, expiry::OfSpare, signed, statements},
-    upkeep::{presence, schema, stage::Stage},
+    upkeep::{diagnosis, presence, stage::Stage},
 };
 use jointlambda_deploy::{CloudSettings, Names, batch_get, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
@@ -139,7 +147,9 @@ impl backend::Table for Table {
     }
 
     async fn get(&self, key: &RowKey) -> Result<Option<Row>, StoreError> {
-        Ok(self.database.reads.find(&self.stored(key).await?).await?.map(|found| found.row))
+        let key = self.stored(key).await?;
+        let row = self.database.reads.find(&key).await?.map(|found| found.row);
+        Ok(row.inspect(|row| basis::saw(&self.pool, || Fact::of_row(key.as_str(), row))))
     }
 
     async fn get_many(&self, keys: &[RowKey]) -> Result<Vec<Option<Row>>, StoreError> {
@@ -148,14 +158,29 @@ impl backend::Table for Table {
             let keys: Vec<_> = keys.into_iter().map(|key| format!("{prefix}{key}")).collect();
             let most = keys.len() * LIMIT;
             let rows = self.pool.ask_with(statements::GET, values![keys], most).await?;
-            rows.iter().map(|row| Ok((key_of(row, prefix).to_string(), Found::of(row)?.row))).collect()
+            let found = |stored: &Stored| {
+                let row = Found::of(stored)?.row;
+                basis::saw(&self.pool, || Fact::of_row(stored.get("key"), &row));
+                Ok((key_of(stored, prefix).to_string(), row))
+            };
+            rows.iter().map(found).collect()
         })
         .await
     }
 
     async fn arrive(&self, key: &RowKey, arrival: Arrival) -> Result<Arrived, StoreError> {
         let (is_at_run, stored) = (arrival.incarnation().is_some(), self.stored(key).await?);
+        let slot = arrival.slot;
+        let sent_at = Instant::now();
+
         let arrived = self.arrivals.arrive(&stored, arrival).await?;
+        let filled = || Fact::Row { key: stored.to_string(), body: None, slots: vec![slot] };
+        match &arrived {
+            Arrived { fresh: true, .. } => basis::wrote(&self.pool, sent_at, filled),
+            Arrived { row: Some(row), .. } => basis::saw(&self.pool, || Fact::of_row(stored.as_str(), row)),
+            _ => {}
+        }
+
         if is_at_run && arrived.fresh {
             self.waiters.wake(key, arrived.row.as_ref());
             self.database.watches.wake(stored.as_str(), Watched::FirstSlot);
@@ -191,22 +216,7 @@ impl backend::Table for Table {
     }
 
     async fn warnings(&self) -> Vec<(String, String)> {
-        let rows = self.pool.ask(statements::OLD_SNAPSHOT, Vec::new()).await.unwrap_or_default();
-        let warning = |row: &Stored| {
-            let (process, age): (i32, i32) = (row.get("pid"), row.get("age"));
-            (
-                format!(
-                    "the snapshot of PostgreSQL's process {process} is {age} transactions old, and slows the queue"
-                ),
-                format!("let it finish, or end it with `select pg_terminate_backend({process})`"),
-            )
-        };
-        let lacks_catalog = matches!(schema::has_catalog(&self.pool).await, Ok(false)).then(|| {
-            let remedy =
-                "as the owner of the tables, run the last four statements that workers print with `--schema`";
-            ("PostgreSQL lacks the indexes for lists, so they read all runs".to_owned(), remedy.to_owned())
-        });
-        rows.iter().map(warning).chain(lacks_catalog).collect()
+        diagnosis::warnings(&self.pool).await
     }
 
     async fn postpone(&self, key: &RowKey, look: Look) -> Result<(), StoreError> {
@@ -244,9 +254,8 @@ impl backend::Table for Table {
     async fn purge(&self, run: &RunId, inc: Timestamp) -> Result<(), StoreError> {
         let from = self.stage.stored(RowKey::prefix(&Incarnation::of(run, inc))).await?;
         let to = format!("{from}{LAST}");
-        self.pool.ask(statements::PURGE, values![from, to]).await?;
         let run = self.stage.stored(RowKey::run(run)).await?;
-        Ok(self.pool.ask(statements::PURGE_RUN, values![run, signed(inc)]).await.map(drop)?)
+        Ok(self.pool.ask(statements::PURGE, values![from, to, run, signed(inc)]).await.map(drop)?)
     }
 
     async fn changed(&self, key: &RowKey) {
@@ -263,6 +272,10 @@ impl backend::Table for Table {
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {
         Some(self.waiters.subscribe(key))
+    }
+
+    fn restarts(&self) -> u64 {
+        self.pool.connector.restarts.count()
     }
 
     fn now(&self) -> Timestamp {

@@ -6,13 +6,13 @@ use std::{
 };
 
 use super::{
-    capacity::Capacity, group::Groups, held::HeldKeys, inbox::Inbox, is_child, limits::Limits, reads::Reads,
-    uncommitted::Uncommitted, waiters::Waiters, watches::Watches,
+    capacity::Capacity, group::Groups, held::HeldKeys, inbox::Inbox, limits::Limits, reads::Reads,
+    run_timers::RunTimers, uncommitted::Uncommitted, waiters::Waiters, watches::Watches,
 };
 use crate::connect::{
     address::Address,
     connection::{Commits, Connector},
-    is_function, lock,
+    is_child, is_function, lock,
     pool::Pool,
 };
 use jointlambda_deploy::{Names, SWEEPER};
@@ -36,6 +36,7 @@ pub(crate) struct Database {
     pub(crate) capacity: Arc<Capacity>,
     pub(crate) groups: Groups,
     pub(crate) reads: Reads,
+    pub(crate) run_timers: RunTimers,
     pub(crate) watches: Arc<Watches>,
     pub(crate) limits: Limits,
     pub(crate) held: HeldKeys,
@@ -72,6 +73,7 @@ impl Database {
             let database = Arc::new(Database {
                 groups: Groups::new(pool.clone()),
                 reads: Reads::new(pool.clone()),
+                run_timers: RunTimers::new(pool.clone()),
                 watches: Watches::new(pool.clone()),
                 limits: Limits::new(pool.clone()),
                 held: HeldKeys::default(),

@@ -1,4 +1,4 @@
-//! Metrics for Prometheus. Counters say what this process did. Gauges are read from the database at each scrape.
+//! Metrics for Prometheus. Counters say what this process did. Gauges are read from the database.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ use prometheus_client::{
 };
 use tokio::time::timeout;
 
-use super::{presence, stage::Stage};
+use super::{gauges, presence, stage::Stage};
 use crate::{
     connect::{error::StatementError, lock, pool::values},
     process::database::Database,
@@ -29,7 +29,7 @@ use jointlambda_deploy::quorum;
 use jointlambda_runtime::{
     Runtime,
     backend::{Measured, StoreError},
-    id::DeploymentId,
+    id::{DeploymentId, Digest},
 };
 
 pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -37,10 +37,14 @@ pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0
 /// Prometheus waits 10 s by default.
 const READ_WITHIN: Duration = Duration::from_secs(8);
 
+/// How long a [large count](gauges) serves: of runs, and of what waits in a queue.
+const RUNS_FRESH_FOR: Duration = Duration::from_secs(60);
+const QUEUES_FRESH_FOR: Duration = Duration::from_secs(10);
+
 pub(crate) const QUEUES: &str = "\
 select name, count(e.id) as depth, coalesce(extract(epoch from now() - min(case when e.attempt + e.lost = 0 then e.due_at else e.visible_at end)), 0)::int8 as age_s
 from unnest($1::text[]) f(name) left join jl.events e on e.function = f.name
-    and (e.visible_at <= now() or e.due_at <= now() and not e.leased and e.attempt + e.lost = 0) group by name";
+    and (e.visible_at <= now() or e.due_at <= now() and not e.leased and e.attempt + e.lost = 0) group by name order by name collate \"C\"";
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 type Gauges = Family<Vec<(&'static str, String)>, Gauge>;
@@ -232,14 +236,15 @@ impl Read {
             subject.functions.iter().map(|(stored, name)| (stored.clone(), (subject.workflow, name)))
         });
         let functions: BTreeMap<_, _> = functions.collect();
-        for row in database.pool.ask(QUEUES, values![functions.keys().cloned().collect::<Vec<_>>()]).await? {
-            let (workflow, function) = functions[row.get::<_, &str>("name")];
+        let queues = queues(database, functions.keys().cloned().collect()).await?;
+        for (&(workflow, function), &[depth, age_s]) in functions.values().zip(queues.as_chunks().0) {
             let labels = vec![("workflow", workflow.to_owned()), ("function", function.clone())];
             // Two versions of a workflow have the same labels.
-            self.depth.get_or_create(&labels).inc_by(row.get("depth"));
+            self.depth.get_or_create(&labels).inc_by(depth);
             let age = self.age.get_or_create(&labels);
-            age.set(age.get().max(row.get("age_s")));
+            age.set(age.get().max(age_s));
         }
+
         for deployment in database.uncommitted.committed(&database.pool).await? {
             let workflow = lock(&UNCOMMITTED).get(&deployment).copied();
             workflow.into_iter().for_each(|workflow| record(workflow, Measured::RunStarted));
@@ -256,11 +261,16 @@ impl Read {
     }
 
     async fn add_held_series(&self, subjects: &[&Subject]) -> Result<(), StoreError> {
-        for Subject { workflow, runtime, .. } in subjects {
-            let Some(runtime) = runtime else { continue };
-            let held =
-                runtime.count_held_series().await.map_err(|error| StoreError::Unknown(error.to_string()))?;
-            self.held_series.get_or_create(&vec![("workflow", (*workflow).to_owned())]).set(held as i64);
+        for Subject { workflow, runtime, stage, .. } in subjects {
+            let Some(runtime) = runtime.clone() else { continue };
+            let count = async move {
+                let held = runtime.count_held_series().await;
+                Ok(vec![held.map_err(|error| StoreError::Unknown(error.to_string()))? as i64])
+            };
+
+            let name = stage.stored(format!("held/{}", Digest::of(workflow.as_bytes()))).await?;
+            let held = gauges::read(&stage.pool, &name, RUNS_FRESH_FOR, count).await?;
+            self.held_series.get_or_create(&vec![("workflow", (*workflow).to_owned())]).set(held[0]);
         }
         Ok(())
     }
@@ -273,8 +283,16 @@ impl Read {
             }
         }
         for (stored, limit) in all {
-            let (labels, [running, waiting, wait_s]) =
-                (vec![("limit", (*limit).to_owned())], limits::total(&database.pool, &stored).await?);
+            let name = format!("limit/{}", Digest::of(stored.as_bytes()));
+            let pool = database.pool.clone();
+            let count = async move { Ok(limits::total(&pool, &stored).await?.to_vec()) };
+            let [running, waiting, wait_s] =
+                gauges::read(&database.pool, &name, QUEUES_FRESH_FOR, count).await?[..]
+            else {
+                continue;
+            };
+
+            let labels = vec![("limit", (*limit).to_owned())];
             self.running.get_or_create(&labels).inc_by(running);
             self.waiting.get_or_create(&labels).inc_by(waiting);
             let wait = self.wait.get_or_create(&labels);
@@ -283,8 +301,9 @@ impl Read {
         Ok(())
     }
 
-    async fn add_open_runs(&self, stage: &Stage, subjects: &[&Subject]) -> Result<(), StoreError> {
-        for id in presence::deployments(stage).await?.into_iter().filter(|id| *id != quorum::INDEXED_UNDER) {
+    async fn add_open_runs(&self, stage: &Arc<Stage>, subjects: &[&Subject]) -> Result<(), StoreError> {
+        let has_runs = |id: &DeploymentId| ![quorum::INDEXED_UNDER, DeploymentId::REMOVALS].contains(id);
+        for id in presence::deployments(stage).await?.into_iter().filter(has_runs) {
             let workflow = subjects
                 .iter()
                 .find(|subject| subject.deployment == id)
@@ -294,9 +313,24 @@ impl Read {
                 ("deployment", id.to_string()),
                 ("served", presence::is_looked_after(stage, id).await?.to_string()),
             ];
-            let runs = presence::open_runs(stage, id).await?;
-            self.open_runs.get_or_create(&labels).inc_by(runs);
+
+            let name = stage.stored(format!("open/{id}")).await?;
+            let counted = stage.clone();
+            let count = async move { Ok(vec![presence::open_runs(&counted, id).await?]) };
+            let runs = gauges::read(&stage.pool, &name, RUNS_FRESH_FOR, count).await?;
+            self.open_runs.get_or_create(&labels).inc_by(runs[0]);
         }
         Ok(())
     }
+}
+
+/// The depth and the age of the queue of each function, whose names are sorted.
+async fn queues(database: &Database, functions: Vec<String>) -> Result<Vec<i64>, StoreError> {
+    let name = format!("queues/{}", Digest::of(functions.join(" ").as_bytes()));
+    let pool = database.pool.clone();
+    let count = async move {
+        let rows = pool.ask(QUEUES, values![functions]).await?;
+        Ok(rows.iter().flat_map(|row| [row.get::<_, i64>("depth"), row.get("age_s")]).collect())
+    };
+    gauges::read(&database.pool, &name, QUEUES_FRESH_FOR, count).await
 }

@@ -1,4 +1,4 @@
-//! Sweeps late runs, removes expired rows, and warns of runs without workers. Any number of processes can do this at once.
+//! Sweeps late runs, removes expired rows, and warns of runs without workers. The workers of a deployment [take turns](Turn).
 
 use std::{
     sync::Arc,
@@ -6,8 +6,8 @@ use std::{
 };
 
 use crate::{
-    sql::expiry,
-    upkeep::{presence, stage::Stage},
+    sql::{clock::Times, expiry},
+    upkeep::{presence, stage::Stage, turn::Turn},
 };
 use jointlambda_deploy::{SWEEPER, SWEEPER_TIMEOUT_S};
 use jointlambda_runtime::{Exporter, error::chain, random, runtime::Runtime, sweep_all};
@@ -28,55 +28,101 @@ pub(super) struct Sweeps {
 }
 
 impl Sweeps {
-    pub(super) async fn run(self, stage: Arc<Stage>) {
-        let (runtime, every, runs_schedule) = (self.runtime.clone(), self.every, self.runs_schedule);
+    pub(super) async fn run(self, stage: Arc<Stage>, turn: Arc<Turn>, times: Times) {
+        let parts = self.parts();
         let schedule = async {
-            if runs_schedule {
-                runtime.run_schedule(every).await;
+            if self.runs_schedule {
+                self.runtime.run_schedule(self.every).await;
             }
         };
-        // Each can take minutes, and must not wait for another.
-        futures_util::join!(expire(every, &stage), sweep(self, &stage), schedule);
-    }
-}
 
-async fn sweep(sweeps: Sweeps, stage: &Stage) {
-    let Sweeps { runtime, exporter, every, .. } = sweeps;
-    // An empty file has no runs to move yet.
-    let locked = runtime
-        .described()
-        .filter(|described| !described.lock.file.as_ref().is_ok_and(|file| file.versions.is_empty()));
-    if let Some(Err(why)) = locked.map(|described| described.check()) {
-        tracing::error!(workflow = runtime.definition().name, %why, "open runs of other versions may be unable to move");
+        let in_turns = async {
+            pause(self.every / parts).await;
+            loop {
+                if self.has_turn(&turn).await {
+                    // Each can take minutes, and must not wait for another.
+                    tokio::select! {
+                        () = self.sweep(parts, &stage) => {}
+                        () = self.tidy(&stage, &times) => {}
+                        () = self.keep(&turn) => self.runtime.forget_adoptions(),
+                    }
+                }
+                pause(self.every).await;
+            }
+        };
+        futures_util::join!(in_turns, schedule);
     }
-    let has_history =
-        locked.is_some_and(|it| it.lock.file.as_ref().is_ok_and(|file| file.versions.len() > 1));
-    let parts = if has_history { TAKEOVERS_PER_SWEEP } else { 1 };
-    let mut warned_at = None::<Instant>;
-    loop {
-        for _ in 1..parts {
-            pause(every / parts).await;
-            // The sweep below reports a store that is down.
-            _ = runtime.sweep_other_versions(every).await;
-        }
-        pause(every / parts).await;
-        let time = Duration::from_secs(SWEEPER_TIMEOUT_S);
-        if let Err(fault) = sweep_all(std::slice::from_ref(&runtime), time, exporter.as_deref()).await {
-            tracing::warn!(function = SWEEPER, why = chain(&fault), "failed to sweep");
-        }
-        if warned_at.is_none_or(|at| at.elapsed() > WARN_EVERY)
-            && presence::warn_of_stranded_runs(stage, &runtime).await.is_ok()
+
+    /// Into how many parts the time between two sweeps is divided. Also checks the lock file.
+    fn parts(&self) -> u32 {
+        let Some(locked) = self.runtime.described() else { return 1 };
+        let versions = locked.lock.file.as_ref().ok().map(|file| file.versions.len());
+
+        // An empty file has no runs to move yet.
+        if versions != Some(0)
+            && let Err(why) = locked.check()
         {
-            warned_at = Some(Instant::now());
+            tracing::error!(workflow = self.runtime.definition().name, %why, "open runs of other versions may be unable to move");
+        }
+        if versions > Some(1) { TAKEOVERS_PER_SWEEP } else { 1 }
+    }
+
+    async fn has_turn(&self, turn: &Turn) -> bool {
+        if self.runtime.is_clock_disputed() {
+            tracing::error!(
+                "the clock of PostgreSQL is days ahead of this machine's: no timer fires here until they agree"
+            );
+            return false;
+        }
+        // On a full disk nobody could take it, and the expiry has to make room.
+        turn.take().await.unwrap_or(true)
+    }
+
+    /// Returns when the turn is lost. This runs on the threads of the sweeps, so a process that blocks those loses it.
+    async fn keep(&self, turn: &Turn) {
+        loop {
+            tokio::time::sleep(turn.lasts / 3).await;
+            if !self.has_turn(turn).await {
+                return;
+            }
         }
     }
-}
 
-async fn expire(every: Duration, stage: &Stage) {
-    loop {
-        pause(every).await;
-        if let Err(error) = expiry::remove_expired(&stage.pool).await {
-            tracing::warn!(why = chain(&error), "failed to remove expired rows: the next pass tries again");
+    async fn sweep(&self, parts: u32, stage: &Stage) {
+        let Sweeps { runtime, exporter, every, .. } = self;
+        let mut warned_at = None::<Instant>;
+        loop {
+            for _ in 1..parts {
+                // The sweep below reports a store that is down.
+                _ = runtime.sweep_other_versions(*every).await;
+                pause(*every / parts).await;
+            }
+
+            let time = Duration::from_secs(SWEEPER_TIMEOUT_S);
+            if let Err(fault) = sweep_all(std::slice::from_ref(runtime), time, exporter.as_deref()).await {
+                tracing::warn!(function = SWEEPER, why = chain(&fault), "failed to sweep");
+            }
+            if warned_at.is_none_or(|at| at.elapsed() > WARN_EVERY)
+                && presence::warn_of_stranded_runs(stage, runtime).await.is_ok()
+            {
+                warned_at = Some(Instant::now());
+            }
+            pause(*every / parts).await;
+        }
+    }
+
+    async fn tidy(&self, stage: &Stage, times: &Times) {
+        loop {
+            if let Err(error) = expiry::remove_expired(&stage.pool).await {
+                tracing::warn!(
+                    why = chain(&error),
+                    "failed to remove expired rows: the next pass tries again"
+                );
+            }
+            if let Ok(prefix) = stage.prefix().await {
+                _ = times.correct(&stage.pool, prefix).await;
+            }
+            pause(self.every).await;
         }
     }
 }

@@ -6,3 +6,4 @@ pub(super) mod locate;
 pub(super) mod old_tables;
 pub(super) mod schedule;
 pub(super) mod secrets;
+pub(super) mod survey;

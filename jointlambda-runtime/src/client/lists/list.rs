@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::Core;
 use crate::{
-    backend::{Band, Page},
+    backend::Band,
     client::{Activity, RunError, Status},
     error::Fault,
     id::{DeploymentId, Incarnation, RowKey, RunId},
@@ -30,11 +30,20 @@ const SAMPLES: usize = 4;
 /// Whether a run belongs in a list.
 type Matches<'a> = &'a (dyn Fn(&RunSummary) -> bool + Send + Sync);
 
+/// What a list is made of.
+#[derive(Clone, Copy)]
+struct Wanted<'a> {
+    which: Which,
+    most: usize,
+    matches: Matches<'a>,
+    versions: &'a [Version],
+}
+
 /// A deployment of the workflow.
 #[derive(Clone, Copy)]
 pub(in crate::client) struct Version {
     pub(in crate::client) id: DeploymentId,
-    has_no_worker: bool,
+    pub(in crate::client) has_no_worker: bool,
 }
 
 /// Which runs to list.
@@ -151,40 +160,59 @@ impl Core {
             let most = most.clamp(1, MAX_LISTED);
             let mut list = RunList::default();
             let versions = self.versions().await?;
-            let open = match which {
-                Which::Open => {
-                    self.open(&versions.iter().map(|version| version.id).collect::<Vec<_>>(), MAX_LISTED + 1)
-                        .await?
+            let ids = Vec::from_iter(versions.iter().map(|version| version.id));
+            let wanted = Wanted { which, most, matches, versions: &versions };
+
+            if which == Which::Open {
+                // The index is ordered by due time, not by start time. So a cut list of its entries could miss the newest runs.
+                let open = self.open(&ids, MAX_LISTED + 1).await?;
+                if open.len() <= MAX_LISTED {
+                    self.add_to(&mut list, &open, wanted).await?;
+                    return Ok(list);
                 }
-                Which::All => Vec::new(),
-            };
-            // The index is ordered by due time, not by start time. So a cut list of its entries could miss the
-            // newest runs.
-            let is_indexed = which == Which::Open && open.len() <= MAX_LISTED;
-            let mut from_index = is_indexed.then_some(open);
+
+                let mut before = Timestamp::MAX;
+                while let Some(page) = self.rows().open_runs(&ids, before, PAGE).await? {
+                    let keys = Vec::from_iter(page.iter().map(|(_, run)| RowKey::run(run)));
+                    self.add_to(&mut list, &keys, wanted).await?;
+
+                    // A run that continues another one is listed under an earlier time.
+                    before = page.last().map_or(0, |(started_at, _)| *started_at);
+                    let is_whole =
+                        list.truncated && list.runs.last().is_some_and(|run| run.started_at >= before);
+                    if is_whole || page.len() < PAGE {
+                        return Ok(list);
+                    }
+                }
+            }
+
             let mut after = None;
             loop {
-                let page = match from_index.take() {
-                    Some(keys) => Page { keys, next: None },
-                    None => self.rows().runs(after.as_ref(), PAGE).await?,
-                };
-                for keys in page.keys.chunks(PAGE) {
-                    self.read_into(&mut list, which, keys, &versions).await?;
-                    list.runs.retain(matches);
-                    list.runs.sort_by(RunSummary::newest_first);
-                    list.truncated |= list.runs.len() > most;
-                    list.runs.truncate(most);
-                }
+                let page = self.rows().runs(after.as_ref(), PAGE).await?;
+                self.add_to(&mut list, &page.keys, wanted).await?;
+
                 after = page.next;
                 if after.is_none() {
                     // An unreadable row may belong to any workflow, and have any status.
-                    if which == Which::Open && !is_indexed {
+                    if which == Which::Open {
                         list.unreadable = 0;
                     }
                     return Ok(list);
                 }
             }
         })
+    }
+
+    /// Adds the wanted runs with these keys to a list, and keeps the newest.
+    async fn add_to(&self, list: &mut RunList, keys: &[RowKey], wanted: Wanted<'_>) -> Result<(), Fault> {
+        for keys in keys.chunks(PAGE) {
+            self.read_into(list, wanted.which, keys, wanted.versions).await?;
+            list.runs.retain(wanted.matches);
+            list.runs.sort_by(RunSummary::newest_first);
+            list.truncated |= list.runs.len() > wanted.most;
+            list.runs.truncate(wanted.most);
+        }
+        Ok(())
     }
 
     /// The keys of the open runs of the workflow's other deployments.
@@ -197,7 +225,9 @@ impl Core {
     pub(in crate::client) async fn versions(&self) -> Result<Vec<Version>, Fault> {
         let mut versions = vec![self.version(self.runtime.deployment).await?];
         for id in self.rows().deployments().await? {
-            if id != self.runtime.deployment && self.has_own(&self.open(&[id], SAMPLES).await?).await? {
+            if ![self.runtime.deployment, DeploymentId::REMOVALS].contains(&id)
+                && self.has_own(&self.open(&[id], SAMPLES).await?).await?
+            {
                 versions.push(self.version(id).await?);
             }
         }
@@ -245,7 +275,7 @@ impl Core {
         Ok(keys)
     }
 
-    async fn read_into(
+    pub(in crate::client) async fn read_into(
         &self,
         list: &mut RunList,
         which: Which,
@@ -306,12 +336,13 @@ impl Core {
         run: &'a RunId,
     ) -> BoxFuture<'a, Result<RunSummary, RunError>> {
         Box::pin(async move {
-            let run = self.find_run(run).await?;
+            let core = self.reading(run).await?;
+            let run = core.latest(run).await?;
             let version = match run.state.end() {
                 Some(_) => None,
-                None => Some(self.version(run.record.deployment).await?),
+                None => Some(core.version(run.record.deployment).await?),
             };
-            Ok(self.summary_of(run, version.as_slice()).await?)
+            Ok(core.summary_of(run, version.as_slice()).await?)
         })
     }
 

@@ -39,7 +39,7 @@ pub struct Overview {
     /// The limits of its functions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<crate::client::LimitReport>,
-    /// Whether only the newest runs or failures were read.
+    /// Whether only the newest runs or failures were read, or a version has more open runs than were counted.
     pub truncated: bool,
 }
 
@@ -150,6 +150,8 @@ impl Core {
                 }
                 None => (self.open(&[version.id], MAX_LISTED).await?.len() as u64, None),
             };
+            overview.truncated |= workers.is_none() && open_runs >= MAX_LISTED as u64;
+
             if overview.versions.is_empty() || open_runs > 0 || workers > Some(0) {
                 overview.versions.push(VersionLoad {
                     deployment: version.id.to_string(),

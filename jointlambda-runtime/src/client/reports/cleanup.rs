@@ -80,17 +80,29 @@ impl<W> Client<W> {
         let (core, mut trouble) = (self.core.located().await?, CleanupTrouble::default());
         if let Some(guest) = core.cleanup_client()? {
             let (conditions, prefix) = (vec![Condition::Failed, Condition::Err], CLEANUP_PREFIX.to_owned());
-            let found = guest.find(Filter { conditions, prefix, ..Filter::default() }, MAX_LISTED).await?;
-            for run in found.runs {
-                if core.rows().latest(&run.run).await?.is_some_and(|run| !run.state.is_cancelled()) {
-                    trouble.failed.push(run.key);
+            let mut filter = Filter { conditions, prefix, ..Filter::default() };
+            loop {
+                let page = guest.find(filter.clone(), MAX_LISTED).await?;
+                for run in page.runs {
+                    if core.rows().latest(&run.run).await?.is_some_and(|run| !run.state.is_cancelled()) {
+                        trouble.failed.push(run.key);
+                    }
+                }
+
+                filter.after = page.next;
+                if filter.after.is_none() {
+                    break;
                 }
             }
         }
         // An earlier version may have had a cleanup.
         let versions = core.versions().await?.into_iter().map(|version| version.id);
-        let versions: Vec<_> = versions.skip(core.runtime.code.links.cleanup.is_none().into()).collect();
-        for keys in core.open(&versions, MAX_LISTED).await?.chunks(100) {
+        let mut unsettled = Vec::new();
+        for version in versions.skip(core.runtime.code.links.cleanup.is_none().into()) {
+            unsettled.extend(core.unsettled(version).await?.0);
+        }
+
+        for keys in unsettled.chunks(100) {
             for (key, row) in keys.iter().zip(core.rows().get_each(keys).await?) {
                 let run = key.as_run().zip(row.ok().flatten()).and_then(|(id, row)| Run::of(id, &row).ok());
                 let is_stuck = |run: &Run| {

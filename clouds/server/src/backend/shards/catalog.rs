@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use jointlambda_runtime::{
     backend::{Catalog, Queue, Search, StoreError, Timestamp},
     id::{DeploymentId, Digest, RunId},
@@ -63,5 +63,33 @@ impl<T: Catalog> Catalog for Sharded<T> {
         expires_at: Timestamp,
     ) -> Result<(), StoreError> {
         self.of(&run.to_string()).tag(run, started_at, tags, expires_at).await
+    }
+
+    async fn untag(&self, run: &RunId, started_at: Timestamp, tags: &[Digest]) -> Result<(), StoreError> {
+        self.of(&run.to_string()).untag(run, started_at, tags).await
+    }
+
+    async fn busy(&self, of: DeploymentId, limit: usize) -> Result<Vec<(Timestamp, RunId)>, StoreError> {
+        let mut all = try_join_all(self.all.iter().map(|one| one.busy(of, limit))).await?.concat();
+        all.sort();
+        all.truncate(limit);
+        Ok(all)
+    }
+
+    async fn discard_remains(&self, runs: &[(RunId, Timestamp)]) -> Result<(), StoreError> {
+        for (shard, one) in self.all.iter().enumerate() {
+            let own = runs.iter().filter(|(run, _)| self.index_of(&run.to_string()) == shard);
+            let own = Vec::from_iter(own.cloned());
+            if !own.is_empty() {
+                one.discard_remains(&own).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn why_unwritable(&self) -> Option<(String, String)> {
+        let mut each = (1..).zip(join_all(self.all.iter().map(T::why_unwritable)).await);
+        let (shard, (fact, remedy)) = each.find_map(|(shard, why)| Some((shard, why?)))?;
+        Some((format!("shard {shard}: {fact}"), remedy))
     }
 }

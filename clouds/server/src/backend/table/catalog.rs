@@ -9,11 +9,16 @@ use jointlambda_runtime::{
     id::{DeploymentId, Digest, RunId},
 };
 
+use tokio_postgres::Row as Stored;
+
 use super::{Table, key_of};
 use crate::{
     connect::pool::values,
-    sql::signed,
-    upkeep::{metrics, presence, schema},
+    sql::{
+        remains::{self, RemovedRun},
+        signed,
+    },
+    upkeep::{diagnosis, metrics, presence, schema},
 };
 
 /// A tag or a prefix with fewer runs than this is rare: reading them all is fast.
@@ -88,6 +93,14 @@ from unnest($1::text[]) d(part), unnest($2::bytea[]) e(letter), lateral (
 
 const TAG: &str = "insert into jl.rows (key, bytes, expires_at) select unnest($1::text[]), 0, $2::int8 on conflict do nothing";
 
+const UNTAG: &str = "delete from jl.rows where key = any($1::text[])";
+
+/// A sweep comes to a run within an hour, unless it has left that idle for a day. So this reads one in 24 sleeping runs.
+const BUSY: &str = "\
+select key, inc from jl.rows
+where shard in ($1::text || 'y', $1::text || 'o') and check_at <= $2::int8 + 4000000 and check_at - looked_at is distinct from 86400000
+order by inc + 1 limit $3::int8";
+
 #[async_trait]
 impl Catalog for Table {
     async fn versions(&self) -> Result<Option<Vec<DeploymentId>>, StoreError> {
@@ -152,10 +165,38 @@ impl Catalog for Table {
         tags: &[Digest],
         expires_at: Timestamp,
     ) -> Result<(), StoreError> {
-        let stage = self.stage.prefix().await?;
-        let keys: Vec<_> =
-            tags.iter().map(|tag| format!("{stage}g/{tag}/{started_at:016x}{stage}{run}")).collect();
+        let keys = keys_of_tags(self.stage.prefix().await?, run, started_at, tags);
         Ok(self.pool.ask(TAG, values![keys, signed(expires_at)]).await.map(drop)?)
+    }
+
+    async fn untag(&self, run: &RunId, started_at: Timestamp, tags: &[Digest]) -> Result<(), StoreError> {
+        let keys = keys_of_tags(self.stage.prefix().await?, run, started_at, tags);
+        Ok(self.pool.ask(UNTAG, values![keys]).await.map(drop)?)
+    }
+
+    async fn busy(&self, of: DeploymentId, limit: usize) -> Result<Vec<(Timestamp, RunId)>, StoreError> {
+        let stage = self.stage.prefix().await?;
+        let now = signed(self.pool.connector.time.now());
+        let rows = self.pool.ask(BUSY, values![format!("{stage}{of}"), now, signed(limit as u64)]).await?;
+
+        let run = |row| {
+            Some((Stored::try_get::<_, i64>(row, "inc").ok()?.unsigned_abs(), key_of(row, stage).as_run()?))
+        };
+        Ok(rows.iter().filter_map(run).collect())
+    }
+
+    async fn discard_remains(&self, runs: &[(RunId, Timestamp)]) -> Result<(), StoreError> {
+        let stage = self.stage.prefix().await?;
+        let runs = runs.iter().map(|(run, started_at)| RemovedRun {
+            stage,
+            run: run.clone(),
+            started_at: *started_at,
+        });
+        remains::remove(&self.pool, &Vec::from_iter(runs)).await
+    }
+
+    async fn why_unwritable(&self) -> Option<(String, String)> {
+        diagnosis::why_unwritable(&self.pool).await
     }
 }
 
@@ -185,6 +226,10 @@ impl Table {
         };
         Ok((statement, tags.into_iter().map(|(_, tag)| tag).collect()))
     }
+}
+
+fn keys_of_tags(stage: &str, run: &RunId, started_at: Timestamp, tags: &[Digest]) -> Vec<String> {
+    tags.iter().map(|tag| format!("{stage}g/{tag}/{started_at:016x}{stage}{run}")).collect()
 }
 
 fn parts(stage: &str, deployments: &[DeploymentId]) -> Vec<String> {
