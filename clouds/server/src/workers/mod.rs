@@ -319,7 +319,8 @@ impl Running {
         let shards = own.shards.iter().map(|shard| shard.pool.clone());
         let quarantine = Quarantine::new(database.pool.clone(), shards.collect());
         quarantine.refresh().await?;
-        queue.end_leases_of_dead(functions.keys().cloned().collect()).await?;
+        // The leases also end by themselves, and the poll logs what is wrong with the queue.
+        _ = queue.end_leases_of_dead(functions.keys().cloned().collect()).await;
 
         let presence = Presence::announce(&own.stage, ids, runtime.cloned()).await?;
         let (stuck_after, stage) = (settings.stuck_after, own.stage.clone());

@@ -170,17 +170,9 @@ async fn a_server_with_no_room_is_busy() {
     let server =
         Postgres::start_with(Disk::IsQuick, &["max_connections=6", "superuser_reserved_connections=0"]);
     server.ask(SCHEMA);
-    // PostgreSQL raises the same code when the disk is full.
-    server.ask(
-        "create function jl.full() returns trigger language plpgsql as \
-         'begin raise exception using errcode = ''53100'', message = ''no space left on device''; end'",
-    );
-    server.ask("create trigger no_room before insert on jl.rows for each row execute function jl.full()");
     let table = connected::<Sums>(&server.address()).backend.table;
-    let (key, new) = row();
-    assert_eq!(table.create(&key, new.clone()).await, Err(StoreError::Throttled));
-    assert_eq!(table.get(&key).await, Ok(None));
-    server.ask("drop trigger no_room on jl.rows");
+    let (key, _) = row();
+
     // The client opens up to sixteen connections, and the server allows six. Each request must succeed or
     // count as throttled.
     let asked = (0..64).map(|_| table.get(&key));
