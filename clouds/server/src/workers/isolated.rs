@@ -28,6 +28,7 @@ use super::{delivery, quarantine::Quarantine};
 use crate::{
     backend::Connected,
     connect::{CHILD_VARIABLE, address::Address, pool::Pool},
+    process::basis::Fact,
     sql::queue::{Event, Verdict, cause_of, word_of},
 };
 use jointlambda_deploy::SWEEPER;
@@ -43,6 +44,8 @@ const AROUND: Duration = Duration::from_secs(30);
 
 /// How often a child checks whether its parent still runs.
 const LOOKS_AFTER_PARENT: Duration = Duration::from_millis(200);
+/// The delay before the next delivery if a child has not found its event in the database.
+const WITHOUT_EVENT: Duration = Duration::from_secs(1);
 
 /// After this many dead processes, the event is given up. This happens when something ends a whole container
 /// each time. Sweeps then send the call again, at growing intervals.
@@ -273,10 +276,6 @@ async fn handle(pool: &Arc<Pool>, handler: &dyn Handler) -> io::Result<()> {
         }
         std::process::exit(1);
     });
-    if pool.connector.time.known_time().is_none() {
-        _ = pool.hear_time().await;
-    }
-
     write(&mut socket, &Reply::Begins).await?;
     let event = Event {
         id: request.id,
@@ -289,7 +288,13 @@ async fn handle(pool: &Arc<Pool>, handler: &dyn Handler) -> io::Result<()> {
         age: Duration::from_millis(request.age_ms),
     };
     let time = Duration::from_millis(request.time_ms);
-    let reply = match delivery::deliver(pool, handler, &request.function, &event, time).await {
+
+    // This process would not notice a failover before its first connection.
+    let verdict = match Fact::of_event(&event).holds(pool).await {
+        Ok(true) => delivery::deliver(pool, handler, &request.function, &event, time).await,
+        _ => Verdict::Again { attempt: event.attempt, after: WITHOUT_EVENT, given_up: None },
+    };
+    let reply = match verdict {
         Verdict::Done => Reply::Done,
         Verdict::Again { attempt, after, given_up } => Reply::Again {
             attempt,

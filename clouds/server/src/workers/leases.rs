@@ -36,6 +36,8 @@ const REPORT_TRIES: u32 = 5;
 const ALWAYS_ISOLATED_AFTER: u32 = 2;
 /// The delay before its next delivery if no child could be started.
 const NOT_BEGUN: Duration = Duration::from_secs(60);
+/// For how long a call of a function in quarantine waits for a child that can start.
+const CHILD_AWAITED_FOR: Duration = Duration::from_secs(10 * 60);
 
 pub(super) type Ends = mpsc::UnboundedSender<Delivered>;
 
@@ -139,7 +141,9 @@ impl QueueWorker {
             match isolated::deliver(&*self.handler, &self.identity, &self.quarantine, name, event, *time)
                 .await
             {
-                None if event.lost < ALWAYS_ISOLATED_AFTER => {}
+                // Some programs cannot start a child at all.
+                None if event.lost < ALWAYS_ISOLATED_AFTER
+                    && (event.age > CHILD_AWAITED_FOR || !self.quarantine.has(&event.function).await) => {}
                 None => {
                     return Some(Verdict::Again { attempt: event.attempt, after: NOT_BEGUN, given_up: None });
                 }

@@ -317,7 +317,7 @@ impl Running {
 
         let queue = Queue { pool: database.quick.clone(), lease: settings.lease };
         let shards = own.shards.iter().map(|shard| shard.pool.clone());
-        let quarantine = Quarantine::new(database.pool.clone(), shards.collect());
+        let quarantine = Quarantine::new(database.pool.clone(), shards.collect(), settings.lease);
         quarantine.refresh().await?;
         // The leases also end by themselves, and the poll logs what is wrong with the queue.
         _ = queue.end_leases_of_dead(functions.keys().cloned().collect()).await;

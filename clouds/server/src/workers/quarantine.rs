@@ -1,17 +1,21 @@
 //! The functions that have killed a worker. Each of their calls runs in a [process of its own](super::isolated), on all workers.
 //!
-//! A row `x/BINARY/FUNCTION` says so. The size of the binary stands for its code, so a release with a fix begins without one.
+//! A row `x/SIZE/DIGEST/FUNCTION` says so. Those are the binary's, so a release with a fix begins without one. The digest takes time,
+//! and is only computed once there is a row with that size.
 
 use std::{
     collections::{HashMap, HashSet},
-    fs,
+    fs::{self, File},
+    hash::{DefaultHasher, Hasher as _},
+    io::{self, BufRead as _, BufReader},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use futures_util::future::join_all;
 use tokio::{
-    sync::watch,
+    sync::{OnceCell, watch},
+    task::spawn_blocking,
     time::{Instant, timeout, timeout_at},
 };
 
@@ -43,6 +47,7 @@ pub(super) struct Quarantine {
     pool: Arc<Pool>,
     /// The workers of each shard read the rows there.
     shards: Vec<Arc<Pool>>,
+    lease: Duration,
     prefix: String,
     functions: Mutex<HashSet<String>>,
     /// The functions with calls on trial: how many, and since when.
@@ -53,12 +58,13 @@ pub(super) struct Quarantine {
 pub(super) struct Trial(Arc<Quarantine>, String);
 
 impl Quarantine {
-    pub(super) fn new(pool: Arc<Pool>, shards: Vec<Arc<Pool>>) -> Arc<Self> {
+    pub(super) fn new(pool: Arc<Pool>, shards: Vec<Arc<Pool>>, lease: Duration) -> Arc<Self> {
         let size = isolated::program().and_then(fs::metadata).map_or(0, |file| file.len());
         let prefix = format!("x/{size:x}/");
         Arc::new(Quarantine {
             pool,
             shards,
+            lease,
             prefix,
             functions: Mutex::default(),
             trials: watch::Sender::default(),
@@ -70,9 +76,14 @@ impl Quarantine {
         let before = lock(&self.functions).clone();
         let rows = self.pool.ask(LIST, values![self.prefix.clone()]).await?;
 
+        let mut stored = Vec::new();
+        for row in &rows {
+            stored.extend(row.get::<_, &str>(0).strip_prefix(digest().await).map(str::to_owned));
+        }
+
         let mut functions = lock(&self.functions);
         functions.retain(|function| !before.contains(function));
-        functions.extend(rows.iter().map(|row| row.get::<_, String>(0)));
+        functions.extend(stored);
         Ok(())
     }
 
@@ -87,7 +98,11 @@ impl Quarantine {
 
     /// A call with `at_most_once` is not repeated, so its trial proves nothing. The next calls of its function must.
     pub(super) async fn suspect(&self, function: &str) {
-        if !lock(&self.functions).contains(function) {
+        // Leases also run out while the database is down.
+        let was_down = Instant::now()
+            .checked_sub(2 * self.lease)
+            .is_some_and(|since| self.pool.connector.restarts.has_any_since(since));
+        if !was_down && !lock(&self.functions).contains(function) {
             let row = self.store(function, SUSPECTED_FOR).await;
             tracing::warn!(
                 function,
@@ -99,7 +114,7 @@ impl Quarantine {
 
     /// Returns the key of the row. If that cannot be written, the function has to kill another worker.
     async fn store(&self, function: &str, time: Duration) -> String {
-        let key = format!("{}{function}", self.prefix);
+        let key = format!("{}{}{function}", self.prefix, digest().await);
         let write = async |pool: &Arc<Pool>| pool.ask(ADD, values![key.clone(), ms(time)]).await;
         _ = write(&self.pool).await;
         lock(&self.functions).insert(function.to_owned());
@@ -130,6 +145,27 @@ impl Quarantine {
         self.trials.send_modify(|all| all.entry(function.to_owned()).or_insert((0, Instant::now())).0 += 1);
         Trial(self.clone(), function.to_owned())
     }
+}
+
+/// The digest of this program, and a slash.
+async fn digest() -> &'static str {
+    static DIGEST: OnceCell<String> = OnceCell::const_new();
+
+    let of_program = || {
+        let mut file = BufReader::with_capacity(1 << 16, File::open(isolated::program()?)?);
+        let mut hasher = DefaultHasher::new();
+        while let block @ [_, ..] = file.fill_buf()? {
+            let length = block.len();
+            hasher.write(block);
+            file.consume(length);
+        }
+        io::Result::Ok(hasher.finish())
+    };
+    DIGEST
+        .get_or_init(async || {
+            format!("{:x}/", spawn_blocking(of_program).await.ok().and_then(Result::ok).unwrap_or(0))
+        })
+        .await
 }
 
 impl Drop for Trial {
