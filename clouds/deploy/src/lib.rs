@@ -43,7 +43,7 @@ pub use self::{
     database::on_database,
     error::SettingsError,
     names::{Names, workflow_name},
-    old_tables::{moved_from, old_tables},
+    old_tables::{moved_from, old_databases, old_tables},
     options::{keys_of_environment, options, options_of_environment, telemetry, telemetry_of_environment},
 };
 use jointlambda_providers::{

@@ -34,6 +34,32 @@ pub fn old_tables(
     text: &str,
     definition: &Definition,
 ) -> Result<Vec<OldTable>, SettingsError> {
+    only(platforms, text, definition, |_| true)
+}
+
+/// Those of [`old_tables`] that are databases.
+///
+/// # Errors
+/// Those of [`moved_from`].
+#[doc(hidden)]
+pub fn old_databases(
+    platforms: &[Platform],
+    text: &str,
+    definition: &Definition,
+) -> Result<Vec<OldTable>, SettingsError> {
+    only(platforms, text, definition, is_database)
+}
+
+fn is_database(cloud: &CloudSettings) -> bool {
+    cloud.database().is_some() && cloud.quorum.is_none()
+}
+
+fn only(
+    platforms: &[Platform],
+    text: &str,
+    definition: &Definition,
+    is_wanted: fn(&CloudSettings) -> bool,
+) -> Result<Vec<OldTable>, SettingsError> {
     if text.is_empty() {
         return Ok(Vec::new());
     }
@@ -45,9 +71,9 @@ pub fn old_tables(
     let mut all = Vec::new();
     for old in File::read(text)?.moved_from {
         let old = settings_of_old(old, definition, &clouds);
-        if !is_home(&old, home)? {
-            let is_database = old.database().is_some() && old.quorum.is_none();
-            let objects = is_database.then(|| backends.own(&old)).transpose()?.map(|backend| backend.objects);
+        if is_wanted(&old) && !is_home(&old, home)? {
+            let objects =
+                is_database(&old).then(|| backends.own(&old)).transpose()?.map(|backend| backend.objects);
             all.push(OldTable { table: backends.table(&old)?, objects });
         }
     }

@@ -193,6 +193,14 @@ pub trait Table: Send + Sync {
         None
     }
 
+    /// Whether a key may have a run in an earlier table that only the workers of this one can read.
+    ///
+    /// # Errors
+    /// The table does not respond.
+    async fn hides_old_keys(&self) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// How many restarts of its server this process has noticed. After a failover or a restore, the table may lack rows that it
     /// had confirmed. It sends no request that was made before the last restart.
     fn restarts(&self) -> u64 {

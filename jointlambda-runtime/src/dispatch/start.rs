@@ -288,9 +288,6 @@ pub(crate) async fn create_as_guest(
     since: Timestamp,
 ) -> Result<Option<Run>, Fault> {
     let rows = guest.home_rows();
-    if let Some((_, old)) = guest.find_in_old_tables(&actor.run).await? {
-        return Ok(Some(old));
-    }
     // It has been started, has ended, and is gone.
     if rows.was_removed_after(&actor.run, since).await? {
         return Ok(None);

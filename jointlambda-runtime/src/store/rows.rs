@@ -314,6 +314,10 @@ impl<'r> Rows<'r> {
         })
     }
 
+    pub(crate) async fn hides_old_keys(self) -> Result<bool, Fault> {
+        Ok(backoff::store(|| self.table.hides_old_keys()).await?)
+    }
+
     pub(super) fn restarts(self) -> u64 {
         self.table.restarts()
     }

@@ -235,8 +235,15 @@ impl<'r> Gate<'r> {
         let (guest, site) = (self.guest()?, self.runtime.code.links.child_at(self.waiting.frame.join)?);
         let (run, rows) = (RunId::derive(site.name, key), guest.home_rows());
         let (own, now) = (&self.actor.term, rows.start_time(&run));
-        // If the process is frozen after this, the new run is as late as this one.
-        late::check_run(self.runtime, self.actor, own.started_at).await?;
+        if parent.is_none() {
+            // If the process is frozen after this, the new run is as late as this one.
+            late::check_run(self.runtime, self.actor, own.started_at).await?;
+        }
+        if (parent.is_none() || self.awaited().has_chosen_key)
+            && let Some((_, old)) = guest.find_in_old_tables(&run).await?
+        {
+            return Ok((old.actor.clone(), Some(old)));
+        }
 
         let links = &self.runtime.code.links;
         let term = match parent {

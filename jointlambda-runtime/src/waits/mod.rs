@@ -35,6 +35,7 @@ use crate::{
     lang::{answers, child::ChildOutcome},
     runtime::{Runtime, actor::Actor},
     send::delayed,
+    send::sweepers::SweeperOf,
     store::timers::{Timer, Timers},
     time::Timestamp,
     wire::{
@@ -106,7 +107,7 @@ impl<'r> Gate<'r> {
         Box::pin(async move {
             let is_open = row.body.is_some() && !row.slots.contains_key(&0) && !child::is_sealed(&row);
             let ending = match self.waiting.wait_for() {
-                _ if !is_open => None,
+                _ if !is_open || self.is_left_to_workers(poller).await? => None,
                 WaitFor::Message(message) => self.poll_message(message, poller).await?,
                 WaitFor::Child(_) | WaitFor::Detached => self.poll_child(poller).await?,
                 WaitFor::Send(birth) => Some(self.send(birth).await?),
@@ -119,6 +120,22 @@ impl<'r> Gate<'r> {
             row.slots.insert(0, codec::pack_row(&ending));
             Ok(row)
         })
+    }
+
+    /// Hands a wait that names another run by its key to the sweeper at home, if only that can read the old keys.
+    async fn is_left_to_workers(self, poller: Poller) -> Result<bool, Fault> {
+        let names_a_key = match self.waiting.wait_for() {
+            WaitFor::Detached | WaitFor::Send(_) => true,
+            other => other.child().is_some_and(|child| child.has_chosen_key),
+        };
+        if !names_a_key || !Box::pin(self.runtime.home_rows().hides_old_keys()).await? {
+            return Ok(false);
+        }
+
+        if poller == Poller::Dispatcher {
+            Box::pin(SweeperOf::own(self.runtime).notify(self.actor, &self.key())).await?;
+        }
+        Ok(true)
     }
 
     /// Fills a slot. The wait keeps its timer.

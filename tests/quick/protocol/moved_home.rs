@@ -4,9 +4,16 @@ use std::time::Duration;
 
 use jointlambda::{Client, Embedded, RunError, StartError, Status, Workflow, runs::RedriveError};
 use jointlambda_local::{Config, LocalClouds, Storage, virtual_time};
-use jointlambda_runtime::{Runtime, backend::Backend, client::Versions, id::DeploymentId, sweep_all};
+use jointlambda_runtime::{
+    Runtime,
+    backend::{Backend, StoreError},
+    client::Versions,
+    id::DeploymentId,
+    runtime::OldTable,
+    sweep_all,
+};
 use jointlambda_testing::harness::deploy;
-use jointlambda_testkit::fault::Link;
+use jointlambda_testkit::{fault::Link, layer::Layer};
 use jointlambda_trials::unfused;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -227,5 +234,68 @@ fn a_run_in_the_old_table_is_found_and_gets_its_messages() {
             assert_eq!(needs(versions).await, None, "{versions:?}");
         }
         assert_eq!(new.client.open_in_old_tables().await.unwrap(), []);
+    });
+}
+
+#[jointlambda::workflow_mod]
+mod mixed {
+    use jointlambda::{child, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+    const AWS: Cloud = Cloud::aws("ap-northeast-1");
+
+    #[workflow(home = HOME)]
+    pub(super) async fn order(cents: u64) {
+        child::<Payment>(price(cents).await).detach("payment").await;
+    }
+
+    #[workflow(child, home = HOME)]
+    pub(super) async fn payment(cents: u64) -> u64 {
+        price(cents).await
+    }
+
+    #[function(on = AWS)]
+    async fn price(cents: u64) -> u64 {
+        cents
+    }
+}
+
+/// A database as a function on a cloud sees it, once its workers have `moved_from`.
+struct HidesOldKeys;
+
+impl Layer for HidesOldKeys {
+    async fn hides_old_keys(&self, _beneath: &Backend) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+}
+
+#[test]
+fn a_function_on_a_cloud_leaves_a_key_to_the_workers_that_know_the_old_database() {
+    virtual_time(0, async {
+        let options = unfused::options();
+        let [old, new] = [(); 2].map(|()| LocalClouds::new(Embedded::<mixed::Order>::config()).unwrap());
+        let order = async |clouds: &LocalClouds, key| {
+            let client = Client::<mixed::Order>::new(clouds.backends_for_client(), options.clone());
+            client.run(key, 7).await.unwrap();
+        };
+
+        deploy::<mixed::Order>(&old, &options, |backends| backends);
+        order(&old, "first").await;
+
+        let Backend { table, objects, .. } = old.backends_for_client().remove(0);
+        let workers = Runtime::new::<mixed::Order>(new.backends_from(0), options.clone());
+        new.serve(
+            0,
+            workers.moved_from(vec![OldTable { table, objects: Some(objects) }]).on(0).with_children(),
+        );
+        let seen = new.backends_from(1).into_iter().map(|backend| HidesOldKeys.over(backend));
+        new.serve(
+            1,
+            Runtime::new::<mixed::Order>(Vec::from_iter(seen), options.clone()).on(1).with_children(),
+        );
+        order(&new, "second").await;
+
+        let payments = Client::<mixed::Payment>::new(new.backends_for_client(), options.clone());
+        assert!(matches!(payments.status(&payments.run_id("payment")).await, Err(RunError::NoSuchRun(_))));
     });
 }

@@ -163,6 +163,7 @@ pub trait Layer: Send + Sync + Sized + 'static {
         table.purge(run: &RunId, inc: Timestamp) -> Result<()>;
         table.changed(key: &RowKey) -> ();
         table.ask_time() -> Result<()>;
+        table.hides_old_keys() -> Result<bool>;
         objects.get(key: &ObjectKey, length: usize) -> Result<Option<Bytes>>;
         objects.delete_run(of: &Incarnation, which: ObjectsOf) -> Result<()>;
     }

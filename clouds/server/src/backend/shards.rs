@@ -213,6 +213,11 @@ impl Table for Sharded<table::Table> {
         near.or_else(|| (0..=now).rfind(has_rows_here)).unwrap_or(now)
     }
 
+    async fn hides_old_keys(&self) -> Result<bool, StoreError> {
+        // Any shard can answer.
+        Ok(select_ok(self.all.iter().map(Table::hides_old_keys)).await?.0)
+    }
+
     fn restarts(&self) -> u64 {
         self.all.iter().map(Table::restarts).sum()
     }

@@ -19,7 +19,10 @@ use tokio_postgres::Row as Stored;
 
 use self::arrivals::Arrivals;
 use crate::{
-    connect::pool::{Pool, values},
+    connect::{
+        is_function,
+        pool::{Pool, values},
+    },
     process::{
         basis::{self, Fact},
         database::Database,
@@ -29,7 +32,7 @@ use crate::{
         waiters::Waiters,
     },
     sql::{LAST, LIMIT, expiry::OfSpare, signed, statements},
-    upkeep::{diagnosis, presence, stage::Stage},
+    upkeep::{diagnosis, moved, presence, stage::Stage},
 };
 use jointlambda_deploy::{CloudSettings, Names, batch_get, poll_backoff::PollBackoff};
 use jointlambda_providers::Provider;
@@ -272,6 +275,10 @@ impl backend::Table for Table {
 
     fn subscribe(&self, key: &RowKey) -> Option<Subscription> {
         Some(self.waiters.subscribe(key))
+    }
+
+    async fn hides_old_keys(&self) -> Result<bool, StoreError> {
+        Ok(is_function() && moved::keys_in_use_until(&self.pool, &self.names).await?.is_some())
     }
 
     fn restarts(&self) -> u64 {

@@ -24,11 +24,15 @@ pub(crate) async fn record(pool: &Arc<Pool>, names: &Names, kept: Duration) -> R
     Ok(pool.ask(RECORD, values![key(names), ms(kept)]).await.map(drop)?)
 }
 
-pub(crate) async fn check(pool: &Arc<Pool>, names: &Names) -> Result<(), StoreError> {
-    let key = key(names);
-    let rows = pool.ask(FIND, values![key.clone()]).await?;
-    let Some(until) = rows.first().map(|row| row.get::<_, &str>(0)) else { return Ok(()) };
+/// The day until which an earlier database may have keys.
+pub(crate) async fn keys_in_use_until(pool: &Arc<Pool>, names: &Names) -> Result<Option<String>, StoreError> {
+    Ok(pool.ask(FIND, values![key(names)]).await?.first().map(|row| row.get(0)))
+}
 
+pub(crate) async fn check(pool: &Arc<Pool>, names: &Names) -> Result<(), StoreError> {
+    let Some(until) = keys_in_use_until(pool, names).await? else { return Ok(()) };
+
+    let key = key(names);
     let delete = in_schema("delete from jl.rows", pool.connector.address.schema.as_deref());
     Err(StoreError::Denied(format!(
         "an earlier database may have keys of this workflow until {until}, and these settings would start them again: \

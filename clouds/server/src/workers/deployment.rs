@@ -188,16 +188,18 @@ impl Deployment {
         let kept = objects_kept(options.last_deadline_of(workflow), options.retention);
         let is_public = definition.public_callbacks && !options.keys.is_empty();
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
-        let old_tables = deployment::old_tables(&settings.platforms, deployed.text(), definition)?;
-        let has_old_tables = !old_tables.is_empty();
+        let has_api = settings.listen.is_some() && workflow.http().is_some() && served == 0;
         let api = || {
-            let client =
-                Client::of(workflow, backends.clone(), options.clone()).moved_from_stores(old_tables.clone());
+            let old = deployment::old_tables(&settings.platforms, deployed.text(), definition)?;
+            let client = Client::of(workflow, backends.clone(), options.clone()).moved_from_stores(old);
             Api::new([(workflow, client)], options.keys.clone()).map_err(SettingsError::from)
         };
-        let api =
-            (settings.listen.is_some() && workflow.http().is_some() && served == 0).then(api).transpose()?;
-        let runtime = Runtime::of(workflow, backends.into(), options).on(here).moved_from(old_tables);
+        let api = has_api.then(api).transpose()?;
+
+        // Workers may have no credentials for an old table on a cloud.
+        let old_databases = deployment::old_databases(&settings.platforms, deployed.text(), definition)?;
+        let has_old_tables = !old_databases.is_empty();
+        let runtime = Runtime::of(workflow, backends.into(), options).on(here).moved_from(old_databases);
         let functions = functions(&runtime, clouds, here);
 
         let exporter = exporter::of_settings(definition, deployed.text())?;

@@ -222,6 +222,10 @@ impl<L: Layer> Table for Layered<L> {
         self.layer.known_time(&self.beneath)
     }
 
+    async fn hides_old_keys(&self) -> Result<bool> {
+        self.layer.hides_old_keys(&self.beneath).await
+    }
+
     fn restarts(&self) -> u64 {
         self.beneath.table.restarts()
     }
