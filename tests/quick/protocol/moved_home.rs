@@ -223,7 +223,7 @@ fn a_run_in_the_old_table_is_found_and_gets_its_messages() {
         for versions in [Versions::One(DeploymentId(7)), Versions::OthersOf("added")] {
             assert_eq!(needs(versions).await, None, "{versions:?}");
         }
-        assert_eq!(new.client.open_in_old_tables().await.unwrap()[0].key, "open");
+        assert_eq!(new.client.open_in_old_tables().await.unwrap().runs[0].key, "open");
 
         for _ in 0..2 {
             new.client.send("open", &added::NUMBERS, "only", 4).await.unwrap();
@@ -233,7 +233,7 @@ fn a_run_in_the_old_table_is_found_and_gets_its_messages() {
         for versions in own {
             assert_eq!(needs(versions).await, None, "{versions:?}");
         }
-        assert_eq!(new.client.open_in_old_tables().await.unwrap(), []);
+        assert_eq!(new.client.open_in_old_tables().await.unwrap().runs, []);
     });
 }
 

@@ -626,8 +626,8 @@ mod tests {
         let unswept = Seen { unswept_for: Some(Duration::from_secs(3_600)), ..seen() };
         assert!(of(&unswept, 1_500).contains(&(About::Sweepers, Level::Problem)));
         // An old secret can be removed when no open run may have been signed with it.
-        let with_secrets = |secrets, open| {
-            let oldest = Vec::first(&open).map(|run: &RunReport| run.started_at);
+        let with_secrets = |secrets, open: Vec<RunReport>| {
+            let oldest = open.first().map(|run| run.started_at);
             let seen = Seen { secrets, open, survey: Survey { oldest, ..Survey::default() }, ..seen() };
             findings(&ALL, &seen, false, "w resume KEY", 3_601_000)
         };
