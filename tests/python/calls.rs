@@ -207,3 +207,68 @@ fn a_process_outlives_the_runtime_that_started_it() {
     let in_new_runtime = || tokio::runtime::Runtime::new().unwrap().block_on(pid(python));
     assert_eq!(in_new_runtime(), in_new_runtime());
 }
+
+#[tokio::test]
+async fn usual_values_arrive_whole_or_are_refused() {
+    let python = module("steps");
+    let uuid = "00000000-0000-0000-0000-000000000001";
+    let expected = json!(["2027-01-02", uuid, "0.10", "/a", [7], { "red": { "2027-01-02": "red" } }]);
+    assert_eq!(python.call("usual", ()).await, Ok(expected));
+
+    let error = python.call::<Value>("evaluate", ("{(1, 2): 3}",)).await.unwrap_err();
+    assert!(error.to_string().contains("a key with several parts"), "{error}");
+}
+
+#[tokio::test]
+async fn the_tasks_and_threads_of_a_call_end_before_it() {
+    let python = module("leaving");
+    assert_eq!(
+        in_time(python.call::<()>("order", ())).await.unwrap_err().to_string(),
+        "ValueError: no stock"
+    );
+
+    let mut happened: Vec<String> = python.call("happened", ()).await.unwrap();
+    happened.sort();
+    assert_eq!(happened, ["the task has ended", "the thread has ended"]);
+}
+
+#[tokio::test]
+async fn a_task_that_the_module_keeps_runs_between_calls() {
+    let python = module("leaving");
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("pings");
+    let pings = || fs::read_to_string(&file).ok()?.parse::<u32>().ok();
+
+    python.call::<()>("connect", (&file,)).await.unwrap();
+    python.call::<()>("close_loop", ()).await.unwrap();
+    eventually("some pings", async || pings() > Some(5)).await;
+    assert_eq!(python.call("is_connected", ()).await, Ok(true));
+}
+
+#[tokio::test]
+async fn the_processes_of_an_interrupted_call_are_killed_unless_the_module_keeps_them() {
+    let python = module("leaving");
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("pid");
+
+    abandon(python.call("pipeline", (&file,)), &file).await;
+    crate::binaries::all_end(&file).await;
+    assert_eq!(python.call("has_server", ()).await, Ok(true));
+}
+
+#[tokio::test]
+async fn python_outlives_a_request_to_terminate_its_group() {
+    let python = module("steps");
+    let first = pid(python).await;
+    python.call::<()>("evaluate", ("os.killpg(0, 15)",)).await.unwrap();
+    assert_eq!(pid(python).await, first);
+}
+
+#[tokio::test]
+async fn the_environment_can_be_narrowed() {
+    static NARROW: Python = Python::module("steps").only_variables(&["CARGO_MANIFEST_*"]);
+    let has = "[name in os.environ for name in ['CARGO_PKG_NAME', 'CARGO_MANIFEST_DIR', 'PATH']]";
+
+    assert_eq!(module("steps").call("evaluate", (has,)).await, Ok([true; 3]));
+    assert_eq!(NARROW.call("evaluate", (has,)).await, Ok([false, true, true]));
+}

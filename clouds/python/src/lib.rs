@@ -52,6 +52,7 @@ const CHUNKS_AHEAD: usize = 16;
 pub struct Python {
     module: &'static str,
     processes: usize,
+    inherited: &'static [&'static str],
     permits: OnceLock<Semaphore>,
     idle: Mutex<Vec<Process>>,
 }
@@ -59,7 +60,14 @@ pub struct Python {
 impl Python {
     /// The module that `import name` finds. Nothing is started yet.
     pub const fn module(name: &'static str) -> Self {
-        Python { module: name, processes: 1, permits: OnceLock::new(), idle: Mutex::new(Vec::new()) }
+        Python {
+            module: name,
+            processes: 1,
+            inherited: &["*"],
+            permits: OnceLock::new(),
+            turns: OnceLock::new(),
+            idle: Mutex::new(Vec::new()),
+        }
     }
 
     /// Allows so many concurrent calls, instead of one. Each takes a process, which imports the module for itself.
@@ -70,6 +78,14 @@ impl Python {
     pub const fn processes(mut self, count: usize) -> Self {
         assert!(count >= 1 && count <= 256, "a Python module has 1 to 256 processes");
         self.processes = count;
+        self
+    }
+
+    /// Passes only these environment variables to Python, and those that it needs to start, such as `PATH`. A name that ends
+    /// with `*` stands for all that begin like it.
+    #[must_use]
+    pub const fn only_variables(mut self, names: &'static [&'static str]) -> Self {
+        self.inherited = names;
         self
     }
 
@@ -216,7 +232,10 @@ impl Lease {
         }
         let (done, loaded) = oneshot::channel();
         spawn_blocking(move || {
-            let process = self.process.take().map_or_else(|| Process::start(self.python.module), Ok);
+            let process = self
+                .process
+                .take()
+                .map_or_else(|| Process::start(self.python.module, self.python.inherited), Ok);
             let process =
                 process.and_then(|process| process.import(self.python.module, &|| !done.is_closed()));
             let lease = process.map(|process| {

@@ -31,6 +31,10 @@ const INTERPRETER: &str = "JOINTLAMBDA_PYTHON";
 /// Files in the working directory must not replace Python's modules. The script is in a variable, so that `ps` shows a short line.
 const RUN_HOST: &str =
     "import os, sys; sys.path = [*filter(None, sys.path)]; exec(os.environ.pop('JOINTLAMBDA_HOST'))";
+const HOST: &str = concat!(include_str!("values.py"), include_str!("leftovers.py"), include_str!("host.py"));
+/// What Python needs to start, and so gets even from a narrowed environment.
+const ALWAYS_INHERITED: [&str; 9] =
+    ["PATH", "HOME", "TMPDIR", "TZ", "LANG", "LC_*", "PYTHON*", "LD_LIBRARY_PATH", "VIRTUAL_ENV"];
 /// How often a blocked thread checks whether Python still runs, and whether the caller still waits.
 const TICK: Duration = Duration::from_millis(10);
 const MAX_REPLY_MB: usize = 64;
@@ -76,12 +80,12 @@ pub(crate) struct Process {
 
 impl Process {
     /// Starts the interpreter, which begins to import the module.
-    pub(crate) fn start(module: &str) -> Result<Self> {
+    pub(crate) fn start(module: &str, inherited: &[&str]) -> Result<Self> {
         cache::link_once();
 
         let group =
             Group::new().map_err(|why| Error::new(format!("failed to start /bin/sh for Python: {why}")))?;
-        Process::start_in(group, module).map_err(|why| {
+        Process::start_in(group, module, inherited).map_err(|why| {
             let name = interpreter().display().to_string();
             Error::new(format!(
                 "failed to start `{name}`: {why}; install Python, or name it in {INTERPRETER}"
@@ -89,21 +93,20 @@ impl Process {
         })
     }
 
-    fn start_in(group: Group, module: &str) -> io::Result<Self> {
+    fn start_in(group: Group, module: &str, inherited: &[&str]) -> io::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_read_timeout(Some(TICK))?;
         ours.set_write_timeout(Some(TICK))?;
         let mut command = Command::new(interpreter());
-        // These variables have the workflow's secret and the passwords of its databases.
-        for (name, _) in
-            env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"JOINTLAMBDA_"))
+        for (name, _) in env::vars_os().filter(|(name, _)| !is_inherited(&name.to_string_lossy(), inherited))
         {
             command.env_remove(name);
         }
+
         let python = command
             .args(["-u", "-c", RUN_HOST, module])
             .args(folder())
-            .env("JOINTLAMBDA_HOST", include_str!("host.py"))
+            .env("JOINTLAMBDA_HOST", HOST)
             .stdin(OwnedFd::from(theirs))
             // The command's own output may be JSON for another program.
             .stdout(io::stderr())
@@ -234,7 +237,7 @@ struct Group(Child);
 impl Group {
     fn new() -> io::Result<Self> {
         let mut leader = Command::new("/bin/sh");
-        leader.args(["-c", "read _; kill -s KILL 0"]).env_clear().process_group(0);
+        leader.args(["-c", "trap '' TERM; read _; kill -s KILL 0"]).env_clear().process_group(0);
         leader.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Group)
     }
 }
@@ -244,6 +247,13 @@ impl Drop for Group {
         // This closes the input first.
         self.0.wait().ok();
     }
+}
+
+fn is_inherited(name: &str, patterns: &[&str]) -> bool {
+    let matches =
+        |pattern: &&str| pattern.strip_suffix('*').map_or(name == *pattern, |start| name.starts_with(start));
+    // These variables have the workflow's secret and the passwords of its databases.
+    !name.starts_with("JOINTLAMBDA_") && patterns.iter().chain(&ALWAYS_INHERITED).any(matches)
 }
 
 fn interpreter() -> OsString {

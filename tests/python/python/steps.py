@@ -2,12 +2,16 @@
 
 import asyncio
 import dataclasses
+import datetime
+import decimal
+import enum
 import itertools
 import os
 import signal
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import AsyncIterator, Generator, Iterator
 from pathlib import Path
 from typing import Any
@@ -137,3 +141,19 @@ async def hang_in_thread(file: str) -> None:
 
 def endless_large() -> Iterator[str]:
     yield from itertools.repeat("x" * 1_000_000)
+
+
+class Colour(enum.Enum):
+    RED = "red"
+
+
+def usual() -> Any:
+    day = datetime.date(2027, 1, 2)
+    return [day, uuid.UUID(int=1), decimal.Decimal("0.10"), Path("/a"), {7}, {Colour.RED: {day: Colour.RED}}]
+
+
+def take_turn(file: str, gate: str) -> None:
+    with open(file, "a") as calls:
+        calls.write(".")
+    while not os.path.exists(gate):
+        time.sleep(0.01)
