@@ -2,4 +2,5 @@
 
 mod binaries;
 mod calls;
+mod overload;
 mod runs;

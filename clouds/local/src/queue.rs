@@ -12,6 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 
 use super::{
@@ -53,6 +54,8 @@ pub(super) struct Event {
     attempt: u32,
     /// Set when the platform has given up on the event, and must report that to the receiver.
     given_up: Option<Box<GivenUp>>,
+    /// Its right to a Python process.
+    turn: Option<SemaphorePermit<'static>>,
 }
 
 /// The events that wait for a permit.
@@ -146,7 +149,8 @@ fn admit(clouds: &Arc<Clouds>, to: usize, events: &[(&str, Bytes)], after: Durat
         let delay = if lane == Lane::HandOff { after } else { after + cloud.latency(cloud.profile.queue_ms) };
         let id =
             cloud.database.as_ref().map_or(0, |database| database.insert(function.name.clone(), envelope));
-        let event = Event { id, lane, function, envelope: envelope.clone(), attempt: 1, given_up: None };
+        let event =
+            Event { id, lane, function, envelope: envelope.clone(), attempt: 1, given_up: None, turn: None };
         schedule(clouds, to, event, delay);
     }
     Invoked::Accepted
@@ -167,6 +171,13 @@ fn schedule(clouds: &Arc<Clouds>, to: usize, event: Event, delay: Duration) {
 
 /// Runs an event if there is a permit. Otherwise the event waits.
 fn offer(clouds: &Arc<Clouds>, to: usize, event: Event) {
+    let needed = clouds.list[to].handler().and_then(|handler| handler.prerequisite_of(&event.function.name));
+    if let Some(needed) = needed.filter(|_| event.turn.is_none()) {
+        let clouds = clouds.clone();
+        tokio::spawn(async move { offer(&clouds, to, Event { turn: Some(needed.turn().await), ..event }) });
+        return;
+    }
+
     let mut waiting = lock(&clouds.list[to].queue.0);
     if clouds.is_closed() {
         drop(waiting);
@@ -202,6 +213,7 @@ async fn work(clouds: Arc<Clouds>, to: usize, first: Event) {
 }
 
 async fn deliver(clouds: &Arc<Clouds>, to: usize, handler: &dyn Handler, mut event: Event) {
+    let _turn = event.turn.take();
     let cloud = &clouds.list[to];
     let started = Instant::now();
     let cold = !event.function.take_warm(started, cloud.keep_warm);

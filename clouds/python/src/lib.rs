@@ -54,6 +54,8 @@ pub struct Python {
     processes: usize,
     inherited: &'static [&'static str],
     permits: OnceLock<Semaphore>,
+    /// One for each process. A platform takes one before it delivers a call, which then finds a permit.
+    turns: OnceLock<Semaphore>,
     idle: Mutex<Vec<Process>>,
 }
 
@@ -196,6 +198,14 @@ impl Python {
 impl Prerequisite for Python {
     fn prepare(&'static self) -> BoxFuture<'static, Result<()>> {
         Box::pin(async { self.lease().await.loaded().await.map(drop) })
+    }
+
+    fn turns(&'static self) -> &'static Semaphore {
+        self.turns.get_or_init(|| Semaphore::new(self.processes))
+    }
+
+    fn turn(&'static self) -> BoxFuture<'static, SemaphorePermit<'static>> {
+        Box::pin(async { in_real_time(self.turns().acquire()).await.expect("the semaphore is never closed") })
     }
 }
 

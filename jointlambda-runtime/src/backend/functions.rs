@@ -165,6 +165,12 @@ pub trait Handler: Send + Sync {
         self.handle(function, envelope, delivery).await
     }
 
+    /// What a function needs from this machine. A platform that runs several events in a process waits for its turn.
+    #[doc(hidden)]
+    fn prerequisite_of(&self, _function: &str) -> Option<&'static dyn super::prerequisite::Prerequisite> {
+        None
+    }
+
     /// Handles an event that the platform has given up on. After an error the platform reports the event
     /// again, up to its own limit.
     async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault>;

@@ -9,6 +9,7 @@ mod catalog;
 mod functions;
 mod limiter;
 mod objects;
+pub(crate) mod prerequisite;
 pub mod rule;
 mod sql;
 mod table;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use crate::{
+    backend::prerequisite::Prerequisite,
     backend::{Delivery, Handler},
     dispatch::start::dispatch_first,
     error::{Fault, GivenUp},
@@ -62,6 +63,10 @@ impl Family {
 impl Handler for Family {
     async fn handle(&self, function: &str, wire: Bytes, delivery: Delivery) -> Result<(), Fault> {
         self.of(function, &wire).handle(function, wire, delivery).await
+    }
+
+    fn prerequisite_of(&self, function: &str) -> Option<&'static dyn Prerequisite> {
+        self.0.iter().find_map(|runtime| runtime.prerequisite_of(function))
     }
 
     async fn abandon(&self, function: &str, wire: Bytes, given_up: GivenUp) -> Result<(), Fault> {

@@ -19,6 +19,7 @@ use self::{
     call::{Order, Receiver},
 };
 use crate::{
+    backend::prerequisite::Prerequisite,
     backend::{Delivery, Handler, Measured, SWEEPER},
     carryover,
     commit::Decider,
@@ -51,6 +52,10 @@ impl Handler for Runtime {
 
     async fn handle_own(&self, function: &str, wire: Bytes, delivery: Delivery) -> Result<(), Fault> {
         self.receive(function, wire, delivery, Route::HandOff).await
+    }
+
+    fn prerequisite_of(&self, function: &str) -> Option<&'static dyn Prerequisite> {
+        self.code.links.prerequisites.iter().find(|(name, _)| *name == function).map(|(_, needed)| *needed)
     }
 
     async fn abandon(&self, function: &str, wire: Bytes, given_up: GivenUp) -> Result<(), Fault> {

@@ -2,22 +2,8 @@
 
 use std::future::pending;
 
-use futures_util::future::BoxFuture;
-
-use crate::{
-    error::{Error, Result},
-    lang::current::CurrentCall,
-};
-
-/// Something that workers and commands check before they take a call of the function.
-#[diagnostic::on_unimplemented(
-    message = "`{Self}` is not a `jointlambda::Python`",
-    note = "enable the feature `python`, and write `static MODEL: Python = Python::module(\"model\");`"
-)]
-pub trait Prerequisite: Sync {
-    /// Makes it ready for calls. The error says what is missing, and what to do.
-    fn prepare(&'static self) -> BoxFuture<'static, Result<()>>;
-}
+pub use crate::backend::prerequisite::Prerequisite;
+use crate::{error::Error, lang::current::CurrentCall};
 
 /// While the returned guard lives, a timeout of the current call counts as a failure to start, and uses up no attempt.
 pub fn waiting_for(what: &'static str) -> impl Send + use<> {

@@ -33,21 +33,22 @@ macro_rules! deferred {
 /// If an event was still leased, its process has died.
 ///
 /// `$4` has the cursor of each function, and rows without an id have the next ones. They stay a little behind, for events
-/// whose commit is in flight. `$5` skips the entries that leases have left before the deferred events.
+/// whose commit is in flight. `$5` skips the entries that leases have left before the deferred events. `$7` has
+/// the most events of each function.
 const TAKE: &str = concat!(
     "\
-with f as materialized (select unnest($1::text[]) as name, unnest($4::timestamptz[]) as since),
+with f as materialized (select unnest($1::text[]) as name, unnest($4::timestamptz[]) as since, unnest($7::int8[]) as most),
 due as materialized (
     select f.name, e.* from f cross join lateral (
         select id, visible_at from jl.events where function = f.name and visible_at between f.since and now()
-        order by visible_at limit $2::int8 for update skip locked) e
+        order by visible_at limit f.most for update skip locked) e
     limit $2::int8),
 deferred as materialized (
     select e.id from f cross join lateral (
         select id from jl.events where function = f.name and visible_at > now() + $5::int8 * interval '1 ms' and ",
     deferred!(),
     "
-        order by visible_at limit $2::int8 for update skip locked) e
+        order by visible_at limit f.most - (select count(*) from due where name = f.name) for update skip locked) e
     limit $2::int8 - (select count(*) from due)),
 taken as (
     update jl.events e set leased = true, lost = e.lost + e.leased::int4, visible_at = now() + $3::int8 * interval '1 ms',
@@ -58,7 +59,8 @@ taken as (
 select *, null::timestamptz as since from taken
 union all
 select null, name, null, null, null, null, null, null, least(now() - interval '250 ms',
-    case when (select count(*) from due) = $2::int8 then coalesce((select max(visible_at) from due where name = f.name), since) end)
+    case when (select count(*) from due) = $2::int8 or (select count(*) from due where name = f.name) = f.most
+        then coalesce((select max(visible_at) from due where name = f.name), since) end)
 from f"
 );
 
@@ -137,19 +139,25 @@ pub(crate) struct Queue {
 
 impl Queue {
     /// Takes at most `most` events of these functions. Events of the functions that come first in the list
-    /// are taken first.
+    /// are taken first. Each function comes with a bound of its own.
     pub(crate) async fn take(
         &self,
-        functions: Vec<String>,
+        functions: Vec<(String, usize)>,
         most: usize,
         cursors: &mut Cursors,
     ) -> Result<Vec<Event>, StoreError> {
+        let bounds = Vec::from_iter(functions.iter().map(|(_, bound)| most.min(*bound) as i64));
+        let functions = Vec::from_iter(functions.into_iter().map(|(name, _)| name));
+
         let (began, is_rewound) = (Instant::now(), cursors.is_rewind_due());
         let skip = if is_rewound { Duration::ZERO } else { self.lease.min(LONGEST_SKIP) };
         let since: Vec<_> = functions.iter().map(|function| cursors.of(function, is_rewound)).collect();
         let rows = self
             .pool
-            .ask(TAKE, values![functions, most as i64, ms(self.lease), since, ms(skip), HOLDER.as_deref()])
+            .ask(
+                TAKE,
+                values![functions, most as i64, ms(self.lease), since, ms(skip), HOLDER.as_deref(), bounds],
+            )
             .await;
         if is_rewound {
             cursors.rewound(began.elapsed(), rows.is_ok());

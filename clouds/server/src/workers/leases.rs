@@ -6,7 +6,7 @@ use std::{
 };
 
 use tokio::{
-    sync::mpsc,
+    sync::{SemaphorePermit, mpsc},
     time::{Instant, sleep, timeout_at},
 };
 
@@ -92,20 +92,21 @@ impl QueueWorker {
         let trials = Vec::from_iter(trials);
 
         let mut left = Vec::new();
+        let mut has_room = true;
         for (event, trial) in events.into_iter().zip(trials) {
             let function = &self.functions[&event.function];
-            if left.is_empty() && timeout_at(until, self.share.room_for(function.memory_mb)).await.is_ok() {
-                // An isolated event may first wait for its process.
-                let may_be_isolated = event.given_up.is_none() && self.quarantine.may_have(&event.function);
-                self.share.begin(
-                    event.id,
-                    function.memory_mb,
-                    (!may_be_isolated).then(|| self.ends_by(function)),
-                );
-                self.main.spawn(self.clone().deliver(event, may_be_isolated, trial, ends.clone()));
-            } else {
+            has_room = has_room && timeout_at(until, self.share.room_for(function.memory_mb)).await.is_ok();
+
+            // An event from the queue would lose its place there. Polls take only as many as have a turn, or soon will.
+            let turn =
+                self.handler.prerequisite_of(&function.name).map(|needed| needed.turns().try_acquire());
+            if !has_room || event.handed_off_at.is_some() && matches!(turn, Some(Err(_))) {
                 left.push(event.id);
+                continue;
             }
+
+            self.share.begin(event.id, function.memory_mb, None);
+            self.main.spawn(self.clone().deliver(event, turn.and_then(Result::ok), trial, ends.clone()));
         }
         self.let_go(left).await;
     }
@@ -115,8 +116,21 @@ impl QueueWorker {
         Instant::now() + ROOM_WITHIN + function.time + self.queue.lease / 3
     }
 
-    async fn deliver(self: Arc<Self>, event: Event, may_be_isolated: bool, trial: Option<Trial>, ends: Ends) {
+    async fn deliver(
+        self: Arc<Self>,
+        event: Event,
+        mut turn: Option<SemaphorePermit<'static>>,
+        trial: Option<Trial>,
+        ends: Ends,
+    ) {
         let began = Instant::now();
+        if let (None, Some(needed)) =
+            (&turn, self.handler.prerequisite_of(&self.functions[&event.function].name))
+        {
+            turn = Some(needed.turn().await);
+        }
+
+        let may_be_isolated = event.given_up.is_none() && self.quarantine.may_have(&event.function);
         let isolated = if may_be_isolated { Box::pin(self.deliver_isolated(&event)).await } else { None };
         drop(trial);
 
@@ -125,6 +139,11 @@ impl QueueWorker {
             None => self.deliver_here(&event).await,
         };
         self.share.end(event.id);
+        if let Some(turn) = turn {
+            drop(turn);
+            self.inbox.sent.notify_one();
+        }
+
         // The receiver is gone once the workers have ended. Then the lease was already given back.
         _ = ends.send(Delivered { event, verdict, began });
     }
@@ -150,14 +169,13 @@ impl QueueWorker {
                 verdict => return verdict,
             }
         }
-
-        self.share.begin(event.id, function.memory_mb, Some(self.ends_by(function)));
         None
     }
 
     async fn deliver_here(&self, event: &Event) -> Verdict {
-        let Served { name, time, .. } = &self.functions[&event.function];
+        let function @ Served { name, time, memory_mb } = &self.functions[&event.function];
         let running = &self.running[&event.function];
+        self.share.begin(event.id, *memory_mb, Some(self.ends_by(function)));
 
         running.fetch_add(1, Relaxed);
         let delivery = delivery::deliver(&self.database.pool, &*self.handler, name, event, *time);

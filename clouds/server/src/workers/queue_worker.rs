@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, select_all};
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
@@ -148,7 +148,7 @@ impl QueueWorker {
 
             if looked.elapsed() > CHECK_EVERY {
                 looked = Instant::now();
-                starved = match starved {
+                starved = match starved.filter(|name| self.free_turns(&self.functions[name]) > 0) {
                     // Other workers may have taken its event.
                     Some(name) => self.queue.waits(vec![name]).await.unwrap_or_default(),
                     None => self.starved_function().await,
@@ -170,6 +170,8 @@ impl QueueWorker {
                 self.functions.values().map(|one| one.memory_mb).filter(|&mb| mb > room.memory_mb).min();
             let was_starved = starved.is_some();
             starved = starved.filter(|name| !functions.contains(name));
+            let functions = functions.into_iter().map(|name| (self.free_turns(&self.functions[&name]), name));
+            let functions = functions.map(|(turns, name)| (name, turns)).collect();
             let mut poll = pin!(self.queue.take(functions, most, &mut cursors));
             let in_turn = self.share.claim(wanted, timeout(LONGEST_TURN, poll.as_mut())).await;
             drop(turn);
@@ -202,6 +204,7 @@ impl QueueWorker {
                 tokio::select! {
                     () = sleep(wait) => {}
                     () = self.inbox.sent.notified() => {}
+                    () = self.until_a_turn_is_free() => {}
                     () = self.share.room_for(left_out.unwrap_or(0)), if left_out.is_some() => {}
                     () = stop_requested(&mut stopped) => {}
                 }
@@ -223,10 +226,26 @@ impl QueueWorker {
         }
     }
 
+    /// How many more calls of a function can begin. One in Python needs a free process.
+    fn free_turns(&self, function: &Served) -> usize {
+        self.handler
+            .prerequisite_of(&function.name)
+            .map_or(usize::MAX, |needed| needed.turns().available_permits())
+    }
+
+    /// Shards and workflows may share a module. All wait in its line, so that the one with a backlog does not get every turn.
+    async fn until_a_turn_is_free(&self) {
+        let needed = self.functions.values().filter_map(|one| self.handler.prerequisite_of(&one.name));
+        let busy =
+            Vec::from_iter(needed.filter(|one| one.turns().available_permits() == 0).map(|one| one.turn()));
+        if busy.is_empty() { pending().await } else { drop(select_all(busy).await) }
+    }
+
     /// The functions whose events may be taken. Beside a starved function, only those that need no memory.
     fn eligible(&self, starved: Option<&String>) -> impl Iterator<Item = (&String, &Served)> {
         self.functions
             .iter()
+            .filter(|(_, one)| self.free_turns(one) > 0)
             .filter(move |(name, one)| one.memory_mb == 0 || starved.is_none_or(|starved| starved == *name))
     }
 
@@ -252,7 +271,9 @@ impl QueueWorker {
         let mut large: Vec<_> = self
             .functions
             .iter()
-            .filter(|(_, one)| one.memory_mb > free_mb && one.memory_mb <= limit_mb)
+            .filter(|(_, one)| {
+                one.memory_mb > free_mb && one.memory_mb <= limit_mb && self.free_turns(one) > 0
+            })
             .collect();
         if large.is_empty() {
             return None;

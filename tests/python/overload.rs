@@ -1,0 +1,76 @@
+//! More calls than Python can take wait outside of their timeout, and leave the workers to others.
+
+use std::fs;
+
+use jointlambda::{
+    Embedded,
+    server::{Durability, Settings, Workers},
+};
+use jointlambda_test_support::{eventually, in_time, postgres::Postgres};
+
+/// More than a worker has room for.
+const CALLS: usize = 20;
+
+macro_rules! crowd {
+    ($name:ident) => {
+        #[jointlambda::workflow_mod]
+        mod $name {
+            use jointlambda::{Python, prelude::*};
+
+            const HOME: Cloud = Cloud::server("home");
+            static STEPS: Python = Python::module("steps");
+            static RUNNING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+            /// Each call adds a byte to `calls`, and returns once there is the file `gate`.
+            #[workflow]
+            pub(super) async fn crowd(count: usize, calls: String, gate: String) -> Result<usize> {
+                let all = try_fan_out(0..count, async |_| slow(calls.clone(), gate.clone()).await).await?;
+                Ok(in_rust(all.len()).await)
+            }
+
+            #[function(python = STEPS, timeout = "5m")]
+            async fn slow(calls: String, gate: String) -> Result<()> {
+                let _only_call = RUNNING.try_lock().expect("no other call has begun");
+                STEPS.call("take_turn", (calls, gate)).await
+            }
+
+            #[function]
+            async fn in_rust(count: usize) -> usize {
+                count
+            }
+        }
+    };
+}
+crowd!(embedded);
+crowd!(served);
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_call_begins_once_on_embedded_clouds() {
+    let folder = tempfile::tempdir().unwrap();
+    let calls = folder.path().join("calls").display().to_string();
+
+    let clouds = Embedded::<embedded::Crowd>::in_memory();
+    let input = (CALLS, calls.clone(), "/dev/null".to_owned());
+    assert_eq!(in_time(clouds.run("key", input)).await.unwrap(), Ok(CALLS));
+    assert_eq!(fs::read(calls).unwrap().len(), CALLS);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backlog_for_python_holds_up_no_other_function_of_a_worker() {
+    let server = Postgres::shared();
+    let folder = tempfile::tempdir().unwrap();
+    let [calls, gate] = ["calls", "gate"].map(|name| folder.path().join(name).display().to_string());
+
+    let toml = format!("clouds.HOME.database = '{}'", server.address());
+    let settings = Settings::toml(&toml).durability(Durability::Ignored).concurrency(4);
+    let _workers = Workers::start::<served::Crowd>(settings).await.unwrap();
+    let client = jointlambda::client::<served::Crowd>(&toml).unwrap();
+
+    let crowd = client.start("crowd", (CALLS, calls.clone(), gate.clone())).await.unwrap();
+    eventually("a call to begin", async || fs::exists(&calls).unwrap()).await;
+    assert_eq!(in_time(client.run("other", (0, calls.clone(), gate.clone()))).await.unwrap(), Ok(0));
+
+    fs::write(gate, "").unwrap();
+    assert_eq!(in_time(client.result(&crowd)).await.unwrap(), Ok(CALLS));
+    assert_eq!(fs::read(calls).unwrap().len(), CALLS);
+}
