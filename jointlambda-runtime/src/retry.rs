@@ -1,6 +1,6 @@
 //! Retries that wait too long for one execution. If a function with `retry(…)` has failed and its next
 //! attempt does not fit into the execution, no process waits. The copy creates a row for the call, and tells
-//! its platform that all is well. A sweep sends the call again when its time has come.
+//! its platform that all is well. A sweep sends the call again when its time has come, or in a database a delayed event.
 //!
 //! The row stays in the run index until the call is decided. During that time only this row causes the call
 //! to be sent again. If its event is lost, the sweep returns to the row, with pauses that double. Two times
@@ -32,6 +32,7 @@ use crate::{
     limits::Limits,
     runtime::{Runtime, actor::Actor},
     send::{
+        delayed,
         kept::KeptCall,
         sender::{Outgoing, SendMode, Sender},
     },
@@ -168,6 +169,8 @@ async fn note(runtime: &Runtime, instance: &Instance, call: &Call, wait: Duratio
     if there.is_some_and(|row| row.check_at.is_some() && Phase::of(&row) == Phase::UnderWay) {
         timers.set(&key, Timer::Retry, until, until).await?;
     }
+
+    delayed::send_for_retry(runtime, &instance.actor, &key, until).await;
     Ok(true)
 }
 

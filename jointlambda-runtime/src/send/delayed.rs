@@ -45,6 +45,16 @@ pub(crate) fn send<'a>(
     })
 }
 
+/// The same for the pause before a retry, on a platform where every wait gets an event.
+pub(crate) async fn send_for_retry(runtime: &Runtime, actor: &Actor, row: &RowKey, until: Timestamp) {
+    let home = &runtime.clouds[usize::from(runtime.definition.home)];
+    if home.functions.wakes_waits_within().is_some()
+        && let Some(delay) = delay(runtime, until, longest(runtime))
+    {
+        send_after(runtime, actor, Task::Wake(Wake { gate: row.clone(), until }), delay).await;
+    }
+}
+
 /// Asks the platform for an event of the sweeper at a time within the next minutes.
 pub(crate) async fn send_at(runtime: &Runtime, actor: &Actor, task: Task, at: Timestamp) {
     send_after(runtime, actor, task, left(runtime, at).min(longest(runtime))).await;

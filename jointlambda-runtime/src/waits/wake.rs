@@ -14,6 +14,7 @@ use crate::{
     dispatch,
     error::{Fault, chain},
     id::RowKey,
+    retry,
     runtime::{Runtime, actor::Actor},
     send::{delayed, sweepers::SweeperOf},
     store::{
@@ -74,8 +75,12 @@ impl<'r> Waker<'r> {
                 let row = self.rows.get(&wake.gate).await?;
                 // If the wait is no longer in the run index, the run has continued.
                 let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
+                let was_due = match Timer::of_waiting(&wake.gate) {
+                    Timer::Retry => retry::send(self.runtime, &wake.gate, &row).await?,
+                    _ => self.wake(&wake.gate, row).await?,
+                };
                 // An event without a time cannot be early.
-                if self.wake(&wake.gate, row).await? || wake.until == 0 {
+                if was_due || wake.until == 0 {
                     break;
                 }
             }

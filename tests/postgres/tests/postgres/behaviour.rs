@@ -35,3 +35,28 @@ async fn agree(runs: Runs<'static>) {
     }
     workers.stop().await;
 }
+
+#[jointlambda::workflow_mod]
+mod paused {
+    use jointlambda::{call, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    pub(super) async fn paused() -> Result<u32> {
+        flaky().await
+    }
+
+    /// No pause fits into its timeout.
+    #[function(timeout = "1s", retry(attempts = 3, backoff = "2s", longest = "2s"))]
+    async fn flaky() -> Result<u32> {
+        if call().attempt() < 3 { Err(Error::new("not yet")) } else { Ok(call().attempt()) }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_pause_before_a_retry_ends_without_a_sweep() {
+    let server = Postgres::shared();
+    let _workers = serve::<paused::Paused>(without_repair(&server.address())).await;
+    assert_eq!(run(&client::<paused::Paused>(&server.address()), "key", ()).await, Ok(3));
+}
