@@ -11,6 +11,7 @@ mod waiting;
 
 use std::{
     convert::Infallible,
+    convert::identity,
     error::Error,
     fmt,
     sync::{Arc, atomic::AtomicBool},
@@ -177,6 +178,11 @@ impl Api {
         Refusal::try_again("the server is busy: send the request again").into_response()
     }
 
+    /// The same for a request with these headers, from a server that is busy, or is starting or stopping.
+    pub fn not_now(headers: &http::HeaderMap) -> Response {
+        if events::are_wanted(headers) { events::refusal(Api::busy()) } else { Api::busy() }
+    }
+
     /// With the workflows of another API of this process.
     #[must_use]
     pub fn and(self, other: &Api) -> Self {
@@ -242,7 +248,8 @@ impl Api {
     fn answer_any(self, request: Request<Body>, bodies: Bodies) -> BoxFuture<'static, Answer> {
         Box::pin(async move {
             let is_head = request.method() == Method::HEAD;
-            let refused = |refusal: Refusal| Answer::Whole(refusal.into_response());
+            let respond = if events::are_wanted(request.headers()) { events::refusal } else { identity };
+            let refused = |refusal: Refusal| Answer::Whole(respond(refusal.into_response()));
             let mut answer = self.try_answer(request, bodies).await.unwrap_or_else(refused);
             if is_head && let Answer::Whole(response) = &mut answer {
                 let length = std::mem::take(response.body_mut()).len();

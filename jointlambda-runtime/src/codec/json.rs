@@ -2,6 +2,7 @@
 //! for the mere beginning of a value.
 
 use rmp::Marker;
+use serde::Serialize;
 
 use super::MAX_NESTING;
 
@@ -11,6 +12,22 @@ pub(crate) fn to_json(bytes: &[u8], limit: usize) -> Result<String, String> {
     match writer.value(0) {
         Some(()) => Ok(writer.text),
         None => Err(writer.text),
+    }
+}
+
+/// The JSON that serde writes for a value. That would have `null` for a NaN or an infinity, so those are refused.
+pub(crate) fn exact(value: &impl Serialize) -> Result<String, String> {
+    let json = serde_json::to_string(value).map_err(|why| why.to_string())?;
+    let count_marks =
+        |json: &str| [r#""NaN""#, r#""inf""#, r#""-inf""#].map(|mark| json.matches(mark).count());
+
+    let marked =
+        json.contains("null").then(|| to_json(&super::encode(value, "").ok()?, usize::MAX).ok()).flatten();
+    match marked {
+        Some(marked) if count_marks(&marked) > count_marks(&json) => {
+            Err("it has a NaN or an infinity: use an `Option`".to_owned())
+        }
+        _ => Ok(json),
     }
 }
 
@@ -144,6 +161,14 @@ mod tests {
                 "{end}"
             );
         }
+    }
+
+    #[test]
+    fn only_a_number_that_json_lacks_is_refused() {
+        for number in [f32::NAN, f32::INFINITY, f32::NEG_INFINITY] {
+            assert!(exact(&("NaN", [Some(number)])).is_err(), "{number}");
+        }
+        assert_eq!(exact(&("NaN", None::<f64>, 0.5)).unwrap(), r#"["NaN",null,0.5]"#);
     }
 
     #[test]

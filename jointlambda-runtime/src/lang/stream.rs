@@ -144,9 +144,9 @@ impl<T: Travel> Emitter<T> {
     /// follow within 100 ms. After `write` has returned, this does nothing.
     ///
     /// # Panics
-    /// If the chunk has over 48 KB as JSON, or all chunks of the call have over 32 MB.
+    /// If the chunk has a NaN or an infinity, which JSON lacks, or over 48 KB as JSON, or all chunks of the call have over 32 MB.
     pub fn emit(&self, chunk: T) {
-        self.buffer.push(serde_json::to_string(&chunk));
+        self.buffer.push(codec::json::exact(&chunk));
     }
 }
 
@@ -221,7 +221,7 @@ impl Buffer {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn push(&self, chunk: serde_json::Result<String>) {
+    fn push(&self, chunk: Result<String, String>) {
         let stream = self.stream;
         let chunk =
             chunk.unwrap_or_else(|why| panic!("a chunk of `{stream}` cannot be written as JSON: {why}"));

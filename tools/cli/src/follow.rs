@@ -7,12 +7,12 @@ use std::{
 };
 
 use clap::{Args, Command};
-use jointlambda_runtime::{FollowError, Part, RunError};
+use jointlambda_runtime::{FollowError, Part, RunError, Status};
 use serde_json::value::RawValue;
 
 use crate::{
     Cli,
-    exit::{Trouble, say},
+    exit::{ERR_VALUE, FAILED, Trouble, say},
     json,
     place::{At, Place, Use},
     print,
@@ -34,6 +34,9 @@ pub(super) struct FollowArgs {
     /// Continue with the next runs of the series, for ever
     #[arg(long)]
     series: bool,
+    /// Exit like `run`: with 1 if the workflow has returned an `Err`, and with 2 if the run has ended without a result or is open
+    #[arg(long, conflicts_with = "series")]
+    exit_status: bool,
     #[command(flatten)]
     at: At,
     /// Print one JSON object for each part, as soon as it is there
@@ -70,10 +73,10 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
                         print(&text)?;
                         (key, from) = (part.key, part.index + 1);
                     }
-                    Ok(None) if follower.has_ended() => return Ok(ExitCode::SUCCESS),
+                    Ok(None) if follower.has_ended() => return Ok(args.exit_code(warn_of_end(follower.status()))),
                     Ok(None) => {
                         say("no process has the store open, so nothing follows: `resume` continues an open run");
-                        return Ok(ExitCode::SUCCESS);
+                        return Ok(args.exit_code(FAILED));
                     }
                     // The process that had the store open has ended.
                     Err(FollowError::Fault(_)) if args.at.store.is_some() && !is_idle => break,
@@ -83,6 +86,25 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
             place = args.at.open(cli, args.at.owners(cli)[0], Use::Look).await?.of(cli);
         }
     })
+}
+
+impl FollowArgs {
+    fn exit_code(&self, of_run: u8) -> ExitCode {
+        ExitCode::from(if self.exit_status { of_run } else { 0 })
+    }
+}
+
+/// Warns unless the run has returned a value. Returns the exit code for its end.
+fn warn_of_end(status: Option<&Status>) -> u8 {
+    let (what, code) = match status {
+        Some(Status::Returned) => return 0,
+        Some(Status::Err) => ("has returned an `Err`", ERR_VALUE),
+        Some(Status::Cancelled) => ("was cancelled", FAILED),
+        Some(_) => ("has failed", FAILED),
+        None => ("is no longer stored", FAILED),
+    };
+    say(format!("warning: the run {what}, so the text may be incomplete"));
+    code
 }
 
 /// Turns parts into text. What is printed cannot be replaced, so a file or a pipe gets only complete texts.
@@ -97,7 +119,11 @@ struct Printer {
 
 impl Printer {
     fn text(&mut self, part: &Part<Box<RawValue>>) -> String {
-        let (text, new) = (self.texts.entry(part.call.clone()).or_default(), text_of(&part.chunks));
+        let text = self.texts.entry(part.call.clone()).or_default();
+        let new = text_of(&part.chunks);
+        // `print` lets colours pass, but a chunk is usually the output of a model.
+        let new = if self.is_live { new.replace('\u{1b}', "\\u001b") } else { new };
+
         let was_replaced = part.replaces && !std::mem::take(text).is_empty();
         text.push_str(&new);
         let mut printed = match &self.shown {

@@ -11,9 +11,12 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
-use http::{HeaderMap, HeaderValue, StatusCode, header::CONTENT_TYPE};
-use jointlambda_runtime::{FollowError, Follower, Part, error::chain, token::Scope};
-use serde_json::value::RawValue;
+use http::{
+    HeaderMap, HeaderValue, StatusCode,
+    header::{ACCEPT, CONTENT_TYPE},
+};
+use jointlambda_runtime::{FollowError, Follower, Part, Status, error::chain, token::Scope};
+use serde_json::{json, value::RawValue};
 
 use super::{
     Refusal, Response, Served, plain,
@@ -27,8 +30,7 @@ const SILENCE: Duration = Duration::from_secs(15);
 /// No part is added to events of this size.
 const BATCH_BYTES: usize = 256 * 1024;
 
-/// Without this event, `EventSource` would come back for ever.
-const END: &str = "event: end\ndata: {}\n\n";
+const TRY_AGAIN: &str = ": the server cannot read the stream now\nretry: 1000\n\n";
 
 const NO_ROOM: &str = ": the server has too many followers to keep this response open\nretry: 1000\n\n";
 
@@ -121,7 +123,10 @@ impl Events {
             part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
         }
         if events.is_empty() && self.follower.has_ended() {
-            (events, self.has_ended) = (END.to_owned(), true);
+            // Without this event, `EventSource` would come back for ever.
+            let status = self.follower.status().map(Status::name);
+            events = format!("event: end\ndata: {}\n\n", json!({ "status": status }));
+            self.has_ended = true;
         }
         Ok(events)
     }
@@ -139,6 +144,16 @@ impl Events {
             data.replace(['\r', '\n'], " ")
         );
     }
+}
+
+/// Whether a client asks for events, as `EventSource` does.
+pub(super) fn are_wanted(headers: &HeaderMap) -> bool {
+    headers.get(ACCEPT).is_some_and(|types| types.as_bytes().starts_with(b"text/event-stream"))
+}
+
+/// A refusal for such a client. It gives up for good on any status but 200, so a passing fault is a response without events.
+pub(super) fn refusal(refused: Response) -> Response {
+    if refused.status() == StatusCode::SERVICE_UNAVAILABLE { response(TRY_AGAIN.into()) } else { refused }
 }
 
 fn is_suffix(run: &str) -> bool {

@@ -31,6 +31,28 @@ use jointlambda_deploy::{
 
 static OPEN: Mutex<Vec<(SocketAddr, Weak<Endpoint>)>> = Mutex::new(Vec::new());
 
+/// The addresses of the workers that are starting. Some of their workflows are not served yet.
+static STARTING: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
+
+/// Keeps the API at an address from saying that a run does not exist, until this is dropped.
+pub(super) struct Starting(SocketAddr);
+
+impl Starting {
+    pub(super) fn on(address: SocketAddr) -> Self {
+        lock(&STARTING).push(address);
+        Starting(address)
+    }
+}
+
+impl Drop for Starting {
+    fn drop(&mut self) {
+        let mut all = lock(&STARTING);
+        if let Some(at) = all.iter().position(|address| *address == self.0) {
+            all.swap_remove(at);
+        }
+    }
+}
+
 /// What an endpoint knows of the workers of one workflow.
 pub(super) struct Member {
     pub(super) health: Arc<Health>,
@@ -72,21 +94,24 @@ impl Listening {
     pub(super) fn on(address: SocketAddr, member: Member) -> io::Result<Self> {
         let mut open = lock(&OPEN);
         open.retain(|(_, endpoint)| endpoint.strong_count() > 0);
-        let endpoint =
-            match open.iter().filter(|(at, _)| *at == address).find_map(|(_, known)| known.upgrade()) {
-                Some(endpoint) => endpoint,
-                None => {
-                    let (listener, members) = (TcpListener::bind(address)?, Members::default());
-                    listener.set_nonblocking(true)?;
-                    let bound = listener.local_addr()?;
-                    let endpoint = Arc::new(Endpoint {
-                        serving: background::spawn(front::serve(listener, answers_of(members.clone()))),
-                        members,
-                    });
-                    open.push((bound, Arc::downgrade(&endpoint)));
-                    endpoint
-                }
-            };
+        let endpoint = match open
+            .iter()
+            .filter(|(at, _)| *at == address)
+            .find_map(|(_, known)| known.upgrade())
+        {
+            Some(endpoint) => endpoint,
+            None => {
+                let (listener, members) = (TcpListener::bind(address)?, Members::default());
+                listener.set_nonblocking(true)?;
+                let bound = listener.local_addr()?;
+                let endpoint = Arc::new(Endpoint {
+                    serving: background::spawn(front::serve(listener, answers_of(bound, members.clone()))),
+                    members,
+                });
+                open.push((bound, Arc::downgrade(&endpoint)));
+                endpoint
+            }
+        };
         let member = Arc::new(member);
         lock(&endpoint.members).push(Arc::downgrade(&member));
         Ok(Listening { endpoint, _member: member })
@@ -101,10 +126,22 @@ impl Listening {
     }
 }
 
-fn answers_of(members: Members) -> Answer {
+fn answers_of(address: SocketAddr, members: Members) -> Answer {
     Arc::new(move |request| {
+        let is_starting = lock(&STARTING).contains(&address);
         let members: Vec<_> = lock(&members).iter().filter_map(Weak::upgrade).collect();
-        Box::pin(async move { answer(request, &members).await })
+
+        Box::pin(async move {
+            match request.uri().path() {
+                "/health" if is_starting => {
+                    plain(StatusCode::SERVICE_UNAVAILABLE, "the workers are starting\n")
+                }
+                path if path.starts_with(PREFIX) && (is_starting || members.is_empty()) => {
+                    Api::not_now(request.headers()).map(whole)
+                }
+                _ => answer(request, &members).await,
+            }
+        })
     })
 }
 
@@ -161,7 +198,7 @@ async fn answer(request: Request<Body>, members: &[Arc<Member>]) -> Response {
 
 /// Passes a request to the API.
 async fn call(api: &Api, mut request: Request<Body>, main: &Handle) -> Response {
-    let Some(working) = front::room_to_work() else { return Api::busy().map(whole) };
+    let Some(working) = front::room_to_work() else { return Api::not_now(request.headers()).map(whole) };
     let waiting = Api::waits(&request).then(front::room_to_wait);
     if matches!(waiting, Some(None)) {
         request.extensions_mut().insert(NoWaiting);

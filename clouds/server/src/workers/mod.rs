@@ -28,7 +28,7 @@ use tokio::{runtime::Handle, sync::watch};
 pub use self::settings::Settings;
 use self::{
     deployment::Deployment,
-    endpoint::{Listening, Member},
+    endpoint::{Listening, Member, Starting},
     health::Health,
     quarantine::Quarantine,
     queue_worker::QueueWorker,
@@ -183,6 +183,8 @@ impl Workers {
                 ready.push(deployment.located(&settings).await?);
             }
             Deployment::add_renamed_children(&mut ready, &settings)?;
+
+            let _starting = settings.listen.map(Starting::on);
             let mut workers = Workers { all: Vec::new(), grace: settings.grace };
             let mut siblings = Siblings::default();
             for deployment in ready {

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-use crate::client::{Client, Core};
+use crate::client::{Client, Core, Status};
 use crate::{
     error::Fault,
     id::RunId,
@@ -174,6 +174,11 @@ impl<T: DeserializeOwned> Follower<T> {
         matches!(self.reader.awaited, Awaited::Nothing)
     }
 
+    /// How the run has ended, once [`has_ended`](Self::has_ended) says so. `None` also if it is no longer stored.
+    pub fn status(&self) -> Option<&Status> {
+        self.reader.status.as_ref().filter(|_| self.has_ended())
+    }
+
     /// Skips all parts but the last few. Returns how many it has skipped.
     #[doc(hidden)]
     pub async fn keep_last(&mut self, parts: u32) -> Result<u32, FollowError> {
@@ -207,6 +212,8 @@ struct Reader {
     /// Whether these were all that it has asked for.
     is_behind: bool,
     awaited: Awaited,
+    /// That of the run when it was last read.
+    status: Option<Status>,
 }
 
 struct Followed {
@@ -260,6 +267,7 @@ impl Reader {
                 last_read: 0,
                 is_behind: false,
                 awaited,
+                status: None,
             })
         })
     }
@@ -273,9 +281,11 @@ impl Reader {
         Box::pin(async move {
             while self.ready.is_empty() && !self.read().await? {
                 let Followed { core, actor, .. } = &self.run;
-                let run = core.rows().latest(&actor.run).await?;
-                if let Some(open) = run.filter(|run| !run.has_ended() && run.actor.origin() == actor.origin())
-                {
+                let run =
+                    core.rows().latest(&actor.run).await?.filter(|run| run.actor.origin() == actor.origin());
+                self.status = run.as_ref().map(Status::of);
+
+                if let Some(open) = run.filter(|run| !run.has_ended()) {
                     self.awaited = Awaited::RowOf(open.actor.run);
                     break;
                 }

@@ -89,3 +89,30 @@ async fn workers_keep_one_response_open_and_log_no_token() {
     let log = fs::read_to_string(log.path()).unwrap();
     assert!(!log.is_empty() && !log.contains("jlt_"), "{log}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_browser_is_told_to_come_back_while_the_database_is_down() {
+    let mut server = Postgres::start(Disk::IsQuick);
+    let address = free_address();
+    let secret = Keys::secret_from(b"one");
+    let mut command = worker_command("tally-server", &server.address(), &["--listen", &address.to_string()]);
+    let _workers = Program::spawn(command.env("JOINTLAMBDA_KEYS", &secret));
+
+    let scope = Scope::new(&["tally"], &[Verb::Result], SystemTime::now() + Duration::from_hours(1));
+    let token = scope.sign(&secret.parse().unwrap()).unwrap();
+    let status = async |accept: &str| {
+        let request =
+            reqwest::Client::new().get(format!("http://{address}/v1/tally/runs/none/streams/words"));
+        request
+            .bearer_auth(&token)
+            .header("accept", accept)
+            .send()
+            .await
+            .ok()
+            .map(|response| response.status().as_u16())
+    };
+
+    eventually("it to serve", async || status("text/event-stream").await == Some(404)).await;
+    server.crash();
+    assert_eq!(tokio::join!(status("text/event-stream"), status("*/*")), (Some(200), Some(503)));
+}

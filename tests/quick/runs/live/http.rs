@@ -103,7 +103,9 @@ async fn a_follower_comes_back_with_its_last_id_through_the_runs_of_a_series() {
     }
     let all = caller.token(&[Verb::Result], None);
     let path = format!("tally/runs/{newest}/streams/words?after={}", last.split_once(':').unwrap().1);
-    assert!(caller.ask(&all, &path, None).await.1.ends_with("event: end\ndata: {}\n\n"));
+    assert!(
+        caller.ask(&all, &path, None).await.1.ends_with("event: end\ndata: {\"status\":\"returned\"}\n\n")
+    );
 }
 
 #[tokio::test(start_paused = true)]
