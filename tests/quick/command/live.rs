@@ -31,6 +31,14 @@ fn a_series_replies_and_its_stream_is_printed() {
     parts.iter().for_each(check_shape);
     assert!(parts[0]["index"] == 1 && parts.last().unwrap()["done"] == true, "{parts:?}");
     assert!(send(&[r#"{"Add": 1}"#, "--input", "0", "--wait", "0s"]).error().contains("has no reply yet"));
+
+    let follow = |more: &[&str]| with(&[&["follow", "ada", "words"], more].concat());
+    with(&["cancel", "ada"]);
+    assert!(follow(&[]).stderr.contains("the run was cancelled"));
+    assert_eq!([follow(&[]).code, follow(&["--exit-status"]).code], [Some(0), Some(2)]);
+
+    let detached = with(&["run", "--detach", "--input", "0", "--context", "tenant=7"]);
+    assert!(detached.stderr.contains("#[workflow(context)]"), "{detached:?}");
 }
 
 #[test]

@@ -8,11 +8,10 @@ use crate::{
     Cli,
     args::RunArgs,
     exit::{Trouble, say, typable},
-    filter::tagged,
     json,
     place::{Place, Use},
     print,
-    run::{fresh_key, not_run, open, place_of},
+    run::{fresh_key, not_run, open, place_of, starter},
 };
 
 /// Prints the key of the run.
@@ -23,7 +22,7 @@ pub(super) async fn start(args: &RunArgs, input: AnyInput, cli: &Cli) -> Result<
             .hint("`--detach` needs `--store` or `--target`"));
     }
     let place = place(args, cli).await?;
-    let client: Client = tagged(&at.for_changes(place.client()), &args.tags);
+    let client: Client = starter(&at.for_changes(place.client()), args);
     let run = client.start_any(&key, input).await.map_err(|error| not_run(&error.into()))?;
     leave(args, &client, &run, cli).await
 }

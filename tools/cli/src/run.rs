@@ -225,7 +225,7 @@ fn warn_of_waits(client: &Client, definition: &Definition, begin: &Begin) {
 }
 
 /// A client that starts runs with the tags and the context of the command line.
-fn starter(client: &Client, args: &RunArgs) -> Client {
+pub(super) fn starter(client: &Client, args: &RunArgs) -> Client {
     with_context(tagged(client, &args.tags), &args.context)
 }
 
