@@ -142,6 +142,23 @@ impl Repair {
         self
     }
 
+    /// Splits `NAME=JSON`. The key of a map may have a `=` between its quotes.
+    #[doc(hidden)]
+    pub fn split_edit(text: &str) -> Option<(&str, &str)> {
+        let mut is_quoted = false;
+        let mut letters = text.char_indices();
+
+        while let Some((at, letter)) = letters.next() {
+            match letter {
+                '\\' if is_quoted => _ = letters.next(),
+                '"' => is_quoted = !is_quoted,
+                '=' if !is_quoted => return Some((&text[..at], &text[at + 1..])),
+                _ => {}
+            }
+        }
+        None
+    }
+
     /// Checks what needs no run.
     ///
     /// # Errors
@@ -184,5 +201,17 @@ impl Repair {
 impl Edit {
     pub(crate) fn value(&self) -> Result<&Value, String> {
         self.json.as_ref().map_err(|why| format!("the value for {} {why}", listed([&self.name])))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_ends_at_the_first_equals_sign_outside_of_quotes() {
+        for (name, json) in [("total", r#""a=b""#), (r#"map["a=b"]"#, "2"), (r#"map["\"="].x"#, "2")] {
+            assert_eq!(Repair::split_edit(&format!("{name}={json}")), Some((name, json)));
+        }
     }
 }

@@ -248,6 +248,6 @@ fn trouble(error: RepairError, at: &At, key: &str) -> Trouble {
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {
-    let (name, json) = text.split_once('=').ok_or("write a name and its JSON, such as `total=1500`")?;
+    let (name, json) = Repair::split_edit(text).ok_or("write a name and its JSON, such as `total=1500`")?;
     Ok((name.to_owned(), json.to_owned()))
 }

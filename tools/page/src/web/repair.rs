@@ -102,7 +102,7 @@ impl Fields {
             for line in lines.lines().filter(|line| !line.trim().is_empty()) {
                 let no_pair =
                     || Refused::Failed("Each line needs a name and its JSON, such as total=1500.".to_owned());
-                let (name, json) = line.split_once('=').ok_or_else(no_pair)?;
+                let (name, json) = Repair::split_edit(line).ok_or_else(no_pair)?;
                 repair = add(repair, name.to_owned(), json);
             }
         }
