@@ -16,6 +16,7 @@ pub const TRACE_HEADERS: [&str; 2] = ["traceparent", "tracestate"];
 const MAX_BYTES: usize = 512;
 /// How much of a `tracestate` is kept, in bytes. W3C asks for at least this much.
 const MAX_STATE_BYTES: usize = 512;
+const MAX_STATE_MEMBERS: usize = 32;
 
 /// The context of a run. A clone is cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -147,16 +148,42 @@ impl Context {
     }
 }
 
-/// The first members of a `tracestate`, as many as fit.
+/// The first members of a `tracestate`, as many as fit. None are kept of one that is not valid.
 fn kept_of(state: &str) -> String {
-    let is_valid =
-        |member: &&str| member.contains('=') && member.bytes().all(|byte| (b' '..=b'~').contains(&byte));
+    let members = Vec::from_iter(
+        state.split(',').map(|member| member.trim_matches([' ', '\t'])).filter(|member| !member.is_empty()),
+    );
+    if members.len() > MAX_STATE_MEMBERS || !members.iter().all(|member| is_state_member(member)) {
+        return String::new();
+    }
+
     let mut bytes = 0;
     let fits = |member: &&str| {
         bytes += member.len() + 1;
         bytes <= MAX_STATE_BYTES + 1
     };
-    state.split(',').map(str::trim).filter(is_valid).take_while(fits).collect::<Vec<_>>().join(",")
+    members.into_iter().take_while(fits).collect::<Vec<_>>().join(",")
+}
+
+/// The grammar is that of W3C Trace Context, level 1, section 3.3.1.
+fn is_state_member(member: &str) -> bool {
+    let is_name = |name: &str, longest: usize, may_begin: fn(char) -> bool| {
+        name.len() <= longest
+            && name.starts_with(may_begin)
+            && name.chars().all(|one| matches!(one, 'a'..='z' | '0'..='9' | '_' | '-' | '*' | '/'))
+    };
+    let is_letter = |one: char| one.is_ascii_lowercase();
+    let Some((key, value)) = member.split_once('=') else { return false };
+
+    let is_key = match key.split_once('@') {
+        Some((tenant, system)) => {
+            is_name(tenant, 241, |one| one.is_ascii_alphanumeric()) && is_name(system, 14, is_letter)
+        }
+        None => is_name(key, 256, is_letter),
+    };
+    is_key
+        && (1..=256).contains(&value.len())
+        && value.chars().all(|one| matches!(one, ' '..='~') && one != '=')
 }
 
 impl From<Fields> for Context {
@@ -203,6 +230,32 @@ mod tests {
         }
         for header in [HEADER.to_owned(), format!(" {HEADER}\t"), versioned("01", "-more")] {
             assert_eq!(of(&[("traceparent", &header)]).caller().unwrap().to_string(), HEADER);
+        }
+    }
+
+    #[test]
+    fn a_tracestate_with_any_mistake_is_dropped() {
+        let many = |count| Vec::from_iter((0..count).map(|number| format!("k{number}=1"))).join(",");
+        for valid in ["a-_*/9=x y!", "1t@v=1,b=2", &many(32)] {
+            assert_eq!(kept_of(valid), valid);
+        }
+
+        let long = format!("{}=1", "k".repeat(257));
+        for wrong in [
+            "A=1",
+            "a.b=1",
+            "a =1",
+            "a@=1",
+            "@a=1",
+            "a@b@c=1",
+            "t@fifteen-letters=1",
+            "a=",
+            "a=b=c",
+            "a",
+            &long,
+            &many(32),
+        ] {
+            assert_eq!(kept_of(&format!("good=1,{wrong}")), "", "{wrong}");
         }
     }
 
