@@ -38,6 +38,7 @@ pub(crate) fn kept_until<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a
         for part in RunPart::ALL {
             match part {
                 Steps => until = until.min(steps_kept_until(runtime, run).await?),
+                Messages if has_lost_its_logs(runtime, run).await? => until = 0,
                 Messages => {
                     for topic in &run.record.relations.topics {
                         until =
@@ -84,6 +85,12 @@ pub(crate) async fn extend(runtime: &Runtime, runs: &[Run], until: Timestamp) ->
         runtime.rows(cloud)?.extend(&prefixes, until).await?;
     }
     Ok(())
+}
+
+/// The logs of topics belong to the first run of a key. Once they have expired with that, they only look empty.
+async fn has_lost_its_logs(runtime: &Runtime, run: &Run) -> Result<bool, Fault> {
+    let has_logs_of_another = run.record.term.origin.is_some() && !run.record.relations.topics.is_empty();
+    Ok(has_logs_of_another && !runtime.home_rows().is_of(runtime.definition.name, run).await?)
 }
 
 async fn steps_kept_until(runtime: &Runtime, run: &Run) -> Result<Timestamp, Fault> {
