@@ -210,6 +210,10 @@ impl Table for Quorum {
         ALL.into_iter().filter_map(|store| self.table(store).known_time()).min()
     }
 
+    async fn hides_old_keys(&self) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// The other two stores have what one of them loses.
     fn restarts(&self) -> u64 {
         0

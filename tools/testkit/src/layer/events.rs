@@ -8,6 +8,7 @@ use jointlambda_runtime::{
     backend::{Backend, Delivery, Handler, Invoked, SWEEPER},
     error::{Fault, GivenUp},
     id::DeploymentId,
+    prerequisite::Prerequisite,
 };
 
 /// An event that is being sent.
@@ -143,6 +144,11 @@ where
 
     async fn handle_own(&self, function: &str, envelope: Bytes, delivery: Delivery) -> Result<(), Fault> {
         self.0(Received { function: function.to_owned(), envelope, route: Route::HandOff(delivery) }).await
+    }
+
+    // A test may mock the function, and its virtual time must not depend on the processes of other tests.
+    fn prerequisite_of(&self, _function: &str) -> Option<&'static dyn Prerequisite> {
+        None
     }
 
     async fn abandon(&self, function: &str, envelope: Bytes, given_up: GivenUp) -> Result<(), Fault> {
