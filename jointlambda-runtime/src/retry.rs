@@ -227,7 +227,11 @@ pub(crate) fn send<'a>(
         }
         // This comes first, so that no other sweep also sends the call if this one crashes.
         timers.set(key, Timer::Retry, runtime.repeats(function).next(since, now), since).await?;
-        if matches!(mode, SendMode::Again) && Limits::of(runtime).keeps(&instance).await? {
+        // A second copy of a call that only waits would skip the pause after the first.
+        if matches!(mode, SendMode::Again)
+            && (Limits::of(runtime).keeps(&instance).await?
+                || Sender::of(runtime).is_queued(function, &actor.run).await)
+        {
             return Ok(false);
         }
         Sender::of(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
