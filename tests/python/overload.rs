@@ -74,3 +74,39 @@ async fn a_backlog_for_python_holds_up_no_other_function_of_a_worker() {
     assert_eq!(in_time(client.result(&crowd)).await.unwrap(), Ok(CALLS));
     assert_eq!(fs::read(calls).unwrap().len(), CALLS);
 }
+
+#[jointlambda::workflow_mod]
+mod pausing {
+    use jointlambda::{Python, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+    static STEPS: Python = Python::module("steps");
+
+    #[workflow]
+    pub(super) async fn pausing(code: String) -> Result<u32> {
+        evaluate(code).await
+    }
+
+    /// The pause fits into its timeout.
+    #[function(python = STEPS, timeout = "15m", retry(attempts = 2, backoff = "12m"))]
+    async fn evaluate(code: String) -> Result<u32> {
+        STEPS.call("evaluate", (code,)).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_pause_before_a_retry_leaves_python_to_other_calls() {
+    let server = Postgres::shared();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("failed");
+
+    let toml = format!("clouds.HOME.database = '{}'", server.address());
+    let _workers = Workers::start::<pausing::Pausing>(Settings::toml(&toml).durability(Durability::Ignored))
+        .await
+        .unwrap();
+    let client = jointlambda::client::<pausing::Pausing>(&toml).unwrap();
+
+    client.start("fails", format!("open({file:?}, 'w') and 1 / 0")).await.unwrap();
+    eventually("its first attempt", async || file.exists()).await;
+    assert_eq!(in_time(client.run("other", "7".to_owned())).await.unwrap(), Ok(7));
+}

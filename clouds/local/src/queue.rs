@@ -12,8 +12,11 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::SemaphorePermit,
+};
 
 use super::{
     cloud::{Clouds, LocalCloud},
@@ -172,9 +175,14 @@ fn schedule(clouds: &Arc<Clouds>, to: usize, event: Event, delay: Duration) {
 /// Runs an event if there is a permit. Otherwise the event waits.
 fn offer(clouds: &Arc<Clouds>, to: usize, event: Event) {
     let needed = clouds.list[to].handler().and_then(|handler| handler.prerequisite_of(&event.function.name));
-    if let Some(needed) = needed.filter(|_| event.turn.is_none()) {
+    // Only the clock of a runtime with one thread can be paused. It would skip while a test on another thread has the turn.
+    let is_real_time = || Handle::current().runtime_flavor() != RuntimeFlavor::CurrentThread;
+
+    if let Some(needed) = needed.filter(|_| event.turn.is_none() && is_real_time()) {
         let clouds = clouds.clone();
-        tokio::spawn(async move { offer(&clouds, to, Event { turn: Some(needed.turn().await), ..event }) });
+        tokio::spawn(async move {
+            offer(&clouds, to, Event { turn: needed.turns().acquire().await.ok(), ..event })
+        });
         return;
     }
 

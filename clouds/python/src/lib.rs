@@ -203,10 +203,6 @@ impl Prerequisite for Python {
     fn turns(&'static self) -> &'static Semaphore {
         self.turns.get_or_init(|| Semaphore::new(self.processes))
     }
-
-    fn turn(&'static self) -> BoxFuture<'static, SemaphorePermit<'static>> {
-        Box::pin(async { in_real_time(self.turns().acquire()).await.expect("the semaphore is never closed") })
-    }
 }
 
 impl fmt::Debug for Python {

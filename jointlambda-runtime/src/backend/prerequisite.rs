@@ -1,7 +1,7 @@
 //! What a platform must know about the needs of a function.
 
 use futures_util::future::BoxFuture;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 
 use crate::error::Result;
 
@@ -16,7 +16,4 @@ pub trait Prerequisite: Sync {
 
     /// Has a permit for each call that it can take at once. A platform keeps other calls in its queue, where no timeout runs.
     fn turns(&'static self) -> &'static Semaphore;
-
-    /// Waits for one of these permits.
-    fn turn(&'static self) -> BoxFuture<'static, SemaphorePermit<'static>>;
 }

@@ -16,7 +16,7 @@ use futures_util::{
 use tokio::time::Instant;
 
 use crate::{
-    backend::{Delivery, Measured},
+    backend::{Delivery, Handler as _, Measured},
     backoff,
     definition::{FunctionDef, FunctionIndex, NodeDef, StateIndex},
     error::{Fault, StoreError, message_of},
@@ -46,6 +46,9 @@ const NOTED_WITHIN: Duration = Duration::from_secs(1);
 /// How much time after the function's own the process has to record a failed attempt, and to schedule the
 /// next one. The rest of the delivery's time is for the answer to the platform.
 pub(super) const NOTED_AFTER_END: Duration = Duration::from_millis(100);
+
+/// A shorter pause before a retry costs less than another delivery.
+const LONGEST_PAUSE_IN_TURN: Duration = Duration::from_millis(250);
 
 /// What the glue after a call may read: the frames around the call, and its variables.
 #[derive(Default)]
@@ -112,6 +115,14 @@ impl<'r> Executor<'r> {
         if let Some(pace) = &self.runtime.options.pace {
             pace.wait(function.name, self.runtime.here).await;
         }
+    }
+
+    /// Whether a pause would keep a Python process from other calls, although a delayed event could end it on time.
+    fn wastes_turn(self, function: &FunctionDef, pause: Duration) -> bool {
+        let home = &self.runtime.clouds[usize::from(self.runtime.definition.home)];
+        pause > LONGEST_PAUSE_IN_TURN
+            && home.functions.wakes_waits_within().is_some()
+            && self.runtime.prerequisite_of(function.name).is_some()
     }
 
     /// Counts an attempt that has just ended.
@@ -245,7 +256,7 @@ impl<'r> Executor<'r> {
             // A function that blocks its thread would keep running beside the next attempt.
             let keeps_thread = matches!(fault, Some(Fault::Timeout { blocks: true, .. }));
             // The next attempt may take as long as this one.
-            let fits = next + (failed_at - began) < end;
+            let fits = next + (failed_at - began) < end && !self.wastes_turn(function, next - failed_at);
             if !is_last && !keeps_thread && fits {
                 self.leave().await;
                 backoff::pause(next.saturating_duration_since(Instant::now())).await;

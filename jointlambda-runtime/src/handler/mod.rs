@@ -55,7 +55,12 @@ impl Handler for Runtime {
     }
 
     fn prerequisite_of(&self, function: &str) -> Option<&'static dyn Prerequisite> {
-        self.code.links.prerequisites.iter().find(|(name, _)| *name == function).map(|(_, needed)| *needed)
+        let (_, needed) = self.code.links.prerequisites.iter().find(|(name, _)| *name == function)?;
+
+        // The event of a batch waits for more members, and must not keep a full batch from its turn meanwhile.
+        let is_batch =
+            self.definition.functions.iter().any(|one| one.name == function && one.batch.is_some());
+        (!is_batch).then_some(*needed)
     }
 
     async fn abandon(&self, function: &str, wire: Bytes, given_up: GivenUp) -> Result<(), Fault> {

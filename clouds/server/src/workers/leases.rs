@@ -127,7 +127,7 @@ impl QueueWorker {
         if let (None, Some(needed)) =
             (&turn, self.handler.prerequisite_of(&self.functions[&event.function].name))
         {
-            turn = Some(needed.turn().await);
+            turn = needed.turns().acquire().await.ok();
         }
 
         let may_be_isolated = event.given_up.is_none() && self.quarantine.may_have(&event.function);

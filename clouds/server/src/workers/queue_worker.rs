@@ -236,8 +236,11 @@ impl QueueWorker {
     /// Shards and workflows may share a module. All wait in its line, so that the one with a backlog does not get every turn.
     async fn until_a_turn_is_free(&self) {
         let needed = self.functions.values().filter_map(|one| self.handler.prerequisite_of(&one.name));
-        let busy =
-            Vec::from_iter(needed.filter(|one| one.turns().available_permits() == 0).map(|one| one.turn()));
+        let busy = Vec::from_iter(
+            needed
+                .filter(|one| one.turns().available_permits() == 0)
+                .map(|one| Box::pin(one.turns().acquire())),
+        );
         if busy.is_empty() { pending().await } else { drop(select_all(busy).await) }
     }
 
