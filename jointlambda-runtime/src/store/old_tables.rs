@@ -25,9 +25,10 @@ impl Runtime {
                 let Some(old) = rows.unexpired_run(run).await.transpose() else { continue };
 
                 // A run of this table does not wait for an old one that is down. And this database may be a copy of the old one.
-                return match self.home_rows().unexpired_run(run).await? {
-                    Some(_) => Ok(None),
-                    None => Ok(Some((table, old?))),
+                return match self.home_rows().unexpired_run(run).await {
+                    Ok(Some(_)) => Ok(None),
+                    // Nor does an old run wait for this table.
+                    Ok(None) | Err(_) => Ok(Some((table, old?))),
                 };
             }
             Ok(None)
