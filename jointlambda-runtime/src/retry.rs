@@ -41,7 +41,7 @@ use crate::{
         rows::Rows,
         timers::{Timer, Timers},
     },
-    wire::envelope::{Call, CloudSet, Frame, Task},
+    wire::envelope::{Call, CloudSet, Frame, Task, Wake},
     wire::value::ROW_INLINE_MAX,
 };
 
@@ -172,6 +172,24 @@ async fn note(runtime: &Runtime, instance: &Instance, call: &Call, wait: Duratio
 
     delayed::send_for_retry(runtime, &instance.actor, &key, until).await;
     Ok(true)
+}
+
+/// Handles the delayed event for the end of a pause.
+pub(crate) fn send_at<'a>(runtime: &'a Runtime, wake: &'a Wake) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        for _ in 0..delayed::LOOKS {
+            if !delayed::wait_until(runtime, wake.until).await? {
+                break;
+            }
+
+            let row = runtime.home_rows().get(&wake.gate).await?;
+            let Some(row) = row.filter(|row| row.check_at == Some(wake.until)) else { break };
+            if send(runtime, &wake.gate, &row).await? {
+                break;
+            }
+        }
+        Ok(())
+    })
 }
 
 /// Sends the call of this row if its time has come: for the first time after a wait, or again because nothing

@@ -26,6 +26,7 @@ use crate::{
     dispatch::{self, fused::CALLS_PER_RUN_CHECK},
     error::{Fault, GivenUp},
     limits::{Limits, Permit},
+    retry,
     runtime::{
         Runtime,
         actor::{Actor, CONFIRMED_FOR},
@@ -140,6 +141,7 @@ impl Runtime {
             // It may have waited while its run was cancelled.
             Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
             Task::Relay(relay) => dispatch::relay(self, &actor, envelope.clone(), relay).await,
+            Task::Wake(wake) if wake.gate.is_later() => retry::send_at(self, &wake).await,
             Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
             Task::Attend => family::attend(self, &actor).await,
             Task::Move => carryover::finish_move(self, &actor).await,

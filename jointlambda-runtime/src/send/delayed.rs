@@ -23,6 +23,10 @@ use futures_util::future::BoxFuture;
 /// whole seconds, and the clocks of tables differ.
 const EARLY: Duration = Duration::from_secs(10);
 
+/// How often an event checks whether its wait is over. Each answer of a table may give a more exact time, and
+/// show that the event is a moment too early.
+pub(crate) const LOOKS: u32 = 3;
+
 /// Returns the time at which a sweep first looks at a wait that ends at `ends_at`. Platforms delay events by an hour at
 /// most, so for a longer precise wait a sweep looks that much earlier, and sends the event.
 pub(crate) fn first_look(runtime: &Runtime, wait: &Wait, ends_at: Timestamp) -> Timestamp {

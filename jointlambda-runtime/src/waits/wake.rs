@@ -14,7 +14,6 @@ use crate::{
     dispatch,
     error::{Fault, chain},
     id::RowKey,
-    retry,
     runtime::{Runtime, actor::Actor},
     send::{delayed, sweepers::SweeperOf},
     store::{
@@ -35,10 +34,6 @@ const ANNOUNCED_MS: u64 = 10 * 60 * 1000;
 const LONG_PAUSES: u64 = 2;
 
 pub(crate) const NOT_RESUMED: &str = "signal or message stored; resuming failed, the sweeper will retry";
-
-/// How often an event checks whether its wait is over. Each answer of a table may give a more exact time, and
-/// show that the event is a moment too early.
-const LOOKS: u32 = 3;
 
 /// What a client does once it has stored the outcome of a wait.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,19 +63,15 @@ impl<'r> Waker<'r> {
     /// minute later.
     pub(crate) fn wake_at(self, wake: &'r Wake) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            for _ in 0..LOOKS {
+            for _ in 0..delayed::LOOKS {
                 if !delayed::wait_until(self.runtime, wake.until).await? {
                     break;
                 }
                 let row = self.rows.get(&wake.gate).await?;
                 // If the wait is no longer in the run index, the run has continued.
                 let Some(row) = row.filter(|row| row.check_at.is_some()) else { break };
-                let was_due = match Timer::of_waiting(&wake.gate) {
-                    Timer::Retry => retry::send(self.runtime, &wake.gate, &row).await?,
-                    _ => self.wake(&wake.gate, row).await?,
-                };
                 // An event without a time cannot be early.
-                if was_due || wake.until == 0 {
+                if self.wake(&wake.gate, row).await? || wake.until == 0 {
                     break;
                 }
             }
