@@ -18,6 +18,7 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
 pub struct Options {
     /// How long the key, the result and the steps of a run stay after its end, at least. A row gets its expiry when it is
     /// written, so it stays until the run's deadline, then up to three days for a redrive, and then for this time.
+    /// On PostgreSQL without a quorum, a run goes at most ten days after this time, unless another one needs it.
     pub retention: Duration,
     /// How long after the start of a run a sweep first looks at it, if it has not ended. After that, sweeps
     /// look at it each time its age has grown by a quarter, and at least once an hour. If a run only waits
