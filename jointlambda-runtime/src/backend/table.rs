@@ -404,6 +404,15 @@ pub struct Invocation {
     pub function: &'static str,
     /// The envelope to send.
     pub envelope: Bytes,
+    /// The workflow and the deployment of the function, unless they are the backend's own. A parent starts its child this way.
+    pub of_other: Option<(&'static str, DeploymentId)>,
+}
+
+impl Invocation {
+    /// An event for a function of the backend's own deployment.
+    pub fn new(function: &'static str, envelope: Bytes) -> Self {
+        Invocation { function, envelope, of_other: None }
+    }
 }
 
 /// Whether events were accepted in the step that created a row.

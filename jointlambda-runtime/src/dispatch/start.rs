@@ -28,7 +28,7 @@ use crate::{
         tags::{MAX_TAG_BYTES, MAX_TAGS},
     },
     runtime::{Runtime, actor::Actor},
-    send::outbox,
+    send::{outbox, sweepers::SweeperOf},
     store::runs::unnumbered,
     store::{
         instance::Instance,
@@ -221,6 +221,14 @@ pub(crate) fn start<'a>(
     })
 }
 
+/// When a run begins whose row a guest creates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Begin {
+    Now,
+    /// When its sweeper is told. It may be created only to be cancelled.
+    Later,
+}
+
 /// What the row of a new run says besides its first continuation.
 #[derive(Clone)]
 pub(crate) struct RunSpec<'a> {
@@ -239,6 +247,7 @@ pub(crate) struct RunSpec<'a> {
     pub(crate) transaction: Option<&'a dyn Sql>,
     /// Whether it gets the cleanup of its workflow.
     pub(crate) has_cleanup: bool,
+    pub(crate) as_guest: Begin,
 }
 
 impl<'a> RunSpec<'a> {
@@ -255,6 +264,7 @@ impl<'a> RunSpec<'a> {
             topics_before: &[],
             transaction: None,
             has_cleanup: true,
+            as_guest: Begin::Later,
         }
     }
 
@@ -281,11 +291,12 @@ impl<'a> RunSpec<'a> {
             links,
             topics_before: &old.relations.topics,
             has_cleanup: true,
+            as_guest: Begin::Later,
         })
     }
 }
 
-/// Creates the row of a run that another one has wanted `since` a time, and sends nothing. Returns the run if it existed.
+/// Creates the row of a run that another one has wanted `since` a time. Returns the run if it existed.
 pub(crate) async fn create_as_guest(
     (guest, site): (&Runtime, &ChildSite),
     actor: &Actor,
@@ -293,6 +304,7 @@ pub(crate) async fn create_as_guest(
     parent: Option<&Parent>,
     note: Note,
     since: Timestamp,
+    as_guest: Begin,
 ) -> Result<Option<Run>, Fault> {
     let rows = guest.home_rows();
     // It has been started, has ended, and is gone.
@@ -313,7 +325,13 @@ pub(crate) async fn create_as_guest(
         Err(fault) => Continuation::Failed(Failure::at_the_start(&fault)),
     };
     let digest = Digest::of(&codec::canonical(input));
-    let new = RunSpec { encoded: Some(input), note, parent, ..RunSpec::new(guest, &actor.term, key, digest) };
+    let new = RunSpec {
+        encoded: Some(input),
+        note,
+        parent,
+        as_guest,
+        ..RunSpec::new(guest, &actor.term, key, digest)
+    };
     create_or_fail(guest, actor, new, first).await
 }
 
@@ -347,11 +365,23 @@ pub(crate) async fn create_or_fail(
 }
 
 /// Creates the row of a run, and then dispatches its first continuation. Returns the existing run, if there is
-/// one. A guest dispatches nothing.
+/// one. A guest leaves to the sweeper what cannot go with the row.
 pub(crate) fn create<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
-    RunSpec { key, input, encoded, note, kept_until, parent, links, topics_before, transaction, has_cleanup }: RunSpec<'a>,
+    RunSpec {
+        key,
+        input,
+        encoded,
+        note,
+        kept_until,
+        parent,
+        links,
+        topics_before,
+        transaction,
+        has_cleanup,
+        as_guest,
+    }: RunSpec<'a>,
     mut first: Continuation,
 ) -> BoxFuture<'a, Result<Option<Run>, Fault>> {
     Box::pin(async move {
@@ -393,10 +423,19 @@ pub(crate) fn create<'a>(
                 lock: runtime.locked(links),
             },
         };
-        let mut events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
-        if events.is_empty() && transaction.is_some() {
-            events.push(outbox::beginning(runtime, actor));
+
+        let begins = !runtime.is_guest || as_guest == Begin::Now;
+        let mut events = Vec::new();
+        if begins {
+            events = outbox::events_with_row(runtime, home, None, (actor, &[], objects), &first);
+
+            let needs_sweeper =
+                transaction.is_some() || runtime.is_guest && runtime.home_rows().sends_events();
+            if events.is_empty() && needs_sweeper {
+                events.push(outbox::beginning(runtime, actor));
+            }
         }
+
         let may_hold = runtime.code.links.holds_series && Member::of(key).is_some();
         let cleanup = runtime.cleanup_of_new_run(note.cleanup.as_deref()).filter(|_| has_cleanup);
         let note = Note { cleanup, may_hold, ..note };
@@ -429,6 +468,10 @@ pub(crate) fn create<'a>(
             }
             (None, Sent::No) if !runtime.is_guest && !runtime.is_passive => {
                 dispatch_first(runtime, actor, first, objects).await.map(|()| None)
+            }
+            (None, Sent::No) if runtime.is_guest && begins => {
+                SweeperOf::own(runtime).attend(actor).await;
+                Ok(None)
             }
             (None, _) => Ok(None),
         }

@@ -121,10 +121,14 @@ impl Runtime {
             return Ok(());
         }
         let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
-        if envelope.event.is_older_than(CONFIRMED_FOR, self.now()) {
+        let (order, permit) = (Order::of(self, &envelope, route), Permit::of(self, &actor, &envelope));
+
+        // A parent only marks a child that it no longer wants, and the event that stops it waits behind its calls.
+        let may_be_unwanted = self.code.links.is_child && order == Order::AfterBacklog;
+        if may_be_unwanted || envelope.event.is_older_than(CONFIRMED_FOR, self.now()) {
             actor.confirm(None);
         }
-        let (order, permit) = (Order::of(self, &envelope, route), Permit::of(self, &actor, &envelope));
+
         let done = match envelope.task.clone() {
             // A batch and a limit mix runs, so the deadline of one run does not apply.
             Task::Batch(batch) => {

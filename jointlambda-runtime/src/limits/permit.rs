@@ -205,10 +205,7 @@ impl<'r> Permit<'r> {
             // It has had its turn, so it goes before the calls that have come since.
             priority: claim.priority as u8 + u8::from(self.has_paused_key.swap(false, Relaxed) || is_invited),
             is_invited,
-            event: Invocation {
-                function,
-                envelope: self.runtime.options.keys.seal(function, invitation.encode()),
-            },
+            event: Invocation::new(function, self.runtime.options.keys.seal(function, invitation.encode())),
             invitation,
             holder: Holder { key, call: self.row.clone(), execution: random::rng().u64(1..) },
         })

@@ -17,7 +17,7 @@ use crate::{
     id::RunId,
     lang::cleanup::{AbortReason, Aborted, CleanupSite},
     runtime::{Runtime, actor::Actor},
-    send::{delayed, sender::Sender, sweepers::SweeperOf},
+    send::{delayed, sender::Sender},
     store::{
         compensations,
         payload::Values,
@@ -170,14 +170,18 @@ impl<'r> CleanupStarter<'r> {
         let aborted = AbortedRun { workflow: cleanup.of.clone(), key: run.record.key.clone() };
         let (actor, note) =
             (Actor::client_or_sweep(id, term), Note { aborted: Some(aborted.into()), ..Note::default() });
-        // If this event is lost, the first check of the new run sends its calls.
+        // If its event is lost, the first check of the new run sends its calls.
         let since = run.ended_at().unwrap_or(actor.term.started_at);
-        if start::create_as_guest((&guest, &site.run), &actor, (&key, input), None, note, since)
-            .await?
-            .is_none()
-        {
-            SweeperOf::own(&guest).attend(&actor).await;
-        }
-        Ok(())
+        start::create_as_guest(
+            (&guest, &site.run),
+            &actor,
+            (&key, input),
+            None,
+            note,
+            since,
+            start::Begin::Now,
+        )
+        .await
+        .map(drop)
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     definition::CloudIndex,
     runtime::{Runtime, actor::Actor, process::Process},
     send::sender::Sender,
-    wire::envelope::{CloudSet, Continuation, Frame, Task},
+    wire::envelope::{CloudSet, Continuation, Envelope, Frame, Task},
 };
 
 /// How many events can go with a row. `dispatch` starts larger fan-outs through relays.
@@ -29,7 +29,15 @@ pub(crate) fn events_with_row(
 /// The event that makes a sweeper dispatch the first continuation of a run.
 pub(crate) fn beginning(runtime: &Runtime, actor: &Actor) -> Invocation {
     let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
-    Invocation { function: SWEEPER, envelope: runtime.options.keys.seal(SWEEPER, envelope.encode()) }
+    sealed(runtime, SWEEPER, &envelope)
+}
+
+fn sealed(runtime: &Runtime, function: &'static str, envelope: &Envelope) -> Invocation {
+    Invocation {
+        function,
+        envelope: runtime.options.keys.seal(function, envelope.encode()),
+        of_other: runtime.is_guest.then_some((runtime.definition.name, runtime.deployment)),
+    }
 }
 
 fn events(
@@ -39,7 +47,7 @@ fn events(
     (actor, frames, objects): (&Actor, &[Frame], CloudSet),
     continuation: &Continuation,
 ) -> Option<Vec<Invocation>> {
-    if runtime.is_guest || !runtime.rows(home).ok()?.sends_events() {
+    if !runtime.rows(home).ok()?.sends_events() {
         return None;
     }
     let home = runtime.cloud(home).ok()?;
@@ -68,12 +76,12 @@ fn events(
         if fork.is_some() && envelope.rank().is_some() {
             return None;
         }
-        let envelope = runtime.options.keys.seal(function.name, envelope.encode());
-        bytes += envelope.len();
+        let event = sealed(runtime, function.name, &envelope);
+        bytes += event.envelope.len();
         if bytes > MOST_BYTES {
             return None;
         }
-        events.push(Invocation { function: function.name, envelope });
+        events.push(event);
     }
     Some(events)
 }

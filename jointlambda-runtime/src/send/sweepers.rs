@@ -1,5 +1,5 @@
-//! Events for the sweeper of any deployment. They are all that parents and children send each other, so neither needs
-//! the other's code or functions.
+//! Events for the sweeper of any deployment. With them, parents and children reach each other without knowing
+//! each other's functions.
 //!
 //! Such an event may be lost. The sender has made a timer due before, and a sweep does the same work a minute later.
 

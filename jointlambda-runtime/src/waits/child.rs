@@ -12,7 +12,7 @@ use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
     commit::late,
-    dispatch::start,
+    dispatch::start::{self, Begin},
     error::{Failed, Fault},
     flow::bounds::repetitions,
     id::{RunId, check_key},
@@ -114,8 +114,10 @@ impl<'r> Gate<'r> {
 
     async fn outcome(self, poller: Poller) -> Result<Option<Ending>, Fault> {
         let Some(child) = self.child().await? else {
-            let (child, _) = self.create().await?;
-            SweeperOf::own(&self.guest()?).attend(&child).await;
+            // Another process has just created the child, and may crash before it sends an event.
+            if let Some(child) = self.create(Begin::Now).await? {
+                SweeperOf::own(&self.guest()?).attend(&child.actor).await;
+            }
             return Ok(None);
         };
         let Some(ended) = child.state.ended() else {
@@ -170,14 +172,14 @@ impl<'r> Gate<'r> {
         if let Some(child) = self.child().await? {
             return Ok(Some(child));
         }
-        match self.create().await {
+        match self.create(Begin::Later).await {
             Err(fault) if fault.is_of_the_code() => Ok(None),
             Err(fault) => Err(fault),
             Ok(_) => self.child().await,
         }
     }
 
-    async fn create(self) -> Result<(Actor, Option<Run>), Fault> {
+    async fn create(self, begin: Begin) -> Result<Option<Run>, Fault> {
         let (own, definition) = (self.parent().await?.record, self.runtime.definition);
         let (node, started_at) = (self.waiting.frame.join, self.actor.term.started_at);
         let name = self.runtime.code.links.child_at(node)?.name;
@@ -216,22 +218,21 @@ impl<'r> Gate<'r> {
         };
         let key = self.child_key().await?.ok_or_else(|| gone(None))?;
         check_key(&key).map_err(|error| Fault::Bound(error.to_string()))?;
-        match self.create_run(&key, &input, Some(&parent), Tags::new()).await? {
-            (_, Some(other)) if !self.is_parent_of(&other).await? => {
-                Err(Fault::Bound(key_is_taken(name, &key)))
-            }
+        match self.create_run(&key, &input, Some(&parent), Tags::new(), begin).await? {
+            Some(other) if !self.is_parent_of(&other).await? => Err(Fault::Bound(key_is_taken(name, &key))),
             created => Ok(created),
         }
     }
 
-    /// Creates the row of a run, and sends nothing. Returns an actor for the run, and the run if it existed.
+    /// Creates the row of a run. Returns the run if it existed.
     pub(super) async fn create_run(
         self,
         key: &str,
         input: &Bytes,
         parent: Option<&Parent>,
         inherited: Tags,
-    ) -> Result<(Actor, Option<Run>), Fault> {
+        begin: Begin,
+    ) -> Result<Option<Run>, Fault> {
         let (guest, site) = (self.guest()?, self.runtime.code.links.child_at(self.waiting.frame.join)?);
         let (run, rows) = (RunId::derive(site.name, key), guest.home_rows());
         let (own, now) = (&self.actor.term, rows.start_time(&run));
@@ -242,7 +243,7 @@ impl<'r> Gate<'r> {
         if parent.is_none() || self.awaited().has_chosen_key {
             guest.fence_old_tables(&run, now).await?;
             if let Some((_, old)) = guest.find_in_old_tables(&run).await? {
-                return Ok((old.actor.clone(), Some(old)));
+                return Ok(Some(old));
             }
         }
 
@@ -260,16 +261,16 @@ impl<'r> Gate<'r> {
         };
         let actor = Actor::client_or_sweep(run, term);
         rows.inherit_tags(&actor, inherited).await?;
-        let existing = start::create_as_guest(
+        start::create_as_guest(
             (&guest, site),
             &actor,
             (key, input),
             parent,
             Note::default(),
             self.waiting.since,
+            begin,
         )
-        .await?;
-        Ok((existing.as_ref().map_or(actor, |run| run.actor.clone()), existing))
+        .await
     }
 
     pub(crate) fn stored_launch(self) -> Option<&'r Value> {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::Gate;
 use crate::{
     codec,
-    dispatch::start::StartError,
+    dispatch::start::{Begin, StartError},
     error::Fault,
     id::{Digest, check_key},
     lang::child::{ChildOutcome, Launch},
@@ -78,15 +78,15 @@ impl Gate<'_> {
         let refused = |error: StartError| Fault::Bound(error.to_string());
         check_key(key).map_err(|error| refused(error.into()))?;
 
-        match self.create_run(key, &input, None, tags).await? {
-            (new, None) => SweeperOf::own(&guest).attend(&new).await,
-            (_, Some(old)) if old.actor.of == self.actor.origin() => {
+        match self.create_run(key, &input, None, tags, Begin::Now).await? {
+            None => {}
+            Some(old) if old.actor.of == self.actor.origin() => {
                 return Err(Fault::Bound(format!(
                     "`detach` names the run's own key `{}`, and so would start nothing: give the new run another key",
                     key.escape_debug()
                 )));
             }
-            (_, Some(old)) => {
+            Some(old) => {
                 if !self.has_input(&old, &input).await?
                     || old.record.term.context.values() != self.actor.term.context.values()
                 {

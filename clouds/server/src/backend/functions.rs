@@ -11,7 +11,12 @@ use crate::{
         error,
         pool::{Blob, Pool, values},
     },
-    process::{basis, database::Database, inbox::Inbox},
+    process::{
+        basis,
+        database::Database,
+        group::{NewEvent, Write, Written},
+        inbox::Inbox,
+    },
     sql::backlog::{self, Queued},
     upkeep::{metrics, presence, stage::Stage},
 };
@@ -84,6 +89,24 @@ impl Functions {
         answer
     }
 
+    /// Gives an event to the workers of this process, with the next group. `None` if it has to go through the queue.
+    async fn hand_off(&self, inbox: &Inbox, function: &str, envelope: &Bytes) -> Option<Invoked> {
+        basis::confirm(&self.database.pool).await.ok()?;
+        let reservation = inbox.offer()?.reserve(function)?;
+
+        let key = reservation.id.to_string();
+        let event = NewEvent {
+            function: function.to_owned(),
+            envelope: envelope.clone(),
+            reservation: Some(reservation),
+        };
+        match self.database.groups.write(&key, Write::HandOff(event)).await {
+            Ok(Written::Created) => Some(Invoked::Accepted),
+            Ok(_) => None,
+            Err(error) => Some(error::invoked(error)),
+        }
+    }
+
     async fn enqueue(&self, event: Event) -> Invoked {
         if let Err(error) = basis::confirm(&self.database.pool).await {
             return error::invoked(error);
@@ -113,10 +136,15 @@ impl backend::Functions for Functions {
 
     async fn wake_other(&self, workflow: &str, deployment: DeploymentId, envelope: Bytes) -> Invoked {
         let names = self.names.of_other(workflow, deployment);
-        let event =
-            Event { function: names.of(SWEEPER), envelope, delay: Duration::ZERO, deferral: Duration::ZERO };
+        let function = names.of(SWEEPER);
+        let inbox = self.database.inbox(&names);
+        if let Some(answer) = self.hand_off(&inbox, &function, &envelope).await {
+            return answer;
+        }
+
+        let event = Event { function, envelope, delay: Duration::ZERO, deferral: Duration::ZERO };
         let answer = self.enqueue(event).await;
-        self.database.inbox(&names).announce_any();
+        inbox.announce_any();
         answer
     }
 

@@ -40,7 +40,7 @@ const GATHER_FOR: Duration = Duration::from_millis(3);
 /// How long finished events wait for a group.
 const NEXT_GROUP: Duration = Duration::from_millis(20);
 
-/// A change of one row.
+/// A change of one row, or an event alone.
 pub(crate) enum Write {
     /// Creates a missing row, and sends events with it.
     Create {
@@ -49,6 +49,8 @@ pub(crate) enum Write {
         part: Option<String>,
         events: Vec<NewEvent>,
     },
+    /// Stores an event without a row. It has a reservation.
+    HandOff(NewEvent),
     /// Fills different free slots. There is at least one.
     Arrive(Vec<Arrival>),
     /// Fills slot 0 of a run row that has no filled slot.
@@ -143,6 +145,7 @@ impl Write {
             Write::Create { row, events, .. } => {
                 events.iter().fold(row.body.len(), |all, one| all + one.envelope.len())
             }
+            Write::HandOff(event) => event.envelope.len(),
             Write::Arrive(all) => all.iter().map(|one| one.value.len()).sum(),
             Write::End(one) => one.value.len(),
             Write::Timer(_) => 0,
@@ -151,7 +154,12 @@ impl Write {
 
     /// Passes its reserved events to the workers.
     fn hand_off(self, answer: &Answer) {
-        let Write::Create { events, .. } = self else { return };
+        let events = match self {
+            Write::Create { events, .. } => events,
+            Write::HandOff(event) => vec![event],
+            Write::Arrive(_) | Write::End(_) | Write::Timer(_) => return,
+        };
+
         for NewEvent { function, envelope, reservation } in events {
             match (reservation, answer) {
                 (Some(reservation), Ok(Written::Created)) => reservation.committed(function, envelope),

@@ -2,7 +2,10 @@
 
 use jointlambda::{Client, Status, Workflow, runs::RunReport};
 
-use crate::prelude::*;
+use crate::{
+    hand_off::{counting, sum},
+    prelude::*,
+};
 
 macro_rules! version {
     ($name:ident, $tax:literal, $tip:literal) => {
@@ -55,6 +58,38 @@ pub(crate) mod wide {
     pub(crate) async fn bills(count: u64) -> u64 {
         fan_out(0..count, async |_| child::<super::first::Bill>(1).await).await.iter().sum()
     }
+}
+
+#[jointlambda::workflow_mod]
+mod impatient {
+    use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+    use jointlambda::{child, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    pub(crate) async fn order() -> bool {
+        let is_shipped = catch(child::<Shipment>(())).within("1s").await.is_ok();
+        report(is_shipped).await
+    }
+
+    #[workflow(child)]
+    pub(crate) async fn shipment() {
+        ship().await;
+    }
+
+    #[function]
+    async fn report(is_shipped: bool) -> bool {
+        is_shipped
+    }
+
+    #[function]
+    async fn ship() {
+        HAS_SHIPPED.store(true, SeqCst);
+    }
+
+    pub(crate) static HAS_SHIPPED: AtomicBool = AtomicBool::new(false);
 }
 
 fn client<W: Workflow>(address: &str) -> Client<W> {
@@ -138,4 +173,37 @@ async fn a_parent_without_functions_starts_many_children_without_a_sweep() {
     let workers = serve::<wide::Bills>(without_repair(&server.address())).await;
     assert_eq!(run(&client::<wide::Bills>(&server.address()), "k", 300).await, 600);
     workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_events_of_a_child_need_no_statement_of_their_own() {
+    let server = counting();
+    let workers = serve::<wide::Bills>(without_repair(&server.address())).await;
+    let bills = client::<wide::Bills>(&server.address());
+
+    // Workers that stall take no hand-offs. So this must be reached once.
+    let mut keys = 0..;
+    eventually("a child without a separate event", async || {
+        server.ask("select pg_stat_statements_reset()");
+        assert_eq!(run(&bills, &keys.next().expect("there are enough").to_string(), 1).await, 2);
+        sum(&server, "calls", "^with asked") == 0
+    })
+    .await;
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_queued_call_of_a_child_that_has_timed_out_does_not_begin() {
+    let server = Postgres::shared();
+    let address = server.address();
+    register::<impatient::Order>(&address).await;
+
+    let workers = serve::<impatient::Order>(settings(&address).only(["report"])).await;
+    assert!(!run(&client::<impatient::Order>(&address), "k", ()).await);
+    workers.stop().await;
+
+    let workers = serve::<impatient::Order>(settings(&address)).await;
+    is_drained(&server).await;
+    workers.stop().await;
+    assert!(!impatient::HAS_SHIPPED.load(std::sync::atomic::Ordering::SeqCst));
 }

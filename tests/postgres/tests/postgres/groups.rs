@@ -45,7 +45,7 @@ async fn groups_keep_their_promises() {
 }
 
 async fn create(table: &dyn Table, key: &str) -> Result<(Created, Sent), StoreError> {
-    let event = Invocation { function: "add", envelope: key.to_owned().into() };
+    let event = Invocation::new("add", key.to_owned().into());
     table
         .create_and_invoke(
             &RowKey::from_stored(key),

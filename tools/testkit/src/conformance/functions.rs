@@ -229,7 +229,7 @@ async fn an_event_that_is_sent_with_a_row_comes_if_the_row_is_new(subject: &Subj
         return Ok(());
     }
     let recorder = subject.record()?;
-    let invocation = |function, envelope: &'static str| [Invocation { function, envelope: envelope.into() }];
+    let invocation = |function, envelope: &'static str| [Invocation::new(function, envelope.into())];
     for run in [None, Some(NewRun { inc: 7, expired_before: 0 })] {
         let key = RowKey::run(&subject.fresh_run());
         let row = NewRow { body: "x".into(), expires_at: subject.expiry(), run, ..NewRow::default() };
@@ -266,7 +266,7 @@ async fn events_that_are_sent_with_a_row_come_all_or_none(subject: &Subject) -> 
     for (second, envelopes, sent) in [("no_such_function", none, Sent::No), ("echo", all, Sent::Yes)] {
         let to = ["echo", second, "echo"].into_iter().zip(envelopes);
         let invocations: Vec<_> =
-            to.map(|(function, envelope)| Invocation { function, envelope: envelope.into() }).collect();
+            to.map(|(function, envelope)| Invocation::new(function, envelope.into())).collect();
         let key = RowKey::run(&subject.fresh_run());
         let created = table.create_and_invoke(&key, row.clone(), &invocations).await?;
         ensure!(created == (Created::New, sent), "those with {second} got {created:?}");

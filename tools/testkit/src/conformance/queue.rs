@@ -126,7 +126,7 @@ async fn only_an_event_that_is_created_with_a_row_is_handed_off(subject: &Subjec
     until("a hand-off", || async {
         let (run, envelope) = subject.fresh_envelope()?;
         let row = NewRow { body: "x".into(), expires_at: subject.expiry(), ..NewRow::default() };
-        let event = Invocation { function: "echo", envelope: envelope.clone() };
+        let event = Invocation::new("echo", envelope.clone());
         backend.table.create_and_invoke(&RowKey::run(&run), row, &[event]).await?;
         Ok::<_, Broken>(recorder.delivered(&envelope).await?.was_handed_off)
     })

@@ -1,6 +1,6 @@
 //! Creates rows, with the events that follow them.
 
-use std::collections::BTreeSet;
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use tokio::time::Instant;
 
@@ -14,15 +14,23 @@ use crate::{
         basis::{self, Fact},
         bell::News,
         group::{NewEvent, Write, Written},
+        inbox::Inbox,
     },
     sql::{LIMIT, signed, statements},
 };
+use jointlambda_deploy::Names;
 use jointlambda_runtime::{
     backend::{Created, Invocation, NewRow, Sent, StoreError, Watched},
     id::RowKey,
 };
 
 type Answer = Result<(Created, Sent), StoreError>;
+
+/// The deployment that events are for.
+struct Recipient<'t> {
+    names: Cow<'t, Names>,
+    inbox: Arc<Inbox>,
+}
 
 impl Table {
     pub(super) async fn create_with(&self, key: &RowKey, row: NewRow, with: &[Invocation]) -> Answer {
@@ -54,27 +62,39 @@ impl Table {
             return Err(too_large(bytes));
         }
         let part = row.check.map(|check| format!("{prefix}{}", check.part));
+        let recipient = self.recipient(with);
+
         // A held key would make its whole group wait.
         if !(row.run.is_some() && self.database.held.has(key.as_str()))
-            && let Some(events) = self.events(with)
+            && let Some(events) = self.events(&recipient, with)
         {
             let queued = events.iter().filter(|event| event.reservation.is_none());
             let queued = BTreeSet::from_iter(queued.map(|event| event.function.clone()));
 
             let write = Write::Create { row: row.clone(), part: part.clone(), events };
             if let Written::Created = self.database.groups.write(key.as_str(), write).await? {
-                queued.iter().for_each(|function| self.inbox.announce(function));
+                queued.iter().for_each(|function| recipient.inbox.announce(function));
                 return Ok((Created::New, if with.is_empty() { Sent::No } else { Sent::Yes }));
             }
         }
-        Box::pin(self.create_alone(key, row, part, with)).await
+        Box::pin(self.create_alone(key, row, part, &recipient, with)).await
+    }
+
+    /// All events of a row are for one deployment.
+    fn recipient(&self, with: &[Invocation]) -> Recipient<'_> {
+        let Some((workflow, deployment)) = with.first().and_then(|event| event.of_other) else {
+            return Recipient { names: Cow::Borrowed(&self.names), inbox: self.inbox.clone() };
+        };
+
+        let names = self.names.of_other(workflow, deployment);
+        Recipient { inbox: self.database.inbox(&names), names: Cow::Owned(names) }
     }
 
     /// The events for a group. `None` unless all their functions are known to be registered.
-    fn events(&self, with: &[Invocation]) -> Option<Vec<NewEvent>> {
-        let (offer, registered) = (self.inbox.offer(), lock(&self.database.registered));
+    fn events(&self, recipient: &Recipient<'_>, with: &[Invocation]) -> Option<Vec<NewEvent>> {
+        let (offer, registered) = (recipient.inbox.offer(), lock(&self.database.registered));
         let event = |one: &Invocation| {
-            let function = Some(self.names.of(one.function)).filter(|name| registered.contains(name))?;
+            let function = Some(recipient.names.of(one.function)).filter(|name| registered.contains(name))?;
             let reservation = offer.as_ref().and_then(|offer| offer.reserve(&function));
             Some(NewEvent { function, envelope: one.envelope.clone(), reservation })
         };
@@ -86,11 +106,12 @@ impl Table {
         key: &RowKey,
         row: NewRow,
         part: Option<String>,
+        recipient: &Recipient<'_>,
         with: &[Invocation],
     ) -> Answer {
         let (bytes, at) = (key.as_str().len() + row.body.len(), row.check.map(|check| signed(check.at)));
         let (body, expires_at) = (Blob(row.body.clone()), signed(row.expires_at));
-        let functions = || with.iter().map(|one| self.names.of(one.function));
+        let functions = || with.iter().map(|one| recipient.names.of(one.function));
         let ask = || {
             let mut values =
                 values![key.as_str().to_owned(), part.clone(), at, body.clone(), bytes as i32, expires_at];
@@ -120,7 +141,7 @@ impl Table {
                 return Ok((Created::New, Sent::No));
             }
             lock(&self.database.registered).extend(functions());
-            BTreeSet::from_iter(functions()).iter().for_each(|function| self.inbox.announce(function));
+            BTreeSet::from_iter(functions()).iter().for_each(|function| recipient.inbox.announce(function));
             return Ok((Created::New, Sent::Yes));
         }
         match self.database.reads.find(key).await? {

@@ -40,11 +40,12 @@ const PARTS: [&str; 7] = [
   insert into jl.events (function, envelope)
   select f, e from (select unnest($1::text[]) k, unnest($2::text[]) f, unnest($3::bytea[]) e) u
   where k = any(array(select key from created)))",
+    // An event without a key needs no row.
     "leased as (
   insert into jl.events (id, function, envelope, leased, visible_at, why) overriding system value
   select id, f, e, true, now() + ms * interval '1 ms', $6::text
   from (select unnest($1::text[]) k, unnest($2::text[]) f, unnest($3::bytea[]) e, unnest($4::int8[]) id, unnest($5::int8[]) ms) u
-  where k = any(array(select key from created)))",
+  where k is null or k = any(array(select key from created)))",
     // The slots of a row are the slice `lo:hi` of the slots of all rows.
     "arrived as (
   insert into jl.rows as r (key, slot_ids, slot_values, slot_numbers, filled, ok, added, bytes, expires_at)
@@ -116,16 +117,20 @@ impl Statement {
     fn create(&mut self, writes: &Writes<'_>) {
         let (mut rows, mut queued, mut leased) = (Vec::new(), Vec::new(), Vec::new());
         for (&key, write) in writes {
+            if let Write::HandOff(event) = write {
+                leased.extend(event.reservation.as_ref().map(|reservation| (None, event, reservation)));
+            }
+
             let Write::Create { row, part, events } = write else { continue };
             rows.push((key, part, row));
             for event in events {
                 match &event.reservation {
-                    Some(reservation) => leased.push((key, event, reservation)),
+                    Some(reservation) => leased.push((Some(key), event, reservation)),
                     None => queued.push((key, event)),
                 }
             }
         }
-        self.add(Part::Created, rows.len(), || {
+        self.add(Part::Created, rows.len() + leased.len(), || {
             columns! { rows, |&(key, part, row)|
                 key.to_owned(), part.clone(), row.check.map(|check| signed(check.at)), Blob(row.body.clone()),
                 (key.len() + row.body.len()) as i32, signed(row.expires_at), row.run.map(|run| signed(run.inc)),
@@ -136,7 +141,7 @@ impl Statement {
         });
         self.add(Part::Leased, leased.len(), || {
             let mut values = columns! { leased, |&(key, event, reservation)|
-                key.to_owned(), event.function.clone(), Blob(event.envelope.clone()), reservation.id,
+                key.map(str::to_owned), event.function.clone(), Blob(event.envelope.clone()), reservation.id,
                 reservation.lease.as_millis() as i64,
             };
             values.push(Box::new(HOLDER.as_deref()));
@@ -207,7 +212,10 @@ fn timers<'w>(writes: &Writes<'w>) -> impl Iterator<Item = (&'w str, &'w Timer)>
 
 /// What a statement has written, by key.
 pub(super) fn written(writes: &Writes<'_>, rows: Vec<Row>) -> HashMap<String, Written> {
-    let created: Vec<String> = rows.first().map(|row| row.get("created")).unwrap_or_default();
+    let mut created: Vec<String> = rows.first().map(|row| row.get("created")).unwrap_or_default();
+    let handed_off = writes.iter().filter(|(_, write)| matches!(write, Write::HandOff(_)));
+    created.extend(handed_off.map(|(&key, _)| key.to_owned()));
+
     let filled =
         rows.into_iter().filter_map(|row| Some((row.get::<_, Option<String>>("key")?, Written::Filled(row))));
     let timed = timers(writes).map(|(key, _)| (key.to_owned(), Written::Timed));
