@@ -244,7 +244,7 @@ pub(crate) struct BuildArgs {
     /// `-var keep_data=false` before this build: afterwards the variable no longer reaches them
     #[arg(long)]
     pub(crate) prune_stores: bool,
-    /// Prune without asking the stores: open runs of earlier deployments do not end
+    /// Build even if that loses work: prune without asking the stores for open runs, and replace the triggers of events
     #[arg(long)]
     pub(crate) force: bool,
     /// Overwrite generated files that were changed by hand

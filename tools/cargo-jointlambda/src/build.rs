@@ -1,6 +1,7 @@
 //! `cargo jointlambda build`: turns programs into files to deploy.
 
 mod containers;
+mod entrances;
 mod modules;
 mod quorum;
 mod release;
@@ -86,6 +87,7 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     }
     let changes = files.changes(&out, args.overwrite)?;
     if !args.force {
+        entrances::check_renaming(&programs, &out)?;
         release::check_pruning(&programs, &out, &changes)?;
     }
     programs.note(notes);

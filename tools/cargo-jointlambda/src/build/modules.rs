@@ -146,7 +146,7 @@ pub(super) fn is_child(out: &Path, args: &BuildArgs) -> bool {
 }
 
 /// The document that an earlier build left in a folder, or `null`.
-fn module_in(folder: &Path) -> Value {
+pub(super) fn module_in(folder: &Path) -> Value {
     serde_json::from_str(&fs::read_to_string(folder.join(MODULE_FILE)).unwrap_or_default())
         .unwrap_or_default()
 }

@@ -13,9 +13,8 @@ use jointlambda_providers::{
 };
 use jointlambda_settings::description::{Lock, Obstacle, Pruned};
 use jointlambda_text::typable;
-use serde_json::Value;
 
-use super::{modules::MODULE_FILE, shown};
+use super::{entrances, shown};
 use crate::{
     deployments::{ENTRY_FILE, Earlier},
     output::{Action, Change},
@@ -64,7 +63,12 @@ pub(super) fn check_pruning(programs: &Programs, out: &Path, changes: &[Change])
                 change.action == Action::Remove && change.path == format!("{name}/{ENTRY_FILE}")
             };
             if changes.iter().any(is_removal) {
-                check_entrances(&out.join(top), &entry, &name)?;
+                if entrances::lead_to(&out.join(top), &entry) {
+                    return Err(Trouble::new(format!(
+                        "requests or events still start runs on the earlier deployment {name}"
+                    ))
+                    .hint("deploy without `--prune` first; `--force` prunes anyway"));
+                }
                 pruned.extend(parts_of(entry, &name, has_functions).map_err(cannot_tell)?);
             }
         }
@@ -99,22 +103,6 @@ pub(super) fn check_pruning(programs: &Programs, out: &Path, changes: &[Change])
             "let the runs end that have moved; or pass `--force`, if signals come through a URL of your own",
         ),
     })
-}
-
-/// After a rollback, the functions of the current deployment exist already. But until it is applied again, the HTTP API and the
-/// function for events start runs on the one that was built last.
-fn check_entrances(folder: &Path, entry: &Entry, name: &str) -> Result<(), Trouble> {
-    let root = fs::read(folder.join(MODULE_FILE)).unwrap_or_default();
-    let root: Value = serde_json::from_slice(&root).unwrap_or_default();
-
-    let functions = format!("module.functions-{}-", entry.short());
-    let mut roles =
-        root["module"].as_object().into_iter().flatten().filter_map(|(_, call)| call["role"].as_str());
-    if !roles.any(|role| role.contains(&functions)) {
-        return Ok(());
-    }
-    Err(Trouble::new(format!("requests or events still start runs on the earlier deployment {name}"))
-        .hint("deploy without `--prune` first; `--force` prunes anyway"))
 }
 
 /// What to ask about a deployment: one question for each of its workflows.

@@ -131,3 +131,46 @@ fn a_rollback_does_not_prune_the_deployment_that_events_still_start_runs_on() {
     project.build(&[]);
     project.build(&["--prune"]);
 }
+
+#[test]
+fn a_section_does_not_take_over_the_source_of_another_unless_it_is_forced() {
+    let renamed = UPLOADS.replace(".clips", ".videos");
+    let swapped = format!("{renamed}{}", UPLOADS.replace("in/", "other/"));
+
+    let split = UPLOADS.replace("in/", "in/x/") + &renamed.replace("in/", "in/y/");
+    let settings = "target/jointlambda/two-seas/jointlambda.toml";
+
+    for home in [0, 1] {
+        let project = with_events(home, UPLOADS);
+        project.build(&[]);
+        let built = std::fs::read_to_string(project.path(settings)).unwrap();
+        let change = |sections: &str| project.write(settings, &built.replace(UPLOADS, sections));
+
+        for sections in [&renamed, &renamed.replace("in/", "in/raw/"), &swapped, &split] {
+            change(sections);
+            let ran = project.run(&["build"]);
+            assert!(ran.error().contains("take over events of `[events.clips]`"), "{sections}: {ran:?}");
+        }
+
+        change(&UPLOADS.replace("in/", ""));
+        project.build(&[]);
+        change(&renamed);
+        project.build(&["--force"]);
+
+        // Only on AWS can two sections watch the same objects.
+        if home == 0 {
+            change(&format!("{renamed}{UPLOADS}"));
+            project.build(&[]);
+            let pattern = |name: &str, sources: &str| {
+                format!("{UPLOADS}[events.{name}]\npattern = '{{\"source\": {sources}}}'\n")
+            };
+            change(&pattern("shop", r#"["shop"]"#));
+            project.build(&[]);
+
+            change(&pattern("sales", r#"["web", "shop"]"#));
+            assert!(project.run(&["build"]).error().contains("take over events of `[events.shop]`"));
+            change(&pattern("web", r#"["web"]"#));
+            project.build(&[]);
+        }
+    }
+}
