@@ -1,5 +1,7 @@
 //! A workflow that needs every permission of a deployment.
 
+use std::time::Duration;
+
 use jointlambda::prelude::*;
 
 jointlambda::workflow! {
@@ -7,14 +9,14 @@ jointlambda::workflow! {
 
     /// The total length of many pieces and a filling.
     #[workflow]
-    pub async fn rights(branches: u64, fails: bool) -> usize {
+    pub async fn rights(branches: u64, fails: bool, wait_s: u64) -> usize {
         // Each piece is too large for the row of the fan-in, so it has its own row.
         let pieces = fan_out(0..branches, async |x| piece(x).await).await;
         // The filling is too large for an envelope, so it is an object.
         let filled = fill(pieces).await;
         let length = measure(filled, fails).await;
         // A queue ends this wait.
-        sleep("3s").precise().await;
+        sleep(Duration::from_secs(wait_s)).precise().await;
         length
     }
 

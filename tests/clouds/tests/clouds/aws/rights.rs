@@ -14,6 +14,8 @@ const SETTINGS: &str =
     "[clouds.AWS]\nprovider = \"aws\"\nregion = \"us-east-1\"\ntable = \"rows\"\nbucket = \"objects\"\n";
 /// A permission that each process needs only once.
 const ONCE: &str = "sqs:GetQueueUrl";
+/// A wait that goes through the queue on any machine. A function sleeps itself if two seconds or less are left after its commit.
+const LONG_WAIT_S: u64 = 600;
 /// Permissions that the emulator does not check, with the reason. Lambda uses them on behalf of a function.
 const UNCHECKED: [(&str, &str); 5] = [
     ("logs:CreateLogStream", "the emulator writes functions' logs in its own name"),
@@ -69,7 +71,7 @@ fn without(statements: &[Value], right: &str) -> String {
 }
 
 async fn result(client: &Client<Rights>, key: &str, fails: bool) -> Result<usize, RunError> {
-    in_time(client.run(key, (8, fails))).await
+    in_time(client.run(key, (8, fails, 3))).await
 }
 
 #[tokio::test]
@@ -88,7 +90,7 @@ async fn the_role_is_enough_and_one_right_less_is_named() {
     let (client, said) = (account.client::<Rights>(""), || account.executions().logged());
 
     account.grant::<Rights>(&policy(&statements));
-    assert_eq!(result(&client, "all", false).await.expect("it returns"), Rights::plain((8, false)).await);
+    assert_eq!(result(&client, "all", false).await.expect("it returns"), Rights::plain((8, false, 0)).await);
     let failed = result(&client, "fails", true).await;
     let Err(RunError::Failed(failure)) = failed else { panic!("it gave {failed:?}") };
     assert_eq!((&*failure.cause, failure.attempts), ("measure panicked: as it was told to", 3));
@@ -113,7 +115,8 @@ async fn the_role_is_enough_and_one_right_less_is_named() {
             account.set_variable::<Rights>("CHANGED", "yes").await;
         }
         let named = format!("grant {right} on it");
-        client.start(right, (8, false)).await.expect("it starts");
+        let wait_s = if right.starts_with("sqs:") { LONG_WAIT_S } else { 3 };
+        client.start(right, (8, false, wait_s)).await.expect("it starts");
         let line = eventually(&format!("a message about {right}"), async || {
             let swept = account.try_sweep::<Rights>().await.unwrap_or_else(|why| why);
             let lines = said()[before..].to_owned() + &swept;

@@ -31,5 +31,5 @@ async fn the_policy_for_a_role_of_the_caller_allows_all_that_a_run_does() {
     });
 
     project.aws.attach("command", &project.read("aws/command-policy.json"));
-    assert!(project.command::<Rights>("run --input [3,false]").ok().contains("906000"));
+    assert!(project.command::<Rights>("run --input [3,false,3]").ok().contains("906000"));
 }
