@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use jointlambda::{Client, runs::Which};
+use jointlambda::{Client, Status, runs::Which};
 use jointlambda_local::{Config, LocalClouds, QueueMode, embedded::config_of};
 use jointlambda_runtime::{
     Runtime,
@@ -22,6 +22,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::build::Build;
 use crate::{
+    releases::KEY,
     search::{Case, Quiet, Release},
     trial::Trial,
 };
@@ -204,12 +205,23 @@ impl<'s> Host<'s> {
             self.deploy(1);
         }
 
-        let end = latest.min(Instant::now() + DAY * days as u32);
+        let mut end = latest.min(Instant::now() + DAY * days as u32);
         if has_sweeps {
+            end = end.min(self.last_moment_with_result().await.unwrap_or(end));
             self.sweep_until(end).await;
         }
         sleep_until(end).await;
         self.clouds.sweep_expired().await.unwrap();
+    }
+
+    /// Until when the user can ask for the result, if the run has just been cancelled. Its timers remain, and look like a wait. But
+    /// sweeps remove the run after its retention.
+    async fn last_moment_with_result(&self) -> Option<Instant> {
+        let build = &self.builds[self.process().build];
+        let client = Client::of(build.workflow(), self.clouds.backends_for_client(), build.options());
+
+        let is_cancelled = matches!(client.status(&client.run_id(KEY)).await, Ok(Status::Cancelled));
+        is_cancelled.then(|| Instant::now() + build.options().retention - HOUR)
     }
 
     /// When the first timer of these bands is due, in any deployment.
