@@ -55,7 +55,7 @@ fn module(path: &Path) -> io::Result<Option<String>> {
 
     // Stories would disturb a test that counts effects in a `static`, so it gets a copy of its own.
     if has_story && source.lines().any(|line| line.trim().trim_start_matches("pub ").starts_with("static ")) {
-        let without_tests = source.replace("#[test]", "");
+        let without_tests = source.replace("#[test]", "").replace("#[tokio::test]", "");
         let copies = [copy(&name, &source, false), copy(&format!("{name}_stories"), &without_tests, true)];
         return Ok(copies.into_iter().collect());
     }
