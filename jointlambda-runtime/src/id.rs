@@ -447,9 +447,9 @@ impl ObjectKey {
         ObjectKey(format!("kept-events/{workflow}/{digest}.json"))
     }
 
-    /// An object that records a step in the trial of an event. It stays like one that keeps an event.
-    pub(crate) fn trial(deployment: DeploymentId, event: &Digest, step: impl fmt::Display) -> Self {
-        ObjectKey(format!("tried-events/{deployment}/{event}.{step}"))
+    /// The object which says that an event has a run or is kept. It stays like one that keeps an event.
+    pub(crate) fn settled_event(deployment: DeploymentId, digest: &Digest) -> Self {
+        ObjectKey(format!("tried-events/{deployment}/{digest}.settled"))
     }
 
     /// The prefix that the keys of all objects of a run have, and no other keys.

@@ -1,6 +1,7 @@
 //! Functions on Function Compute 3.0, invoked asynchronously.
 
 use std::{
+    env,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
@@ -11,11 +12,11 @@ use reqwest::Method;
 
 use super::{
     acs3::Call,
-    client::{Answer, Client, NoAnswer, Request},
+    client::{self, Answer, Client, Endpoints, Key, NoAnswer, Request},
     error::{OfFunction, Refusal, of_function},
 };
 use jointlambda_deploy::{
-    Names, SWEEPER,
+    CloudSettings, Names, SWEEPER,
     event::to_text,
     reach::{self, NoResponse},
     timeouts,
@@ -53,9 +54,11 @@ impl Functions {
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         used.replace(Instant::now()).is_some_and(|at| at.elapsed() < timeouts::IDLE)
     }
+}
 
+impl Client {
     /// A signed request to invoke `name` after `delay`, in whole seconds.
-    fn request(&self, name: &str, event: String, delay: Duration) -> Request {
+    fn async_invocation(&self, name: &str, event: Vec<u8>, delay: Duration) -> Request {
         let mut headers = vec![("x-fc-invocation-type", "Async".to_owned())];
         if delay.as_secs() > 0 {
             headers.push((DELAY, delay.as_secs().to_string()));
@@ -68,22 +71,22 @@ impl Functions {
         name: &str,
         headers: Vec<(&'static str, String)>,
         timeout: Duration,
-        event: String,
+        event: Vec<u8>,
     ) -> Request {
         let call = Call {
             method: Method::POST,
-            endpoint: &self.client.endpoints.function_compute,
+            endpoint: &self.endpoints.function_compute,
             action: "InvokeFunction",
             version: VERSION,
             path: &format!("/{VERSION}/functions/{name}/invocations"),
             query: &[],
             content_type: "application/octet-stream",
             headers,
-            body: event.into_bytes(),
+            body: event,
             timeout,
             longest: ANSWER,
         };
-        call.signed(&self.client.key.get())
+        call.signed(&self.key.get())
     }
 }
 
@@ -113,7 +116,8 @@ impl Functions {
     pub(super) async fn ask(&self, function: &str, event: String) -> Result<String, NoResponse> {
         let name = self.names.of(function);
         let bytes = event.len();
-        let answer = self.client.send(self.invocation(&name, Vec::new(), reach::PATIENCE, event)).await;
+        let answer =
+            self.client.send(self.client.invocation(&name, Vec::new(), reach::PATIENCE, event.into())).await;
         let answer = answer
             .map_err(|(NoAnswer::Unreachable(why) | NoAnswer::Lost(why))| NoResponse::NotInvoked(why))?;
 
@@ -139,7 +143,7 @@ impl Functions {
 
         let event = to_text(&envelope);
         let bytes = event.len();
-        let answer = match self.client.send(self.request(&name, event, delay)).await {
+        let answer = match self.client.send(self.client.async_invocation(&name, event.into(), delay)).await {
             Ok(answer) => answer,
             Err(NoAnswer::Unreachable(why)) => return Invoked::Unavailable(why),
             Err(NoAnswer::Lost(why)) => return Invoked::Unknown(why),
@@ -183,12 +187,31 @@ impl backend::Functions for Functions {
         }
         // An unsigned request, which the service refuses without reading more. It opens the connection all
         // the same.
-        let mut request = self.request("-", String::new(), Duration::ZERO);
+        let mut request = self.client.async_invocation("-", Vec::new(), Duration::ZERO);
         request.headers.retain(|(name, _)| *name != "authorization");
         // Do this in a task: a user function that has returned must not wait for a cloud that may be down.
         let client = self.client.clone();
         tokio::spawn(async move {
             let _ = client.send(request).await;
         });
+    }
+}
+
+/// The largest asynchronous invocation, in bytes: by default, and where Alibaba Cloud has raised the limit.
+pub(super) const ASYNC_LIMITS: [usize; 2] = [128 * 1024, 256 * 1024];
+
+/// Invokes the function that this process is, asynchronously, and without the workflow's settings.
+pub(super) async fn invoke_itself(event: Vec<u8>) -> Invoked {
+    let key = match client::check_endpoints().and_then(|()| client::access_key("")) {
+        Ok(key) => Key::Ambient(Arc::new(key)),
+        Err(error) => return Invoked::Denied(error.to_string()),
+    };
+    let cloud = CloudSettings::new("", Provider::ALIYUN, &env::var("FC_REGION").unwrap_or_default());
+    let client = Client::new(&cloud, key, Endpoints::of_environment(&cloud));
+
+    let name = env::var("FC_FUNCTION_NAME").unwrap_or_default();
+    match client.send(client.async_invocation(&name, event, Duration::ZERO)).await {
+        Ok(answer) => taken(&answer),
+        Err(NoAnswer::Unreachable(why) | NoAnswer::Lost(why)) => Invoked::Unknown(why),
     }
 }

@@ -8,7 +8,9 @@
 
 use std::{
     convert::Infallible,
-    env, io,
+    env,
+    future::pending,
+    io,
     net::Ipv4Addr,
     panic::AssertUnwindSafe,
     process::ExitCode,
@@ -16,7 +18,8 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::SeqCst},
     },
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 use aliyun_wire::AccessKey;
@@ -37,12 +40,14 @@ use tokio::net::TcpListener;
 use super::{
     client,
     connection::{Connection, Progress},
+    function_compute::{ASYNC_LIMITS, invoke_itself},
     secret,
 };
 use jointlambda_deploy::{
     self as deployment, Platform,
     callbacks::{Callbacks, LONGEST},
     handler::{Function, Unhandled},
+    intake::{resend, trial},
     process,
 };
 use jointlambda_providers::{Provider, deployed::EVENTS};
@@ -62,6 +67,8 @@ const NO_CREDENTIALS: &str = "there are no credentials: give the function a role
                               table, bucket and functions";
 /// How long to wait when no connection can be accepted, for example because too many files are open.
 const PAUSE: Duration = Duration::from_millis(50);
+/// After this time, a process that has failed to start only finishes the requests that it has.
+const LIFE_WITHOUT_START: Duration = Duration::from_secs(60);
 
 /// The function, or why it cannot work.
 type Started = Result<Function, String>;
@@ -92,6 +99,12 @@ fn start(
         client::expect_credentials_in_events();
         Function::of_environment(app, platforms, receive)
     });
+    if trial::is_child() {
+        // The main thread has a larger stack than those that handle requests.
+        let trials = thread::spawn(move || trial::serve(started.as_ref().ok().and_then(Function::intake)));
+        return trials.join().unwrap_or(ExitCode::FAILURE);
+    }
+
     if let Err(error) = &started {
         eprintln!("error: {error}");
         // The trigger of the queue for events repeats only the errors of a function that runs.
@@ -116,6 +129,7 @@ async fn serve(function: Arc<Started>) -> io::Result<Infallible> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     // Each request in flight holds a clone.
     let requests = Arc::new(());
+    let began = Instant::now();
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             tokio::time::sleep(PAUSE).await;
@@ -139,11 +153,24 @@ async fn serve(function: Arc<Started>) -> io::Result<Infallible> {
                 };
                 let body = Limited::new(body, longest).collect().await.ok().map(Collected::to_bytes);
                 let _handled = progress.handles();
+                let is_invocation = head.uri.path() == "/invoke";
+                let is_alone =
+                    |all: &Option<Arc<()>>| all.as_ref().is_some_and(|all| Arc::strong_count(all) == 2);
+
+                // Requests that always overlap would keep this process for ever. When it ends, the platform repeats this one.
+                if function.is_err()
+                    && is_invocation
+                    && began.elapsed() > LIFE_WITHOUT_START
+                    && !is_alone(&in_flight)
+                {
+                    drop(in_flight);
+                    return pending().await;
+                }
+
                 let mut response = answer(&function, Request::from_parts(head, body)).await;
-                let is_alone = in_flight.is_some_and(|all| Arc::strong_count(&all) == 2);
                 // The next process reads the secret again.
-                let has_failed_to_start = function.is_err() && response.headers().contains_key(STATUS);
-                if is_alone && (has_failed_to_start || process::has_runaway_function()) {
+                let has_failed_to_start = function.is_err() && is_invocation;
+                if is_alone(&in_flight) && (has_failed_to_start || process::has_runaway_function()) {
                     is_last.store(true, SeqCst);
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
@@ -187,10 +214,6 @@ async fn answer(function: &Started, request: Request<Option<Bytes>>) -> Response
         }
         (_, path) => return plain(StatusCode::NOT_FOUND, &format!("there is no {path} here")),
     }
-    let function = match function {
-        Ok(function) => function,
-        Err(why) => return failure(&Unhandled::not_started(why)),
-    };
 
     let request = head.headers.get("x-fc-request-id").and_then(|id| id.to_str().ok()).unwrap_or_default();
     tracing::debug!(instance = instance(), request, "an event came");
@@ -204,9 +227,16 @@ async fn answer(function: &Started, request: Request<Option<Bytes>>) -> Response
     let Some(body) = body else {
         return failure(&Unhandled::not_started(format!("an event is at most {MAX_BODY} bytes")));
     };
-    if let Some(intake) = function.intake() {
-        return to_response(intake.receive(&body, request).await);
-    }
+
+    let receive = async |intake| {
+        to_response(resend::receive(intake, &body, request, &ASYNC_LIMITS, invoke_itself).await)
+    };
+    let function = match function {
+        Ok(function) if let Some(intake) = function.intake() => return receive(Ok(intake)).await,
+        Ok(function) => function,
+        // Only the function for events serves without a start.
+        Err(why) => return receive(Err(why)).await,
+    };
 
     // Catch a panic: it would close the connection, and the platform would not learn why.
     let handled = AssertUnwindSafe(function.handle(&body, None)).catch_unwind().await;

@@ -1,20 +1,25 @@
 //! Functions on Lambda, invoked asynchronously.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use async_trait::async_trait;
 use aws_sdk_lambda::{primitives::Blob, types::InvocationType};
 use bytes::Bytes;
 
 use super::{
-    client::Clients,
+    client::{self, Clients},
+    credentials,
     error::{
         RequestError, advice, clock, is_of_the_clock, is_throttle, is_too_large, line, without_right, wrong,
     },
     queue::Queue,
+    renewal::Keys,
 };
 use jointlambda_deploy::{
-    Names, SWEEPER,
+    CloudSettings, Names, SWEEPER,
     event::to_text,
     reach::{self, NoResponse},
     timeouts,
@@ -22,7 +27,9 @@ use jointlambda_deploy::{
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{
     backend::{self, Invoked, StoreError},
+    error::chain,
     id::{DeploymentId, RunId},
+    random,
 };
 
 /// The errors of "Invoke" in Lambda's reference for a function that is missing, or whose image is.
@@ -159,5 +166,37 @@ impl backend::Functions for Functions {
         // Do this in a task: a user function that has returned must not wait for a cloud that may be down.
         let (clients, qualifier) = (self.clients.clone(), self.qualifier.clone());
         tokio::spawn(async move { clients.warm_lambda(qualifier).await });
+    }
+}
+
+/// The largest asynchronous invocation. Source: "Lambda quotas" in Lambda's guide.
+pub(super) const MAX_ASYNC_BYTES: usize = 1024 * 1024;
+
+/// Invokes the function with this ARN asynchronously, without the workflow's settings.
+///
+/// The event begins a new trace. In the caller's, Lambda would take it for a recursive loop after 16 rounds, and drop it.
+pub(super) async fn invoke_anew(arn: &str, event: Vec<u8>) -> Invoked {
+    let keys = match client::check_endpoints().and_then(|()| Keys::found(|| credentials::find("AWS"))) {
+        Ok(keys) => keys,
+        Err(error) => return Invoked::Denied(error.to_string()),
+    };
+    // The role may not have the qualifier that the sender has used.
+    let ["arn", _, _, region, _, _, name, ..] = arn.split(':').collect::<Vec<_>>()[..] else {
+        return Invoked::Denied(format!("`{arn}` is no ARN of a function"));
+    };
+    let clients = Clients::new(&CloudSettings::new("AWS", Provider::AWS, region), keys);
+
+    let now_s = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let trace = format!("Root=1-{now_s:08x}-{:024x}", random::unseeded());
+    let timeout = timeouts::invocation(event.len());
+    let request = clients.lambda().invoke().function_name(name).invocation_type(InvocationType::Event);
+    let request = request.payload(Blob::new(event)).customize().mutate_request(move |request| {
+        request.headers_mut().insert("x-amzn-trace-id", trace.clone());
+    });
+
+    match tokio::time::timeout(timeout, request.send()).await {
+        Ok(Ok(_)) => Invoked::Accepted,
+        Ok(Err(error)) => Invoked::Unknown(chain(&error)),
+        Err(_) => Invoked::Unknown("Lambda did not respond in time".to_owned()),
     }
 }

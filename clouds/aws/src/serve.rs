@@ -15,16 +15,20 @@ use serde_json::{Value, json, value::RawValue};
 use jointlambda_deploy::{
     self as deployment, Platform,
     handler::{Function, Unhandled},
+    intake::{Intake, resend, trial},
     process,
 };
-use jointlambda_providers::{Provider, deployed::ON_LAMBDA};
+use jointlambda_providers::{
+    Provider,
+    deployed::{EVENTS, ON_LAMBDA},
+};
 use jointlambda_runtime::{
     app::{AnyApp, App},
     backend::Handler,
     runtime::Runtime,
 };
 
-use super::{secret, url};
+use super::{lambda, secret, url};
 
 /// The program's `main`. With the argument `--describe` it prints the description of the deployment.
 pub fn main<A: App>(platforms: &[Platform]) -> ExitCode {
@@ -50,6 +54,10 @@ fn start(
     }
     let function =
         secret::restart_with_secret().and_then(|()| Function::of_environment(app, platforms, receive));
+    if trial::is_child() {
+        return trial::serve(function.as_ref().ok().and_then(Function::intake));
+    }
+
     deployment::log(&app.workflows, "");
     match function {
         Err(error) => {
@@ -57,6 +65,11 @@ fn start(
             // Keep running, and fail each event with this error. If the process ended here, Lambda would
             // report a crashed process for each event.
             match std::env::var_os(ON_LAMBDA) {
+                Some(_) if std::env::var(deployment::FUNCTION).as_deref() == Ok(EVENTS) => {
+                    serve(None, async |event: &[u8], context| {
+                        receive_events(Err(&error.to_string()), event, context).await
+                    })
+                }
                 Some(_) => {
                     serve(None, async |_, _| Err::<Value, _>(Unhandled::not_started(error.to_string())))
                 }
@@ -71,8 +84,8 @@ fn start(
                 Ok::<_, Unhandled>(url::answer_api(api, event).await)
             }),
             None if let Some(intake) = function.intake() => {
-                serve(Some(&function), async |event: &[u8], context: Context| {
-                    intake.receive(event, &context.request_id).await
+                serve(Some(&function), async |event: &[u8], context| {
+                    receive_events(Ok(intake), event, context).await
                 })
             }
             None => serve(Some(&function), async |event: &[u8], context: Context| {
@@ -80,6 +93,15 @@ fn start(
             }),
         },
     }
+}
+
+async fn receive_events(
+    intake: Result<&Intake, &str>,
+    event: &[u8],
+    context: Context,
+) -> Result<Value, Unhandled> {
+    let send = async |again| lambda::invoke_anew(&context.invoked_function_arn, again).await;
+    resend::receive(intake, event, &context.request_id, &[lambda::MAX_ASYNC_BYTES], send).await
 }
 
 fn serve(

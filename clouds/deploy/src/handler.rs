@@ -14,10 +14,14 @@ use crate::{
     event::{from_text, read_wake},
     exporter,
     http::{Api, WaitingRoom},
-    intake::Intake,
+    intake::{
+        Intake,
+        trial::{Suspects, Trials},
+    },
+    process::own_command,
     reach::{self, Prober, Question, Reach},
 };
-use jointlambda_providers::deployed::KEYS;
+use jointlambda_providers::{Provider, deployed::KEYS};
 use jointlambda_runtime::{
     Client, Exporter,
     app::AnyApp,
@@ -145,8 +149,9 @@ impl Function {
             Api::new([(workflow, client)], options.keys.clone()).map(|api| api.with(waiting_room))
         };
         let api = (name == HTTP).then(api).transpose()?;
+        let trials = trials_on(backends[usize::from(here)].provider);
         let intake = || Intake::new(workflow, Client::of(workflow, backends.clone(), options.clone()));
-        let intake = (name == EVENTS).then(intake).flatten();
+        let intake = (name == EVENTS).then(intake).flatten().map(|intake| intake.with_trials(trials));
         let prober = (name == SWEEPER).then(|| {
             let is_other = |at: &usize| {
                 clouds[*at] != clouds[usize::from(here)] && !clouds[..*at].contains(&clouds[*at])
@@ -292,6 +297,12 @@ impl Function {
         let mut functions = self.runtime.definition().functions.iter().map(|function| function.name);
         functions.find(|function| self.names.of(function) == deployed)
     }
+}
+
+/// On Function Compute invocations share a process, so one that crashes would use up the retries of the others.
+fn trials_on(provider: Provider) -> Trials {
+    let suspects = if provider == Provider::ALIYUN { Suspects::All } else { Suspects::Failed };
+    Trials::new(own_command, suspects)
 }
 
 /// Cancels the handling when the platform's time is over.

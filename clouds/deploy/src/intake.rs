@@ -3,40 +3,63 @@
 //! An event that can never start a run is kept in the bucket, and leaves its queue. So it holds up no other, and a queue needs no
 //! limit of deliveries, which an outage would use up.
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    time::Duration,
-};
+mod packed;
+mod redact;
+pub mod resend;
+mod response;
+pub mod trial;
+
+use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures_util::{FutureExt as _, future::join_all};
 use jointlambda_providers::deployed::NO_RUN_STARTED;
 use jointlambda_runtime::{
     Cause, Client, RunError, StartError,
-    error::{Fault, chain, message_of},
+    error::{chain, message_of},
     events::{self, Event, Message, Origin, ReadInput},
     id::MAX_KEY_BYTES,
     untyped::AnyWorkflow,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::timeout;
 
+use self::{
+    response::Outcome,
+    trial::{Choice, Suspects, Trials, Verdict},
+};
 use crate::handler::Unhandled;
 
-/// How long the trials of a delivery may take, then the start of a run, and then the keeping of its event. All fit into the function's
-/// timeout.
-const TO_TRY: Duration = Duration::from_secs(4);
-const TO_START: Duration = Duration::from_secs(15);
-const TO_KEEP: Duration = Duration::from_secs(8);
-/// An input of up to this size fits into any queue of failed invocations, also with escapes and with its error.
-const FITS_INTO_QUEUE: usize = 12 * 1024;
-const ENDS_PROCESS: &str =
-    "the code before the workflow's first call has ended its process several times, or run out of time";
+/// How long the start of a run may take, and then the keeping of its event.
+const TO_START: Duration = Duration::from_secs(12);
+const TO_KEEP: Duration = Duration::from_secs(6);
+/// How long the bucket may take to read or write the progress of a batch.
+const TO_MARK: Duration = Duration::from_secs(2);
+
+const NO_RESPONSE: &str = "the stores have not responded in time";
 
 /// The function that takes the events of a workflow.
 pub struct Intake {
     workflow: AnyWorkflow,
     read_input: ReadInput,
     client: Client,
+    trials: Option<Trials>,
+}
+
+/// An event of a delivery.
+struct Item {
+    origin: Origin,
+    event: Event,
+    is_suspect: bool,
+    needs: Need,
+}
+
+#[derive(PartialEq)]
+enum Need {
+    /// The event may end the process.
+    Trial,
+    Start,
+    /// An earlier delivery has started its run, or kept it.
+    Nothing,
 }
 
 /// Why an event has no run.
@@ -50,7 +73,13 @@ enum NoRun {
 impl Intake {
     /// `None` unless the workflow has `events`.
     pub fn new(workflow: AnyWorkflow, client: Client) -> Option<Self> {
-        Some(Intake { workflow, read_input: workflow.events()?, client })
+        Some(Intake { workflow, read_input: workflow.events()?, client, trials: None })
+    }
+
+    /// Tries events in a child process before it starts their runs.
+    #[must_use]
+    pub fn with_trials(self, trials: Trials) -> Self {
+        Intake { trials: Some(trials), ..self }
     }
 
     /// Starts a run for each event of a delivery, and returns the response to the platform. `request` is the platform's id of the
@@ -65,92 +94,105 @@ impl Intake {
             ));
         }
 
-        let mut messages = events::decode(payload, request);
-        if let [Message { origin: Origin::Invocation, events, .. }] = &messages[..] {
-            return self.receive_invocation(events).await;
+        let messages = decode(payload, request);
+        let is_invocation = matches!(messages[..], [Message { origin: Origin::Invocation, .. }]);
+
+        let outcomes = self.settle_all(messages).await;
+        if is_invocation { response::to_invocation(outcomes) } else { response::to_queue(outcomes) }
+    }
+
+    async fn settle_all(&self, messages: Vec<Message>) -> Vec<Outcome> {
+        let suspects = self.trials.as_ref().map_or(Suspects::Failed, |trials| trials.suspects);
+        // A small invocation that is judged wrongly gets another delivery. These may not.
+        let child = if messages.iter().any(|message| message.has_failed) {
+            Choice::NewChild
+        } else {
+            Choice::AnyChild
+        };
+
+        let mut items = Vec::from_iter(messages.into_iter().flat_map(|message| items_of(message, suspects)));
+        if items.len() > 1 {
+            self.skip_settled(&mut items).await;
         }
+        self.try_suspects(&mut items, child).await;
 
-        // Without the bucket, the events still get their start.
-        _ = timeout(TO_TRY, self.mark_deadly(&mut messages)).await;
+        // The whole batch may come again, and must not use up its time with the same events.
+        let is_unfinished = items.iter().any(|item| item.needs == Need::Trial);
 
-        let unsettled = messages.iter().map(async |Message { origin, events, .. }| {
-            let are_settled = join_all(events.iter().map(|event| self.settle(event))).await;
-            are_settled.contains(&false).then_some(origin)
+        let outcomes = items.into_iter().map(async |Item { origin, event, is_suspect, needs }| {
+            let result = match needs {
+                Need::Trial => Err(NoRun::NotYet("other events have left no time to try it".to_owned())),
+                Need::Start => self.settle(&event, is_suspect).await,
+                Need::Nothing => self.earlier_result(&event).await,
+            };
+
+            if let Err(NoRun::NotYet(why)) = &result {
+                tracing::warn!(key = short_key(&event), why, "failed to start a run");
+            } else if is_unfinished && needs == Need::Start {
+                _ = timeout(TO_MARK, self.client.mark_settled(&origin, &event)).await;
+            }
+            Outcome { origin, key: event.key, result }
         });
-
-        // Source of the response: "Handling errors for an SQS event source" in Lambda's guide.
-        let failures = join_all(unsettled).await.into_iter().flatten().map(|origin| match origin {
-            Origin::Sqs(id) => Ok(json!({ "itemIdentifier": id })),
-            _ => Err(Unhandled::not_started("an event has started no run yet: its queue delivers it again")),
-        });
-        Ok(json!({ "batchItemFailures": failures.collect::<Result<Vec<_>, _>>()? }))
+        join_all(outcomes).await
     }
 
-    /// Finds the events that have failed because they end the process, which would take the others with it for ever. It tries one at
-    /// a time, so that only the cause is blamed.
-    async fn mark_deadly(&self, messages: &mut [Message]) -> Result<(), Fault> {
-        let failed = messages.iter_mut().filter(|message| message.has_failed);
+    /// A mark that cannot be read costs only time.
+    async fn skip_settled(&self, items: &mut [Item]) {
+        let reads = items.iter_mut().filter(|item| item.needs == Need::Trial).map(async |item| {
+            if let Ok(true) = self.client.is_settled(&item.origin, &item.event).await {
+                item.needs = Need::Nothing;
+            }
+        });
+        _ = timeout(TO_MARK, join_all(reads)).await;
+    }
 
-        for event in Vec::from_iter(failed.flat_map(|message| &mut message.events)) {
-            let read = AssertUnwindSafe(|| event.read(self.read_input, self.workflow.parameters()));
-            if !self.client.survives_event(event, || catch_unwind(read).ok()?.ok()).await? {
-                event.flaw = Some(ENDS_PROCESS.to_owned());
+    async fn earlier_result(&self, event: &Event) -> Result<(), NoRun> {
+        let has_run = timeout(TO_START, self.has_run(&event.key))
+            .await
+            .map_err(|_| NoRun::NotYet(NO_RESPONSE.to_owned()))??;
+        if has_run { Ok(()) } else { Err(NoRun::Bad("an earlier delivery has kept the event".to_owned())) }
+    }
+
+    /// Finds the events that would end this process, and take the others with them for ever.
+    async fn try_suspects(&self, items: &mut [Item], child: Choice) {
+        let suspects = Vec::from_iter(items.iter_mut().filter(|item| item.needs == Need::Trial));
+        let verdicts = match &self.trials {
+            Some(trials) => {
+                trials.verdicts(suspects.iter().map(|item| item.event.clone()).collect(), child).await
+            }
+            None => suspects.iter().map(|_| Verdict::Harmless).collect(),
+        };
+
+        for (item, verdict) in suspects.into_iter().zip(verdicts) {
+            item.needs = Need::Start;
+            if let Verdict::Deadly(why) = verdict {
+                item.event.flaw = Some(why);
             }
         }
-        Ok(())
     }
 
-    /// If this fails, the platform repeats an asynchronous invocation, and then puts it into a queue.
-    async fn receive_invocation(&self, events: &[Event]) -> Result<Value, Unhandled> {
-        let outcomes = events.iter().map(async |event| match self.start(event).await {
-            Ok(()) => Ok(&event.key),
-            Err(NoRun::Bad(why)) => {
-                self.keep(event, &why).await;
-                Err(Unhandled::new(Cause::Call, why))
+    /// Starts the event's run. An event for which this returns [`NoRun::Bad`] is kept.
+    async fn settle(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
+        match self.start(event, is_suspect).await {
+            Err(NoRun::Bad(why)) if !self.keep(event, &why).await => {
+                Err(NoRun::NotYet(format!("{why}, and the event could not be kept")))
             }
-            Err(NoRun::NotYet(why)) => {
-                let why = format!("{why}; a retry may still start its run");
-                if event.input.len() > FITS_INTO_QUEUE {
-                    self.keep(event, &why).await;
-                } else {
-                    tracing::warn!(key = event.key, why, "failed to start a run");
-                }
-                Err(Unhandled::new(Cause::Surroundings, why))
-            }
-        });
-
-        let keys: Vec<_> = join_all(outcomes).await.into_iter().collect::<Result<_, _>>()?;
-        Ok(json!({ "runs": keys }))
-    }
-
-    /// Returns whether the event may leave its queue.
-    async fn settle(&self, event: &Event) -> bool {
-        match self.start(event).await {
-            Ok(()) => true,
-            Err(NoRun::Bad(why)) => self.keep(event, &why).await,
-            Err(NoRun::NotYet(why)) => {
-                tracing::warn!(
-                    key = event.key,
-                    why,
-                    "failed to start a run; the queue delivers its event again"
-                );
-                false
-            }
+            result => result,
         }
     }
 
     /// Makes sure that the event has a run. The user's code that reads the input may panic.
-    async fn start(&self, event: &Event) -> Result<(), NoRun> {
-        match timeout(TO_START, AssertUnwindSafe(self.try_start(event)).catch_unwind()).await {
+    async fn start(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
+        match timeout(TO_START, AssertUnwindSafe(self.try_start(event, is_suspect)).catch_unwind()).await {
             Ok(Ok(started)) => started,
             Ok(Err(panic)) => {
                 Err(NoRun::Bad(format!("reading the event has panicked: {}", message_of(&*panic))))
             }
-            Err(_) => Err(NoRun::NotYet("the stores have not responded in time".to_owned())),
+            Err(_) => Err(NoRun::NotYet(NO_RESPONSE.to_owned())),
         }
     }
 
-    async fn try_start(&self, event: &Event) -> Result<(), NoRun> {
+    async fn try_start(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
         if self.workflow.is_key_of_tick(&event.key) {
             return Err(NoRun::Bad(
                 "such keys belong to the ticks of the schedule: use another key".to_owned(),
@@ -161,10 +203,14 @@ impl Intake {
             Ok(input) => input,
             // The type of the input may have changed since the first delivery.
             Err(_) if !event.is_key_chosen && self.has_run(&event.key).await? => return Ok(()),
-            Err(why) => return Err(NoRun::Bad(why)),
+            Err(why) => return Err(NoRun::Bad(redact::without_value(why))),
         };
 
-        match self.client.start_any(&event.key, input).await {
+        // A start may run more code than a trial, such as that after an empty fan-out. So a sweep continues the run of a failed start.
+        let is_left_to_sweep = is_suspect && self.has_run(&event.key).await?;
+        let client = if is_left_to_sweep { &self.client.clone().passive() } else { &self.client };
+
+        match client.start_any(&event.key, input).await {
             Ok(_) | Err(StartError::OtherDeployment { .. }) => Ok(()),
             Err(StartError::OtherInput { .. }) if !event.is_key_chosen => Ok(()),
             Err(error @ (StartError::OtherInput { .. } | StartError::BadKey { .. })) => {
@@ -187,7 +233,7 @@ impl Intake {
 
     /// Stores the event with its reason, and logs the line that raises the alarm. Returns whether it is stored.
     async fn keep(&self, event: &Event, why: &str) -> bool {
-        let key = &event.key[..event.key.floor_char_boundary(MAX_KEY_BYTES)];
+        let key = short_key(event);
         let kept = match timeout(TO_KEEP, self.client.keep_event(event, why)).await {
             Ok(kept) => kept.map_err(|fault| chain(&fault)),
             Err(_) => Err("the bucket has not responded in time".to_owned()),
@@ -203,4 +249,32 @@ impl Intake {
         }
         kept.is_ok()
     }
+}
+
+fn decode(payload: &[u8], request: &str) -> Vec<Message> {
+    let mut messages = events::decode(payload, request);
+
+    for event in messages.iter_mut().flat_map(|message| &mut message.events) {
+        if let Some(unpacked) = packed::unpack(&event.input) {
+            *event = unpacked;
+        }
+    }
+    messages
+}
+
+fn items_of(
+    Message { origin, has_failed, events }: Message,
+    suspects: Suspects,
+) -> impl Iterator<Item = Item> {
+    let is_suspect = has_failed || suspects == Suspects::All;
+
+    events.into_iter().map(move |event| {
+        let needs = if is_suspect && event.flaw.is_none() { Need::Trial } else { Need::Start };
+        Item { origin: origin.clone(), event, is_suspect, needs }
+    })
+}
+
+/// The key for the log. That of a bad event may have any length.
+fn short_key(event: &Event) -> &str {
+    &event.key[..event.key.floor_char_boundary(MAX_KEY_BYTES)]
 }

@@ -42,10 +42,17 @@ pub fn is_restarted() -> bool {
 
 /// Replaces this process with a new start of its binary, with more variables. Returns only on failure.
 pub(crate) fn restart_with(variables: BTreeMap<String, String>) -> io::Error {
-    match env::current_exe() {
-        Ok(binary) => replace(Command::new(binary).args(env::args_os().skip(1)).envs(variables)),
+    match own_command() {
+        Ok(mut command) => replace(command.envs(variables)),
         Err(error) => error,
     }
+}
+
+/// The command that has started this process.
+pub(crate) fn own_command() -> io::Result<Command> {
+    let mut command = Command::new(env::current_exe()?);
+    command.args(env::args_os().skip(1));
+    Ok(command)
 }
 
 /// Replaces this process with a command. Returns only on failure.

@@ -1,10 +1,13 @@
-//! Keeps events that have started no run, and finds those that end a process.
+//! Keeps events that have started no run, and tries the code that would start one.
 
 use super::Client;
 use crate::{
     dispatch::start::{Request, first_continuation},
     error::Fault,
-    lang::{events::Event, untyped::AnyInput},
+    lang::{
+        events::{Event, Origin},
+        untyped::AnyInput,
+    },
     runtime::actor::Actor,
     store,
 };
@@ -17,22 +20,23 @@ impl Client {
         Ok(key.as_str().to_owned())
     }
 
-    /// Runs the user's code for the start of an event's run, and starts nothing. Returns `false` if that code has ended its process
-    /// several times. `read` returns the input, if it fits.
-    ///
-    /// # Errors
-    /// The bucket does not respond.
-    pub async fn survives_event(
-        &self,
-        event: &Event,
-        read: impl FnOnce() -> Option<AnyInput>,
-    ) -> Result<bool, Fault> {
+    /// Runs the user's code for the start of a run, but starts nothing and sends no request.
+    pub fn rehearse_start(&self, key: &str, input: AnyInput) {
         let runtime = &self.core.runtime;
-        let trial = || {
-            let Some((_, input)) = read().and_then(|input| Request::of(input).ok()) else { return };
-            let actor = Actor::client_or_sweep(self.run_id(&event.key), runtime.term_from(runtime.now()));
+        let actor = Actor::client_or_sweep(self.run_id(key), runtime.term_from(runtime.now()));
+
+        if let Ok((_, input)) = Request::of(input) {
             _ = first_continuation(runtime, &actor, input);
-        };
-        store::events::survives(runtime, event, trial).await
+        }
+    }
+
+    /// Records that an event has a run or is kept, so that the next delivery of its message can skip it.
+    pub async fn mark_settled(&self, origin: &Origin, event: &Event) -> Result<(), Fault> {
+        store::events::mark_settled(&self.core.runtime, origin, event).await
+    }
+
+    /// Whether [`mark_settled`](Self::mark_settled) has recorded that.
+    pub async fn is_settled(&self, origin: &Origin, event: &Event) -> Result<bool, Fault> {
+        store::events::is_settled(&self.core.runtime, origin, event).await
     }
 }

@@ -23,25 +23,25 @@ pub type ReadInput = fn(&str, Parameters) -> Result<AnyInput, Misfit>;
 pub struct Message {
     /// How it has come.
     pub origin: Origin,
-    /// Whether it is known that deliveries of it have failed.
+    /// Whether deliveries of it are taken to have failed.
     pub has_failed: bool,
     /// Its events.
     pub events: Vec<Event>,
 }
 
 /// How a message has come, which says how to get it again.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// It is the whole invocation.
     Invocation,
     /// From SQS, with this id. A response can name it as failed.
     Sqs(String),
-    /// From Alibaba Cloud's Simple Message Queue. Only the whole delivery can fail.
-    Smq,
+    /// From Alibaba Cloud's Simple Message Queue, with this id. Only the whole delivery can fail.
+    Smq(String),
 }
 
 /// What starts one run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// The key of the run.
     pub key: String,

@@ -1,4 +1,4 @@
-//! The objects that keep events which have started no run, and those that record their trials.
+//! The objects that keep events which have started no run, and those that record the progress of a batch.
 
 use bytes::Bytes;
 
@@ -6,49 +6,38 @@ use crate::{
     backoff,
     error::Fault,
     id::{Digest, ObjectKey},
-    lang::events::Event,
+    lang::events::{Event, Origin},
     runtime::Runtime,
 };
 
-/// How many processes an event may end in its trials. Another event may have ended some of them.
-const TRIALS: u32 = 3;
-const PASSED: &str = "passed";
-/// The content of the objects of a trial.
+/// The content of an object that only has to exist.
 const MARK: &[u8] = b"\n";
 
 /// Stores an event on the home cloud. It is kept once, with its first reason, however often it is delivered.
 pub(crate) async fn keep(runtime: &Runtime, event: &Event, reason: &str) -> Result<ObjectKey, Fault> {
-    let key = ObjectKey::kept_event(runtime.definition.name, &digest_of(event));
+    let key = ObjectKey::kept_event(runtime.definition.name, &Digest::of(event.kept("").as_bytes()));
     put(runtime, &key, event.kept(reason).into()).await?;
     Ok(key)
 }
 
-/// Runs code for an event that may end this process, unless it has returned before. Returns `false` if it has ended too many.
-pub(crate) async fn survives(runtime: &Runtime, event: &Event, trial: impl FnOnce()) -> Result<bool, Fault> {
-    let digest = digest_of(event);
-    let passed = ObjectKey::trial(runtime.deployment, &digest, PASSED);
-    if exists(runtime, &passed).await? {
-        return Ok(true);
-    }
-
-    for number in 0..TRIALS {
-        let begun = ObjectKey::trial(runtime.deployment, &digest, number);
-        if !exists(runtime, &begun).await? {
-            put(runtime, &begun, MARK.into()).await?;
-            trial();
-            return put(runtime, &passed, MARK.into()).await.map(|()| true);
-        }
-    }
-    Ok(false)
+pub(crate) async fn mark_settled(runtime: &Runtime, origin: &Origin, event: &Event) -> Result<(), Fault> {
+    put(runtime, &key_of_mark(runtime, origin, event), MARK.into()).await
 }
 
-fn digest_of(event: &Event) -> Digest {
-    Digest::of(event.kept("").as_bytes())
-}
-
-async fn exists(runtime: &Runtime, key: &ObjectKey) -> Result<bool, Fault> {
+pub(crate) async fn is_settled(runtime: &Runtime, origin: &Origin, event: &Event) -> Result<bool, Fault> {
+    let key = key_of_mark(runtime, origin, event);
     let home = runtime.cloud(runtime.definition.home)?;
-    Ok(backoff::store(|| home.objects.get(key, MARK.len())).await?.is_some())
+
+    Ok(backoff::store(|| home.objects.get(&key, MARK.len())).await?.is_some())
+}
+
+/// A mark names its message, because a kept event may be queued again. An invocation has no id that lasts when it is sent again.
+fn key_of_mark(runtime: &Runtime, origin: &Origin, event: &Event) -> ObjectKey {
+    let message = match origin {
+        Origin::Sqs(id) | Origin::Smq(id) => id,
+        Origin::Invocation => "",
+    };
+    ObjectKey::settled_event(runtime.deployment, &Digest::of(event.kept(message).as_bytes()))
 }
 
 async fn put(runtime: &Runtime, key: &ObjectKey, bytes: Bytes) -> Result<(), Fault> {

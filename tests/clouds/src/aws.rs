@@ -220,21 +220,28 @@ impl AwsAccount {
     /// # Panics
     /// If they are not deployed.
     pub async fn set_variable<W: Workflow>(&self, name: &str, value: &str) {
-        let (lambda, names) = (self.lambda(), self.names::<W>());
+        let names = self.names::<W>();
         let functions = own_functions::<W>(Provider::AWS).chain(functions_on::<W>(Provider::AWS));
-        let changes = functions.map(async |function| {
-            let function = names.of(function);
-            let told = lambda.get_function_configuration().function_name(&function).send().await;
-            let told = told.expect("it is deployed").environment.and_then(|told| told.variables);
-            let mut variables = told.unwrap_or_default();
-            variables.insert(name.to_owned(), value.to_owned());
-            let environment = Environment::builder().set_variables(Some(variables)).build();
-            let changed = lambda.update_function_configuration().function_name(&function);
-            changed.environment(environment).send().await.expect("it can be changed");
-            let ready = lambda.wait_until_function_updated_v2().function_name(&function);
-            ready.wait(PATIENCE).await.expect("it is");
-        });
-        join_all(changes).await;
+        join_all(
+            functions.map(async |function| self.set_variable_of(&names.of(function), name, value).await),
+        )
+        .await;
+    }
+
+    /// The same for the function with this name in the account.
+    pub async fn set_variable_of(&self, function: &str, name: &str, value: &str) {
+        let lambda = self.lambda();
+        let told = lambda.get_function_configuration().function_name(function).send().await;
+        let told = told.expect("it is deployed").environment.and_then(|told| told.variables);
+
+        let mut variables = told.unwrap_or_default();
+        variables.insert(name.to_owned(), value.to_owned());
+        let environment = Environment::builder().set_variables(Some(variables)).build();
+        let changed = lambda.update_function_configuration().function_name(function);
+        changed.environment(environment).send().await.expect("it can be changed");
+
+        let ready = lambda.wait_until_function_updated_v2().function_name(function);
+        ready.wait(PATIENCE).await.expect("it is");
     }
 
     /// Creates a secret with this text, or gives an existing secret a new version. Returns its ARN.

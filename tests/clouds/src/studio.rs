@@ -47,10 +47,10 @@ macro_rules! release {
                 }
 
                 fn checked(name: String) -> String {
-                    if name == "in/deadly" {
+                    if name.starts_with("in/deadly") {
                         std::process::abort();
                     }
-                    name
+                    name.trim_end().to_owned()
                 }
 
                 #[function(memory = 256)]

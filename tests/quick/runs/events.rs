@@ -1,10 +1,16 @@
 //! Events start runs. The JSON has the forms that the guides of S3, SQS, EventBridge, Lambda, OSS and Function Compute show.
 
-use std::collections::BTreeSet;
+mod trials;
+
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    iter,
+};
 
 use jointlambda::{Object, Workflow, runs::Filter, testing};
-use jointlambda_deploy::intake::Intake;
-use jointlambda_runtime::{events::decode, untyped::AnyWorkflow};
+use jointlambda_deploy::intake::{Intake, resend};
+use jointlambda_runtime::{backend::Invoked, events::decode, untyped::AnyWorkflow};
 use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Action, Schedule};
 use serde_json::{Value, json};
@@ -17,15 +23,22 @@ mod workflows {
 
     const AWS: Cloud = Cloud::aws("us-east-1");
 
-    /// A number that panics when 13 is read.
+    /// A number that panics when 13 is read. Reading 666 ends the process, and reading 999 blocks it.
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
     #[serde(from = "u128")]
     pub(super) struct Number(pub(super) u128);
 
     impl From<u128> for Number {
         fn from(number: u128) -> Self {
-            assert!(number != 13, "no thirteen");
-            Number(number)
+            match number {
+                13 => panic!("no thirteen"),
+                666 => std::process::exit(66),
+                999 => loop {
+                    print!("no end in sight");
+                    std::thread::sleep(std::time::Duration::from_millis(10));
+                },
+                _ => Number(number),
+            }
         }
     }
 
@@ -142,7 +155,10 @@ struct Deployment<W: Workflow> {
 
 impl<W: Workflow> Deployment<W> {
     fn new(faults: &Schedule) -> Self {
-        let harness = crate::runs::deploy::<W>(faults);
+        Deployment::on(crate::runs::deploy::<W>(faults))
+    }
+
+    fn on(harness: Harness<W>) -> Self {
         let intake = Intake::new(AnyWorkflow::of::<W>(), harness.client.cast()).unwrap();
         Deployment { harness, intake }
     }
@@ -335,5 +351,143 @@ async fn a_message_stays_in_its_queue_until_it_has_a_run_or_is_kept() {
             );
             assert_eq!(deployment.keys().await.len(), usize::from(body == "5"));
         }
+    }
+}
+
+/// The largest asynchronous invocation of the platform that `deliver` imitates.
+const MAX_BYTES: usize = 128 * 1024;
+
+/// Delivers an invocation as a platform does. Returns whether that has failed, and what the function has sent to itself.
+async fn deliver(intake: Result<&Intake, &str>, payload: &[u8], request: &str) -> (bool, Option<Vec<u8>>) {
+    let mut sent = None;
+    let send = async |event: Vec<u8>| {
+        assert!(event.len() <= MAX_BYTES, "the platform refuses {} bytes", event.len());
+        sent = Some(event);
+        Invoked::Accepted
+    };
+    (resend::receive(intake, payload, request, &[MAX_BYTES], send).await.is_err(), sent)
+}
+
+/// An upload whose JSON is at the platform's limit. Its name begins with so many random digits, and goes on with spaces.
+fn upload_at_the_limit(random_digits: usize) -> Value {
+    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let upload = |name: &str| json!({ "bucket": "clips", "key": name, "size": 1, "etag": "d41d" });
+    let room = MAX_BYTES - upload("").to_string().len();
+
+    let digit = |place: usize| {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(place);
+        char::from(DIGITS[hash as usize % DIGITS.len()])
+    };
+    let name = (0..random_digits).map(digit).chain(iter::repeat(' ')).take(room);
+    upload(&String::from_iter(name))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invocation_that_no_queue_takes_is_sent_again_until_it_has_a_run_or_is_kept() {
+    let large = json!({ "bucket": "clips", "key": "k".repeat(70_000), "size": 1, "etag": "d41d" });
+    let with_key = json!({ "key": "chosen", "input": large });
+    let flawed = json!({ "key": "chosen", "input": large, "trace": "x" });
+
+    let cases = [
+        (large.clone(), vec!["invocation-first"]),
+        (with_key, vec!["chosen"]),
+        (flawed, vec![]),
+        (upload_at_the_limit(60_000), vec!["invocation-first"]),
+        (upload_at_the_limit(MAX_BYTES), vec![]),
+    ];
+
+    for (event, keys) in cases {
+        let outage = Schedule((0..60).map(|at| (at, Action::Refuse)).collect());
+        let deployment = Deployment::<Store>::new(&outage);
+        let (_, mut next) = deliver(Err("no secret"), event.to_string().as_bytes(), "first").await;
+
+        let mut sizes = Vec::new();
+        while let Some(payload) = next {
+            let has_failed;
+            (has_failed, next) =
+                deliver(Ok(&deployment.intake), &payload, &format!("again-{}", sizes.len())).await;
+
+            sizes.push(payload.len());
+            assert!(!(has_failed && next.is_some()), "the platform's retries would multiply it");
+            assert!(sizes.len() < 100, "it never stops");
+        }
+        assert!(sizes.len() > 1 && sizes.iter().all(|size| *size == sizes[0]), "{sizes:?}");
+        assert_eq!(Vec::from_iter(deployment.keys().await), keys);
+    }
+
+    let queued = batch(&[("1", &large.to_string())]).to_string();
+    for payload in ["5", &queued] {
+        assert_eq!(deliver(Err("no secret"), payload.as_bytes(), "1").await, (true, None), "a queue has it");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invocation_at_the_limit_arrives_whole_also_through_the_queue() {
+    let upload = upload_at_the_limit(0);
+    let (_, again) = deliver(Err("no secret"), upload.to_string().as_bytes(), "first").await;
+    let again = String::from_utf8(again.expect("it is sent again")).unwrap();
+    assert!(decode(again.as_bytes(), "1")[0].events[0].flaw.is_some(), "`run --event` would start it packed");
+
+    for delivery in [serde_json::from_str(&again).unwrap(), batch(&[("1", &again)])] {
+        let deployment = Deployment::<Store>::new(&Schedule::default());
+        deployment.receive(&delivery, "second").await.unwrap();
+
+        let client = &deployment.harness.client;
+        assert_eq!(client.result(&client.run_id("invocation-first")).await.unwrap(), upload["key"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invocation_that_leaves_no_room_for_its_key_is_told_what_to_send() {
+    let deployment = Deployment::<Store>::new(&Schedule::default());
+    let payload = upload_at_the_limit(MAX_BYTES).to_string();
+    let receive = async |limit| {
+        let send = async |_| panic!("nothing is down");
+        resend::receive(Ok(&deployment.intake), payload.as_bytes(), "1", &[limit], send).await
+    };
+
+    let refusal = receive(MAX_BYTES).await.unwrap_err();
+    assert!(refusal.why.contains("no room for its key"), "{}", refusal.why);
+    assert!(deployment.keys().await.is_empty());
+
+    assert_eq!(receive(MAX_BYTES + 100).await.unwrap(), json!({ "runs": ["invocation-1"] }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_its_sender_repeats_an_invocation_that_is_too_large_to_be_asynchronous() {
+    let outage = Schedule((0..60).map(|at| (at, Action::Refuse)).collect());
+    let deployment = Deployment::<Store>::new(&outage);
+    let upload = json!({ "bucket": "clips", "key": "x".repeat(MAX_BYTES), "size": 1, "etag": "d41d" });
+
+    assert_eq!(deliver(Ok(&deployment.intake), upload.to_string().as_bytes(), "1").await, (true, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_compressed_event_that_is_damaged_starts_no_run() {
+    let deployment = Deployment::<Nudge>::new(&Schedule::default());
+    let packed = |input| json!({ "key": "packed", "input": input, "encoding": "jointlambda-zlib" });
+
+    // These are no base64, no zlib, cut short, with a wrong checksum, and no UTF-8.
+    for input in ["?", "AAAA", "eJwzNDIG", "eJwzNDIGAAEtAJg=", "eJz7DwABAAEA"] {
+        assert!(deployment.receive(&packed(input), "1").await.is_err(), "{input}");
+    }
+    assert!(deployment.keys().await.is_empty());
+
+    assert_eq!(deployment.receive(&packed("eJwzNDIGAAEtAJc="), "1").await, Ok(json!({ "runs": ["packed"] })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reason_of_a_bad_event_repeats_none_of_its_values() {
+    let deployment = Deployment::<Store>::new(&Schedule::default());
+    let with_size = |size: Value| json!({ "bucket": "clips", "key": "a", "size": size, "etag": "d41d" });
+
+    for (event, cause) in [
+        (json!(r#"{"token": "4711"}"#), "invalid type: string, expected"),
+        (with_size(json!("4711, expected `4711`")), "at `size`: invalid type: string, expected u64"),
+        (with_size(json!("4711, expected ".repeat(500))), "at `size`: invalid type: string"),
+        (with_size(json!(-4711)), "at `size`: invalid value: integer, expected u64"),
+    ] {
+        let why = deployment.receive(&event, "1").await.unwrap_err();
+        assert!(why.contains(cause) && !why.contains("4711"), "{why}");
     }
 }

@@ -55,7 +55,7 @@ fn of_smq(item: &Fields<'_>) -> Option<Message> {
         Some((payload, key)) => events_of(&unquoted(payload), key),
         None => events_of(&body, format!("smq-{id}")),
     };
-    Some(Message { origin: Origin::Smq, has_failed: true, events })
+    Some(Message { origin: Origin::Smq(id), has_failed: true, events })
 }
 
 /// The payload and the key of an invocation, if this is its record, and `is_own` accepts the ARN of its function.

@@ -219,6 +219,13 @@ pub(crate) fn names(described: &Described, cloud: &str, naming: Naming) -> Vec<S
     .concat()
 }
 
+/// Like [`names`], with the function for events, which sends itself those that no queue takes.
+pub(crate) fn invoked_names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
+    let mut all = names(described, cloud, naming);
+    all.extend(described.events_on(cloud).map(|function| function.name.clone()));
+    all
+}
+
 /// Like [`names`], with the functions that others call.
 pub(crate) fn all_names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());

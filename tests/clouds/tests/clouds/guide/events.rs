@@ -7,6 +7,7 @@ use jointlambda_cloud_tests::{
     artefacts::Deployed,
     studio::{first, second},
 };
+use jointlambda_providers::deployed::KEYS;
 use jointlambda_test_support::{eventually, terraform::Terraform};
 use opendal::{ErrorKind, Operator, services::S3};
 use serde_json::{Value, json};
@@ -167,6 +168,7 @@ async fn each_event_is_one_run_across_a_release() {
 
     the_bad_event_is_kept_and_can_be_sent_again(&team).await;
     other_sources_start_runs(&team).await;
+    a_large_invocation_outlasts_wrong_settings(&team).await;
 }
 
 async fn an_upload_starts_video_analytics(team: &Team) {
@@ -237,4 +239,20 @@ async fn other_sources_start_runs(team: &Team) {
         .payload(br#"{"number": 1002}"#.to_vec().into());
     assert_eq!(invocation.send().await.unwrap().function_error, None);
     assert_eq!(team.calls(203).await.len(), 203);
+}
+
+/// The function sends it to itself, which its role has to allow.
+async fn a_large_invocation_outlasts_wrong_settings(team: &Team) {
+    let aws = &team.project.aws;
+    aws.set_variable_of(GENERATED, KEYS, "no secret").await;
+
+    let event = json!({ "number": 1003, "unit": "K".repeat(300_000) }).to_string();
+    let response =
+        aws.lambda().invoke().function_name(GENERATED).payload(event.into_bytes().into()).send().await;
+    let response: Value = serde_json::from_slice(response.unwrap().payload.unwrap().as_ref()).unwrap();
+    assert_eq!(response["postponed"], true, "{response}");
+
+    aws.set_variable_of(GENERATED, KEYS, &team.project.secret).await;
+    assert_eq!(team.calls(204).await.len(), 204);
+    assert!(team.keys("reading").iter().any(|key| *key == response["runs"][0]));
 }

@@ -10,9 +10,9 @@ use crate::{
     described::Described,
     settings::Settings,
     terraform::{
-        Naming,
+        Naming, invoked_names,
         key_policies::{Language, Reached, Statement, generations},
-        literal, names, shortest,
+        literal, shortest,
     },
 };
 
@@ -52,7 +52,7 @@ fn policy_naming(described: &Described, settings: &Settings, naming: Naming) -> 
         }
         objects.push(format!("acs:oss:*:*:{bucket}/*"));
         logs.push(format!("acs:log:{region}:*:project/{bucket}/logstore/{LOG_STORE}"));
-        for name in names(described, cloud, naming).iter().map(|name| pattern(name)) {
+        for name in invoked_names(described, cloud, naming).iter().map(|name| pattern(name)) {
             functions.push(format!("acs:fc:{region}:*:functions/{name}"));
             functions.push(format!("acs:fc:{region}:*:functions/{name}/*"));
         }

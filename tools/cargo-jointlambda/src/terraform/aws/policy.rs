@@ -12,9 +12,9 @@ use crate::{
     program::Part,
     settings::Settings,
     terraform::{
-        Naming, all_names,
+        Naming, all_names, invoked_names,
         key_policies::{Language, Reached, Statement, generations},
-        names, shortest,
+        shortest,
     },
 };
 
@@ -107,7 +107,7 @@ fn statements_naming(described: &Described, settings: &Settings, region: &str, n
     let mut invoked = Vec::new();
     for (cloud, region) in described.clouds() {
         let arn = |name: String| format!("arn:{PARTITION}:lambda:{region}:{ACCOUNT}:function:{name}");
-        let all: Vec<_> = names(described, cloud, naming).into_iter().map(arn).collect();
+        let all: Vec<_> = invoked_names(described, cloud, naming).into_iter().map(arn).collect();
         // While an alias is being added or removed, some functions learn of it before others. So allow
         // invocations with and without it.
         if let Some(alias) = &settings.cloud(cloud).qualifier {
@@ -183,6 +183,10 @@ pub(crate) fn of_role(reached: &Reached<'_>) -> Vec<Statement> {
     let groups = functions.map(|name| arn(reached, "logs", &format!("log-group:{LOG_GROUPS}{name}:*")));
     let queues = readers.map(|name| arn(reached, "sqs", name));
     let mut all: Vec<Statement> = vec![(&LOGS, groups.collect()), (&WAKES, queues.collect())];
+    if let Some(name) = events {
+        let function = arn(reached, "lambda", &format!("function:{name}"));
+        all.push((&["lambda:InvokeFunction"], vec![function]));
+    }
 
     let sources = source_queues(settings);
     if !sources.is_empty() {
