@@ -1,7 +1,10 @@
 //! The control interface: creates, reads, updates and deletes functions, their asynchronous settings and
 //! their tasks.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
 use aliyun_wire::{digest, time};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -171,10 +174,23 @@ impl FunctionCompute {
         if text("checksum").is_some_and(|sent| sent != checksum) {
             return Err(invalid("code.checksum is not the CRC-64 of the package"));
         }
-        let folder = self.folder.join("code").join(format!("{checksum}-{:x}", fastrand::u64(..)));
-        package::unpack(&bytes, &folder)
-            .map_err(|error| invalid(format!("failed to unpack the package: {error}")))?;
+        let folder = self.unpack_once(&bytes, &checksum)?;
         Ok(Code { folder, checksum, bytes: bytes.len() })
+    }
+
+    /// All functions of a program have the same package, so they share its folder.
+    fn unpack_once(&self, bytes: &[u8], checksum: &str) -> Result<PathBuf, Refusal> {
+        let mut unpacked = lock(&self.unpacked);
+        if let Some(folder) = unpacked.get(checksum) {
+            return Ok(folder.clone());
+        }
+
+        let folder = self.folder.join("code").join(format!("{checksum}-{:x}", fastrand::u64(..)));
+        package::unpack(bytes, &folder)
+            .map_err(|error| invalid(format!("failed to unpack the package: {error}")))?;
+
+        unpacked.insert(checksum.to_owned(), folder.clone());
+        Ok(folder)
     }
 
     fn describe(&self, function: &Function) -> Json {

@@ -64,6 +64,8 @@ pub(crate) struct FunctionCompute {
     oss: Arc<Oss>,
     /// The folder for code and output.
     folder: PathBuf,
+    /// The folder of each package, by its checksum.
+    unpacked: Mutex<HashMap<String, PathBuf>>,
     functions: Mutex<BTreeMap<String, Arc<Function>>>,
     /// Functions that were replaced or deleted, while they still have instances.
     retired: Mutex<Vec<Weak<Function>>>,
@@ -79,6 +81,7 @@ impl FunctionCompute {
             world,
             oss,
             folder,
+            unpacked: Mutex::default(),
             functions: Mutex::default(),
             retired: Mutex::default(),
             nonces: Nonces::default(),
