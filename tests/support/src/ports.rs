@@ -3,7 +3,8 @@
 use std::{
     env,
     fs::{self, File},
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    io::ErrorKind,
+    net::{Ipv4Addr, SocketAddr, TcpStream},
     ops::Range,
     sync::{Mutex, PoisonError},
 };
@@ -23,7 +24,11 @@ pub fn free_address() -> SocketAddr {
     let reserve = |port: u16| {
         let lock = File::create(folder.join(port.to_string())).ok()?;
         lock.try_lock().ok()?;
-        let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()?.local_addr().ok()?;
+
+        // A listener would be no safe probe: a child that another thread forks meanwhile keeps it open until its `exec`.
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        TcpStream::connect(address).err().filter(|error| error.kind() == ErrorKind::ConnectionRefused)?;
+
         RESERVED.lock().unwrap_or_else(PoisonError::into_inner).push(lock);
         Some(address)
     };
