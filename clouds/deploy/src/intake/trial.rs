@@ -1,7 +1,7 @@
 //! Runs the code before a workflow's first call in a child process, to see whether an event makes it crash or hang.
 //!
 //! The child sends no request, so an outage never makes a good event look like a bad one. It reads one event from each line of its
-//! input, and prints [`READY`] whenever it waits for the next.
+//! input, and prints a line whenever it waits for the next.
 
 use std::{
     env,
