@@ -100,6 +100,11 @@ impl Client {
         Ok(self.core.located().await?.start(key, input).await?.0)
     }
 
+    /// Like [`Client::start`], but returns what the run is doing. A new run that begins with a call is always running.
+    pub async fn detach_any(&self, key: &str, input: AnyInput) -> Result<RunSummary, RunError> {
+        self.core.located().await?.detach(key, input).await
+    }
+
     /// Like [`Client::result`].
     pub async fn any_result(&self, run: &RunId) -> Result<AnyOutput, RunError> {
         self.core.located().await?.result(run).await

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use jointlambda_runtime::{Client, id::RunId, untyped::AnyInput};
+use jointlambda_runtime::{Client, RunError, client::RunSummary, untyped::AnyInput};
 
 use crate::{
     Cli,
@@ -23,20 +23,18 @@ pub(super) async fn start(args: &RunArgs, input: AnyInput, cli: &Cli) -> Result<
     }
     let place = place(args, cli).await?;
     let client: Client = args.options.apply(&at.for_changes(place.client()));
-    let run = client.start_any(&key, input).await.map_err(|error| not_run(&error.into()))?;
-    leave(args, &client, &run, cli).await
+
+    match client.detach_any(&key, input).await {
+        Ok(summary) => leave(args, &summary, cli),
+        Err(RunError::NotStarted(error)) => Err(not_run(&error.into())),
+        Err(error) => Err(Trouble::of(&error)),
+    }
 }
 
 /// Prints the key of a run that continues without this command.
-pub(super) async fn leave(
-    args: &RunArgs,
-    client: &Client,
-    run: &RunId,
-    cli: &Cli,
-) -> Result<ExitCode, Trouble> {
+pub(super) fn leave(args: &RunArgs, summary: &RunSummary, cli: &Cli) -> Result<ExitCode, Trouble> {
     let at = place_of(args);
     let words = at.words().unwrap_or_default();
-    let summary = client.summary(run).await.map_err(|error| Trouble::of(&error))?;
     let key = summary.key.clone();
 
     if summary.has_no_worker {
@@ -51,7 +49,7 @@ pub(super) async fn leave(
         jointlambda_text::shell_word(&key)
     ));
     print(&if args.json {
-        json::document(cli.definition().name, json::Run::of(&summary))?
+        json::document(cli.definition().name, json::Run::of(summary))?
     } else {
         key + "\n"
     })?;

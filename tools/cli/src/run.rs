@@ -388,7 +388,8 @@ async fn deployed(
         begun => begun.map_err(|error| not_run(&error))?,
     };
     if ends_hold && args.deployed.database.is_none() {
-        return crate::detach::leave(args, client, &run, cli).await;
+        let summary = client.summary(&run).await.map_err(|error| Trouble::of(&error))?;
+        return crate::detach::leave(args, &summary, cli);
     }
 
     let again = command_for("resume", args, cli, key).unwrap_or_default();

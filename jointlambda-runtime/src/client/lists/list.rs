@@ -337,13 +337,16 @@ impl Core {
     ) -> BoxFuture<'a, Result<RunSummary, RunError>> {
         Box::pin(async move {
             let core = self.reading(run).await?;
-            let run = core.latest(run).await?;
-            let version = match run.state.end() {
-                Some(_) => None,
-                None => Some(core.version(run.record.deployment).await?),
-            };
-            Ok(core.summary_of(run, version.as_slice()).await?)
+            Ok(core.summary_with_workers(core.latest(run).await?).await?)
         })
+    }
+
+    pub(in crate::client) async fn summary_with_workers(&self, run: Run) -> Result<RunSummary, Fault> {
+        let version = match run.state.end() {
+            Some(_) => None,
+            None => Some(self.version(run.record.deployment).await?),
+        };
+        self.summary_of(run, version.as_slice()).await
     }
 
     pub(in crate::client) async fn summary_of(
