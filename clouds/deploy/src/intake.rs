@@ -206,11 +206,7 @@ impl Intake {
             Err(why) => return Err(NoRun::Bad(redact::without_value(why))),
         };
 
-        // A start may run more code than a trial, such as that after an empty fan-out. So a sweep continues the run of a failed start.
-        let is_left_to_sweep = is_suspect && self.has_run(&event.key).await?;
-        let client = if is_left_to_sweep { &self.client.clone().passive() } else { &self.client };
-
-        match client.start_any(&event.key, input).await {
+        match self.starter(event, is_suspect).await?.start_any(&event.key, input).await {
             Ok(_) | Err(StartError::OtherDeployment { .. }) => Ok(()),
             Err(StartError::OtherInput { .. }) if !event.is_key_chosen => Ok(()),
             Err(error @ (StartError::OtherInput { .. } | StartError::BadKey { .. })) => {
@@ -221,6 +217,19 @@ impl Intake {
             }
             Err(error) => Err(NoRun::NotYet(chain(&error))),
         }
+    }
+
+    /// The client that starts an event's run.
+    async fn starter(&self, event: &Event, is_suspect: bool) -> Result<Client, NoRun> {
+        let client = self.client.clone();
+
+        // If an untried event ends this process, it must have no run yet. Otherwise its next delivery could not keep it.
+        if !is_suspect {
+            return Ok(client.rehearsing());
+        }
+
+        // A start may run more code than a trial, such as that after a short sleep. So a sweep continues the run of a failed start.
+        Ok(if self.has_run(&event.key).await? { client.passive() } else { client })
     }
 
     async fn has_run(&self, key: &str) -> Result<bool, NoRun> {

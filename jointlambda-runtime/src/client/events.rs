@@ -2,7 +2,10 @@
 
 use super::Client;
 use crate::{
-    dispatch::start::{Request, first_continuation},
+    dispatch::{
+        rehearsal::rehearse,
+        start::{Request, first_continuation},
+    },
     error::Fault,
     lang::{
         events::{Event, Origin},
@@ -25,9 +28,18 @@ impl Client {
         let runtime = &self.core.runtime;
         let actor = Actor::client_or_sweep(self.run_id(key), runtime.term_from(runtime.now()));
 
-        if let Ok((_, input)) = Request::of(input) {
-            _ = first_continuation(runtime, &actor, input);
+        if let Ok(first) =
+            Request::of(input).and_then(|(_, input)| first_continuation(runtime, &actor, input))
+        {
+            rehearse(runtime, &actor, first);
         }
+    }
+
+    /// A client that stores a run only after the code of its start has returned. The code after the first fan-in then runs twice.
+    #[must_use]
+    pub fn rehearsing(mut self) -> Self {
+        self.core.rehearses = true;
+        self
     }
 
     /// Records that an event has a run or is kept, so that the next delivery of its message can skip it.

@@ -84,6 +84,8 @@ struct Core {
     tags: Vec<String>,
     /// The names and values in their context.
     context: Vec<(String, String)>,
+    /// Whether a start first runs the code that follows at once, before it stores the run.
+    rehearses: bool,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<deployment::locate::Locator>>,
 }
@@ -103,6 +105,7 @@ impl Core {
             notify: Notify::Now,
             tags: Vec::new(),
             context: Vec::new(),
+            rehearses: false,
             locator: None,
         }
     }
@@ -137,8 +140,13 @@ impl Core {
             }
 
             let (request, input) = start::Request::of(input)?;
-            let extras =
-                start::Extras { context: context.clone(), tags: &self.tags, transaction, message: None };
+            let extras = start::Extras {
+                context: context.clone(),
+                tags: &self.tags,
+                transaction,
+                message: None,
+                rehearses: self.rehearses,
+            };
             let is_moved = moved.is_some();
             let existing = match moved {
                 Some((_, old)) => Some(old),

@@ -37,7 +37,7 @@ pub(crate) async fn has_lost(rows: Rows<'_>, join: &JoinRows<'_>, frame: &Frame)
 impl Decider<'_> {
     /// Marks the end of a branch as an `Err` if its value is one. Rows before the slot do not say so, because the release
     /// a21105e would refuse them.
-    pub(super) async fn recognise_err(self, actor: &Actor, arrived: &mut Ending) -> Result<(), Fault> {
+    pub(crate) async fn recognise_err(self, actor: &Actor, arrived: &mut Ending) -> Result<(), Fault> {
         if let Ended::Returned(value) = &arrived.ended
             && codec::is_err(&self.values.fetch(&actor.of, value).await?)
         {

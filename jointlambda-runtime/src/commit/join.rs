@@ -451,7 +451,7 @@ impl<'r> Decider<'r> {
     }
 
     /// Runs the glue after a full fan-in whose branches all have values, or whose failure is caught.
-    fn glue_after(
+    pub(crate) fn glue_after(
         self,
         full: &'r Full,
         node: &'r NodeDef,

@@ -4,6 +4,7 @@
 
 mod chunks;
 pub(crate) mod fused;
+pub(crate) mod rehearsal;
 mod select;
 pub(crate) mod start;
 mod waits;

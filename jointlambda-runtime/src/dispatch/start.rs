@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
-use super::{go_on, or_fail};
+use super::{go_on, or_fail, rehearsal::rehearse};
 use crate::{
     backend::{Measured, Sent, Sql, TransactionError},
     codec,
@@ -171,6 +171,8 @@ pub(crate) struct Extras<'a> {
     pub(crate) transaction: Option<&'a dyn Sql>,
     /// A message that is there before the run's first step, with its topic.
     pub(crate) message: Option<(&'a str, &'a Entry, Content)>,
+    /// Whether the code that follows at once is [rehearsed](rehearse) before the run is stored.
+    pub(crate) rehearses: bool,
 }
 
 /// Starts the run that `key` names, unless it exists. Returns the existing run.
@@ -179,7 +181,7 @@ pub(crate) fn start<'a>(
     key: &'a str,
     input: Box<dyn Any + Send>,
     request: &'a Request,
-    Extras { context, tags, transaction, message }: Extras<'a>,
+    Extras { context, tags, transaction, message, rehearses }: Extras<'a>,
 ) -> BoxFuture<'a, Result<Option<Run>, StartError>> {
     Box::pin(async move {
         let (run, rows) = (RunId::derive(runtime.definition.name, key), runtime.home_rows());
@@ -199,6 +201,10 @@ pub(crate) fn start<'a>(
         let actor = Actor::client_or_sweep(run, term);
         actor.tags.add(tags.iter().cloned());
         let first = first_continuation(runtime, &actor, input)?;
+        if rehearses {
+            rehearse(runtime, &actor, first.clone());
+        }
+
         // Large values are stored before the row is created. So first check whether the row exists.
         if codec::pack(&first).len() > row_bound(runtime.prices(runtime.definition.home))
             && let Some(existing) = rows.unexpired_run(&actor.run).await?

@@ -187,6 +187,6 @@ fn is_child_of_arm(at: &At, fan_out: &FanOut) -> bool {
 }
 
 /// When a wait for a time ends.
-fn until(fan_out: &FanOut) -> Timestamp {
+pub(super) fn until(fan_out: &FanOut) -> Timestamp {
     fan_out.frame.fan_in.wait().and_then(|wait| wait.until).unwrap_or(0)
 }

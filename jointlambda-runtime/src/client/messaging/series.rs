@@ -246,8 +246,8 @@ impl Sender<'_> {
         let extras = Extras {
             context,
             tags: &self.core.tags,
-            transaction: None,
             message: Some((topic.name, &entry, content)),
+            ..Extras::default()
         };
         match start::start(runtime, &key, input, &request, extras).await {
             Ok(_) => Ok(self.rows.note_state(member).await?),

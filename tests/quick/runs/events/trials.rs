@@ -12,6 +12,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use jointlambda::Workflow;
 use jointlambda_deploy::intake::{
     resend,
     trial::{self, Suspects, Trials},
@@ -20,6 +21,7 @@ use jointlambda_runtime::{
     Client, Status,
     backend::{Backend, StoreError},
     events::decode,
+    untyped::AnyInput,
 };
 use jointlambda_testing::harness::{Harness, Parts};
 use jointlambda_testkit::{
@@ -29,23 +31,153 @@ use jointlambda_testkit::{
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use self::detours::{ARRIVALS, Crowd, Detour, Trip, Way};
 use super::{
     Deployment, MAX_BYTES, batch, of_oss, of_smq,
     workflows::{Count, Number, Store},
 };
 
-/// This test is also the `main` of the child.
-const CHILD: &str = "runs::events::trials::an_invocation_that_no_queue_takes_is_tried_in_its_first_delivery";
+#[jointlambda::workflow_mod]
+mod detours {
+    use std::{cell::Cell, time::Duration};
+
+    use jointlambda::{child, prelude::*};
+
+    const AWS: Cloud = Cloud::aws("us-east-1");
+
+    /// What a start passes without a call, and without waiting.
+    #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+    pub(super) enum Way {
+        EmptyFanOut,
+        BranchesWithoutCalls,
+        InsideOfBranch,
+        ErrBesideCall,
+        NoSleep,
+        IntoChild,
+        PastDetached,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    pub(super) struct Trip {
+        pub(super) way: Way,
+        pub(super) is_deadly: bool,
+    }
+
+    thread_local! {
+        pub(super) static ARRIVALS: Cell<u8> = const { Cell::new(0) };
+    }
+
+    fn arrive(is_deadly: bool) {
+        if is_deadly {
+            std::process::exit(66);
+        }
+        ARRIVALS.set(ARRIVALS.get() + 1);
+    }
+
+    fn arrive_slowly() {
+        std::thread::sleep(Duration::from_millis(50));
+        arrive(false);
+    }
+
+    #[workflow(events)]
+    pub(super) async fn detour(trip: Trip) {
+        let is_deadly = trip.is_deadly;
+
+        match trip.way {
+            Way::EmptyFanOut => {
+                fan_out(0..0_u8, async |number| keep(number).await).await;
+            }
+            Way::BranchesWithoutCalls => {
+                fan_out(0..100_u8, async |number| if number < 100 { number } else { keep(number).await })
+                    .await;
+            }
+            Way::InsideOfBranch => {
+                fan_out(0..2_u8, async |outer| {
+                    fan_out(0..outer, async |inner| keep(inner).await).await;
+                    arrive(is_deadly);
+                })
+                .await;
+                return;
+            }
+            Way::ErrBesideCall => {
+                _ = try_fan_out(
+                    0..200_u8,
+                    async |number| {
+                        if number == 0 { Err(number) } else { Ok(keep(number).await) }
+                    },
+                )
+                .fail_fast()
+                .await;
+            }
+            Way::NoSleep => sleep(Duration::ZERO).await,
+            Way::IntoChild => return child::<Visit>(is_deadly).await,
+            Way::PastDetached => {
+                child::<Visit>(false).detach("visit").await;
+            }
+        }
+
+        arrive(is_deadly);
+    }
+
+    #[workflow(child)]
+    pub(super) async fn visit(is_deadly: bool) {
+        arrive(is_deadly);
+        keep(0).await;
+    }
+
+    #[workflow(events)]
+    pub(super) async fn crowd(is_limited: bool) {
+        if is_limited {
+            fan_out(0..200_u8, async |number| child::<SlowVisit>(number).await).at_most(2).await;
+        } else {
+            fan_out(0..200_u8, async |number| child::<SlowVisit>(number).await).await;
+        }
+    }
+
+    #[workflow(child)]
+    pub(super) async fn slow_visit(number: u8) {
+        arrive_slowly();
+        keep(number).await;
+    }
+
+    #[function]
+    async fn keep(number: u8) -> u8 {
+        number
+    }
+}
+
+const WAYS: [Way; 7] = [
+    Way::EmptyFanOut,
+    Way::BranchesWithoutCalls,
+    Way::InsideOfBranch,
+    Way::ErrBesideCall,
+    Way::NoSleep,
+    Way::IntoChild,
+    Way::PastDetached,
+];
 
 fn child() -> io::Result<Command> {
+    child_in("an_invocation_that_no_queue_takes_is_tried_in_its_first_delivery")
+}
+
+/// That test is also the `main` of the child.
+fn child_in(test: &str) -> io::Result<Command> {
     let mut command = Command::new(env::current_exe()?);
-    command.args(["--exact", CHILD, "--nocapture"]);
+    command.args(["--exact", &format!("runs::events::trials::{test}"), "--nocapture"]);
     Ok(command)
 }
 
-impl Deployment<Count> {
+impl<W: Workflow> Deployment<W> {
     fn with_trials(self, program: trial::Program) -> Self {
         Deployment { intake: self.intake.with_trials(Trials::new(program, Suspects::Failed)), ..self }
+    }
+
+    /// Tries events until the process ends, if this is the child.
+    fn serve_if_child(&self) {
+        if trial::is_child() {
+            trial::serve(Some(&self.intake));
+            process::exit(0);
+        }
     }
 
     /// Delivers a batch until all of it is settled. Each delivery has to settle at least one of its events.
@@ -70,11 +202,8 @@ fn repeated(messages: &[(&str, &str)]) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn an_invocation_that_no_queue_takes_is_tried_in_its_first_delivery() {
-    let deployment = Deployment::new(&Schedule::default()).with_trials(child);
-    if trial::is_child() {
-        trial::serve(Some(&deployment.intake));
-        process::exit(0);
-    }
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
+    deployment.serve_if_child();
 
     let invoke = async |number: &str| {
         let payload = format!("{number}{}", " ".repeat(100_000));
@@ -93,15 +222,54 @@ async fn an_invocation_that_no_queue_takes_is_tried_in_its_first_delivery() {
 
 #[tokio::test(start_paused = true)]
 async fn a_message_that_ends_the_process_holds_up_no_other() {
-    let deployment = Deployment::new(&Schedule::default()).with_trials(child);
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
 
     deployment.drain(&repeated(&[("a", "1"), ("b", "666"), ("c", "666"), ("d", "4")]), 4).await;
     assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-a", "sqs-d"]);
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_trial_covers_the_code_that_follows_without_a_call_or_a_wait() {
+    let program = || child_in("a_trial_covers_the_code_that_follows_without_a_call_or_a_wait");
+
+    for way in WAYS {
+        let deployment = Deployment::<Detour>::new(&Schedule::default()).with_trials(program);
+        deployment.serve_if_child();
+
+        let [good, bad] = [false, true].map(|is_deadly| json!(Trip { way, is_deadly }).to_string());
+        deployment.drain(&repeated(&[("good", &good), ("bad", &bad)]), 2).await;
+        assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-good"], "{way:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_untried_event_passes_that_code_before_its_run_is_stored() {
+    for way in WAYS {
+        let outage = Outage::new(Trouble::LostResponse);
+        let deployment = Deployment::<Detour>::on(Harness::new(&outage, &Schedule::default()).unwrap());
+        ARRIVALS.set(0);
+
+        deployment.receive(&json!(Trip { way, is_deadly: false }), "1").await.unwrap_err();
+        assert!(ARRIVALS.get() > 0, "{way:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_trial_leaves_the_children_of_a_wide_fan_out_to_the_run() {
+    let deployment = Deployment::<Crowd>::new(&Schedule::default());
+    let client: Client = deployment.harness.client.cast();
+
+    // All of them would take the 10 s after which an event counts as one that hangs.
+    for (is_limited, most) in [(true, 2), (false, 20)] {
+        ARRIVALS.set(0);
+        client.rehearse_start("crowd", AnyInput::of(is_limited));
+        assert!(ARRIVALS.get() <= most, "{} children were tried", ARRIVALS.get());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_batch_that_comes_again_as_a_whole_gets_past_an_event_that_hangs() {
-    let deployment = Deployment::new(&Schedule::default()).with_trials(child);
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
     let message = |key, input| of_smq(&json!({ "key": key, "input": input }))[0].take();
 
     deployment.drain(&json!([message("a", 1), message("b", 999), message("c", 3)]), 3).await;
@@ -131,7 +299,7 @@ async fn events_start_untried_if_the_child_does_not() {
         [|| Ok(Command::new("/no/such/binary")), || Ok(Command::new("false"))];
 
     for program in programs {
-        let deployment = Deployment::new(&Schedule::default()).with_trials(program);
+        let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(program);
 
         deployment.drain(&repeated(&[("a", "1"), ("b", "2")]), 2).await;
         assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-a", "sqs-b"]);
@@ -178,6 +346,12 @@ struct Outage {
     trouble: Trouble,
     writes_of_delivery: Arc<AtomicUsize>,
     is_over: Arc<AtomicBool>,
+}
+
+impl Outage {
+    fn new(trouble: Trouble) -> Self {
+        Outage { trouble, writes_of_delivery: Arc::default(), is_over: Arc::default() }
+    }
 }
 
 impl Parts for Outage {
@@ -235,9 +409,9 @@ async fn a_bucket_in_trouble_makes_no_good_event_a_bad_one() {
     ];
 
     for trouble in troubles {
-        let outage = Outage { trouble, writes_of_delivery: Arc::default(), is_over: Arc::default() };
+        let outage = Outage::new(trouble);
         let deployment =
-            Deployment::on(Harness::new(&outage, &Schedule::default()).unwrap()).with_trials(child);
+            Deployment::<Count>::on(Harness::new(&outage, &Schedule::default()).unwrap()).with_trials(child);
 
         for _ in 0..8 {
             outage.writes_of_delivery.store(0, Ordering::Relaxed);

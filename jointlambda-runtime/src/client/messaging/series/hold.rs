@@ -87,7 +87,7 @@ impl AnySeries {
 
             let next = core.give_up_holder(series).await?;
             if let Some((request, input)) = input {
-                let extras = Extras { context, tags: &core.tags, transaction: None, message: None };
+                let extras = Extras { context, tags: &core.tags, ..Extras::default() };
                 start::start(runtime, &next.key(&self.key), input, &request, extras).await?;
             }
 
