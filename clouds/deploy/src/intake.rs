@@ -4,7 +4,6 @@
 //! limit of deliveries, which an outage would use up.
 
 mod packed;
-mod redact;
 pub mod resend;
 mod response;
 pub mod trial;
@@ -35,6 +34,7 @@ const TO_KEEP: Duration = Duration::from_secs(6);
 /// How long the bucket may take to read or write the progress of a batch.
 const TO_MARK: Duration = Duration::from_secs(2);
 
+const MISFIT: &str = "the input of the event does not fit the workflow";
 const NO_RESPONSE: &str = "the stores have not responded in time";
 
 /// The function that takes the events of a workflow.
@@ -65,9 +65,23 @@ enum Need {
 /// Why an event has no run.
 enum NoRun {
     /// Another delivery would fail in the same way.
-    Bad(String),
+    Bad(Reason),
     /// Another delivery may succeed.
     NotYet(String),
+}
+
+/// Why an event is bad.
+struct Reason {
+    /// For the log and the response.
+    why: String,
+    /// For the kept file alone, because it may quote the input.
+    details: Option<String>,
+}
+
+impl NoRun {
+    fn bad(why: impl Into<String>) -> Self {
+        NoRun::Bad(Reason { why: why.into(), details: None })
+    }
 }
 
 impl Intake {
@@ -150,7 +164,7 @@ impl Intake {
         let has_run = timeout(TO_START, self.has_run(&event.key))
             .await
             .map_err(|_| NoRun::NotYet(NO_RESPONSE.to_owned()))??;
-        if has_run { Ok(()) } else { Err(NoRun::Bad("an earlier delivery has kept the event".to_owned())) }
+        if has_run { Ok(()) } else { Err(NoRun::bad("an earlier delivery has kept the event")) }
     }
 
     /// Finds the events that would end this process, and take the others with them for ever.
@@ -174,8 +188,8 @@ impl Intake {
     /// Starts the event's run. An event for which this returns [`NoRun::Bad`] is kept.
     async fn settle(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
         match self.start(event, is_suspect).await {
-            Err(NoRun::Bad(why)) if !self.keep(event, &why).await => {
-                Err(NoRun::NotYet(format!("{why}, and the event could not be kept")))
+            Err(NoRun::Bad(reason)) if !self.keep(event, &reason).await => {
+                Err(NoRun::NotYet(format!("{}, and the event could not be kept", reason.why)))
             }
             result => result,
         }
@@ -186,7 +200,7 @@ impl Intake {
         match timeout(TO_START, AssertUnwindSafe(self.try_start(event, is_suspect)).catch_unwind()).await {
             Ok(Ok(started)) => started,
             Ok(Err(panic)) => {
-                Err(NoRun::Bad(format!("reading the event has panicked: {}", message_of(&*panic))))
+                Err(NoRun::bad(format!("reading the event has panicked: {}", message_of(&*panic))))
             }
             Err(_) => Err(NoRun::NotYet(NO_RESPONSE.to_owned())),
         }
@@ -194,26 +208,25 @@ impl Intake {
 
     async fn try_start(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
         if self.workflow.is_key_of_tick(&event.key) {
-            return Err(NoRun::Bad(
-                "such keys belong to the ticks of the schedule: use another key".to_owned(),
-            ));
+            return Err(NoRun::bad("such keys belong to the ticks of the schedule: use another key"));
         }
 
         let input = match event.read(self.read_input, self.workflow.parameters()) {
             Ok(input) => input,
             // The type of the input may have changed since the first delivery.
             Err(_) if !event.is_key_chosen && self.has_run(&event.key).await? => return Ok(()),
-            Err(why) => return Err(NoRun::Bad(redact::without_value(why))),
+            Err(flaw) if event.flaw.is_some() => return Err(NoRun::bad(flaw)),
+            Err(misfit) => return Err(NoRun::Bad(Reason { why: MISFIT.to_owned(), details: Some(misfit) })),
         };
 
         match self.starter(event, is_suspect).await?.start_any(&event.key, input).await {
             Ok(_) | Err(StartError::OtherDeployment { .. }) => Ok(()),
             Err(StartError::OtherInput { .. }) if !event.is_key_chosen => Ok(()),
             Err(error @ (StartError::OtherInput { .. } | StartError::BadKey { .. })) => {
-                Err(NoRun::Bad(chain(&error)))
+                Err(NoRun::bad(chain(&error)))
             }
             Err(StartError::Fault(fault)) if fault.cause() != Cause::Surroundings => {
-                Err(NoRun::Bad(chain(&fault)))
+                Err(NoRun::bad(chain(&fault)))
             }
             Err(error) => Err(NoRun::NotYet(chain(&error))),
         }
@@ -241,12 +254,13 @@ impl Intake {
     }
 
     /// Stores the event with its reason, and logs the line that raises the alarm. Returns whether it is stored.
-    async fn keep(&self, event: &Event, why: &str) -> bool {
+    async fn keep(&self, event: &Event, Reason { why, details }: &Reason) -> bool {
         let key = short_key(event);
-        let kept = match timeout(TO_KEEP, self.client.keep_event(event, why)).await {
-            Ok(kept) => kept.map_err(|fault| chain(&fault)),
-            Err(_) => Err("the bucket has not responded in time".to_owned()),
-        };
+        let kept =
+            match timeout(TO_KEEP, self.client.keep_event(event, details.as_ref().unwrap_or(why))).await {
+                Ok(kept) => kept.map_err(|fault| chain(&fault)),
+                Err(_) => Err("the bucket has not responded in time".to_owned()),
+            };
 
         match &kept {
             Ok(object) => tracing::error!(key, why, object, "{NO_RUN_STARTED}, and is kept"),

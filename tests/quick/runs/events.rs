@@ -15,10 +15,12 @@ use jointlambda_testing::harness::Harness;
 use jointlambda_testkit::fault::{Action, Schedule};
 use serde_json::{Value, json};
 
-use self::workflows::{Count, Nudge, Store};
+use self::workflows::{Count, Nudge, Store, Total};
 
 #[jointlambda::workflow_mod]
 mod workflows {
+    use std::collections::BTreeMap;
+
     use jointlambda::{Object, prelude::*};
 
     const AWS: Cloud = Cloud::aws("us-east-1");
@@ -55,6 +57,11 @@ mod workflows {
     #[workflow(events)]
     pub(super) async fn nudge() -> String {
         echo(String::new()).await
+    }
+
+    #[workflow(events)]
+    pub(super) async fn total(balances: BTreeMap<String, u32>) -> String {
+        echo(balances.values().sum::<u32>().to_string()).await
     }
 
     #[function]
@@ -481,13 +488,15 @@ async fn the_reason_of_a_bad_event_repeats_none_of_its_values() {
     let deployment = Deployment::<Store>::new(&Schedule::default());
     let with_size = |size: Value| json!({ "bucket": "clips", "key": "a", "size": size, "etag": "d41d" });
 
-    for (event, cause) in [
-        (json!(r#"{"token": "4711"}"#), "invalid type: string, expected"),
-        (with_size(json!("4711, expected `4711`")), "at `size`: invalid type: string, expected u64"),
-        (with_size(json!("4711, expected ".repeat(500))), "at `size`: invalid type: string"),
-        (with_size(json!(-4711)), "at `size`: invalid value: integer, expected u64"),
-    ] {
+    for event in
+        [json!(r#"{"token": "4711"}"#), with_size(json!("4711, expected `4711`")), with_size(json!(-4711))]
+    {
         let why = deployment.receive(&event, "1").await.unwrap_err();
-        assert!(why.contains(cause) && !why.contains("4711"), "{why}");
+        assert!(why.contains("does not fit") && !why.contains("4711"), "{why}");
     }
+
+    // The keys of a map are values, too.
+    let deployment = Deployment::<Total>::new(&Schedule::default());
+    let why = deployment.receive(&json!({ "account 4711": "many" }), "1").await.unwrap_err();
+    assert!(why.contains("does not fit") && !why.contains("4711"), "{why}");
 }

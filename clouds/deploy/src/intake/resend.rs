@@ -16,7 +16,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::{Intake, decode, packed::pack, response};
+use super::{Intake, Reason, decode, packed::pack, response};
 use crate::handler::Unhandled;
 
 /// An invocation of up to this size fits into any queue of failed invocations, also with escapes and with its error.
@@ -78,7 +78,8 @@ pub async fn receive(
         refusal => {
             tracing::error!(why = failure.why, ?refusal, "{NO_RUN_STARTED}, and could not be sent again");
             if let Ok(intake) = intake {
-                let kept = join_all(events.iter().map(|event| intake.keep(event, &failure.why)));
+                let reason = Reason { why: failure.why.clone(), details: None };
+                let kept = join_all(events.iter().map(|event| intake.keep(event, &reason)));
                 _ = timeout(IN_ALL.saturating_sub(began.elapsed()), kept).await;
             }
             Err(failure)

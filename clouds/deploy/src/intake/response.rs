@@ -26,7 +26,7 @@ pub(super) fn to_invocation(mut outcomes: Vec<Outcome>) -> Result<Value, Unhandl
 
     let keys = outcomes.into_iter().map(|Outcome { key, result, .. }| match result {
         Ok(()) => Ok(key),
-        Err(NoRun::Bad(why)) => Err(Unhandled::new(Cause::Call, why)),
+        Err(NoRun::Bad(reason)) => Err(Unhandled::new(Cause::Call, reason.why)),
         Err(NoRun::NotYet(why)) => {
             Err(Unhandled::new(Cause::Surroundings, format!("{why}; a retry may still start its run")))
         }
