@@ -64,7 +64,8 @@ pub(super) fn add(
     let is_child = is_child(out, args);
     let (mut notes, mut built) = (image.map(|image| image.notes(top, parts)).unwrap_or_default(), Vec::new());
     let tag = image.map_or("", |image| &image.tag);
-    let of_events = terraform::key_policies::of_events(writer, parts).map(|policy| policy.to_string());
+    let of_events = terraform::key_policies::add_of_events(files, (out, top), writer, parts, args.prunes())
+        .map(|policy| policy.to_string());
     let shared = Shared { program, zip: &zip, image_tag: tag, events_policy: of_events.as_deref() };
     for part in parts {
         let deployment = part.described.short_deployment();

@@ -19,6 +19,8 @@ pub(crate) const OF_FUNCTIONS: &str = "key-policy.json";
 pub(crate) const OF_COMMAND: &str = "command-policy.json";
 /// The file with the policy for a role of the caller.
 const OF_ROLE: &str = "role-policy.json";
+/// The file with the policy that generated roles get because of events. It tells the next build what they could read.
+const OF_EVENTS: &str = "events-policy.json";
 /// The longest managed policy of IAM, and the longest custom policy of RAM, in characters.
 const LONGEST: usize = 6_144;
 
@@ -110,13 +112,27 @@ pub(crate) fn add(
     notes
 }
 
-/// The policy that a role needs because of events, if it needs one.
-pub(crate) fn of_events(writer: &Writer, parts: &[Part<'_>]) -> Option<Value> {
-    let mut policy = Policy::default();
+/// Adds and returns the policy that a role needs because of events, if it needs one. Open runs and queued events may name the
+/// uploads of earlier sections, so those stay readable unless the build prunes.
+pub(crate) fn add_of_events(
+    files: &mut Files,
+    (out, top): (&Path, &str),
+    writer: &Writer,
+    parts: &[Part<'_>],
+    prunes: bool,
+) -> Option<Value> {
+    let path = format!("{top}/{OF_EVENTS}");
+    let mut policy = Policy::read(&out.join(&path)).filter(|_| !prunes).unwrap_or_default();
     policy.add_events(&writer.events.permissions(parts));
 
-    let is_empty = policy.allowed.is_empty() && policy.denials.is_empty();
-    (!is_empty).then(|| policy.document(writer.key_policies.version))
+    if policy.allowed.is_empty() && policy.denials.is_empty() {
+        files.remove(path);
+        return None;
+    }
+
+    let document = policy.document(writer.key_policies.version);
+    files.add(path, super::text(&document));
+    Some(document)
 }
 
 #[derive(Clone, Default)]

@@ -6,6 +6,8 @@ use crate::{alicloud, first_apply::check_order, harness::Project};
 
 const FUNCTION: &str =
     r#""events": { "name": "two-seas-from-events", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
+/// The settings that count after the first build.
+const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
 const UPLOADS: &str = "[events.clips]\nbucket = 'clips'\nprefix = 'in/'\n";
 const QUEUE: &str = "arn:aws:sqs:ap-northeast-1:111122223333:readings";
 
@@ -100,7 +102,6 @@ fn a_source_that_cannot_work_is_refused() {
         (UPLOADS.replace("'clips'", "'s3://clips'"), "no name of a bucket"),
         (UPLOADS.replace(".clips", ".'a b'"), "no usable name"),
         (queue(QUEUE) + &queue(QUEUE).replace(".in", ".too"), "read one queue"),
-        ("[events.in]\npattern = '{\"source\": [\"aws.s3\"]}'\n".to_owned(), "write `bucket`"),
         (queue(&format!("{QUEUE}.fifo")), "FIFO"),
         (queue("https://sqs.example.com/1/readings"), "no ARN"),
         (queue(&QUEUE.replace("ap-northeast-1", "us-east-1")), "its own region"),
@@ -114,6 +115,37 @@ fn a_source_that_cannot_work_is_refused() {
     let without_events = Project::new();
     without_events.write("jointlambda.toml", UPLOADS);
     assert!(without_events.run(&["build"]).error().contains("write `events`"));
+}
+
+#[test]
+fn open_runs_can_read_the_uploads_of_an_earlier_section_until_it_is_pruned() {
+    let policies = [
+        ("aws", "/resource/aws_iam_role_policy/events/policy"),
+        ("aliyun", "/resource/alicloud_ram_policy/events/policy_document"),
+    ];
+
+    for (home, (top, pointer)) in policies.into_iter().enumerate() {
+        let project = with_events(home, UPLOADS);
+        project.build(&[]);
+        let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+
+        // The effects of the statements that name the first prefix.
+        let effects_after = |sections: &str, flags: &[&str]| {
+            project.write(SETTINGS, &built.replace(UPLOADS, sections));
+            project.build(flags);
+
+            let module = project.json(&format!("{top}/01234567/main.tf.json"));
+            let policy = module.pointer(pointer).map(parsed).unwrap_or_default();
+            let statements = policy["Statement"].as_array().into_iter().flatten();
+            let naming = statements.filter(|one| one["Resource"].to_string().contains("clips/in/*"));
+            Value::from_iter(naming.map(|one| one["Effect"].clone()))
+        };
+
+        assert_eq!(effects_after(&UPLOADS.replace("in/", "new/"), &[]), json!(["Allow"]));
+        assert_eq!(effects_after("", &[]), json!(["Allow"]));
+        assert_eq!(effects_after("", &["--prune"]), json!([]));
+        assert_eq!(effects_after("", &[]), json!([]));
+    }
 }
 
 #[test]
@@ -138,13 +170,12 @@ fn a_section_does_not_take_over_the_source_of_another_unless_it_is_forced() {
     let swapped = format!("{renamed}{}", UPLOADS.replace("in/", "other/"));
 
     let split = UPLOADS.replace("in/", "in/x/") + &renamed.replace("in/", "in/y/");
-    let settings = "target/jointlambda/two-seas/jointlambda.toml";
 
     for home in [0, 1] {
         let project = with_events(home, UPLOADS);
         project.build(&[]);
-        let built = std::fs::read_to_string(project.path(settings)).unwrap();
-        let change = |sections: &str| project.write(settings, &built.replace(UPLOADS, sections));
+        let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+        let change = |sections: &str| project.write(SETTINGS, &built.replace(UPLOADS, sections));
 
         for sections in [&renamed, &renamed.replace("in/", "in/raw/"), &swapped, &split] {
             change(sections);
