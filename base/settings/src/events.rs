@@ -62,7 +62,7 @@ impl TryFrom<Written> for EventSection {
         let source = match (bucket, prefix, queue, pattern) {
             (Some(name), prefix, None, None) => EventSource::bucket(name, prefix.unwrap_or_default()),
             (None, None, Some(arn), None) => EventSource::queue(arn),
-            (None, None, None, Some(json)) => EventSource::pattern(&json, feeds_itself),
+            (None, None, None, Some(json)) => EventSource::pattern(&json),
             _ => {
                 Err("events have one source: a `bucket` with an optional `prefix`, a `queue`, or a `pattern`"
                     .to_owned())
@@ -99,19 +99,13 @@ impl EventSource {
         }
     }
 
-    fn pattern(json: &str, feeds_itself: bool) -> Result<Self, String> {
+    fn pattern(json: &str) -> Result<Self, String> {
         let example = r#"write one such as '{"source": ["shop"]}'"#;
         let pattern: Map<String, Value> = serde_json::from_str(json)
             .map_err(|error| format!("`pattern` is no JSON object ({error}): {example}"))?;
 
         if pattern.is_empty() || !pattern.values().all(|value| value.is_array() || value.is_object()) {
             return Err(format!("`pattern` needs a list or an object for each field: {example}"));
-        }
-
-        // No policy can follow a pattern to the objects that it matches.
-        let sources = pattern.get("source").and_then(Value::as_array);
-        if !feeds_itself && sources.is_some_and(|all| all.contains(&"aws.s3".into())) {
-            return Err("nothing keeps a workflow from feeding a `pattern` for S3: write `bucket` and `prefix`, or `feeds_itself = true`".to_owned());
         }
         Ok(EventSource::Pattern(pattern))
     }

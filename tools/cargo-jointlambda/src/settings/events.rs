@@ -1,17 +1,30 @@
 //! Checks that the sources of events fit the workflow, and the cloud that is its home.
 
 use jointlambda_providers::Provider;
-use jointlambda_settings::{CloudSettings, EventSource};
+use jointlambda_settings::{CloudSettings, EventSection, EventSource};
+use serde_json::{Map, Value};
 
 use super::{FILE, Settings};
 use crate::{described::Described, trouble::Trouble};
+
+/// The fields of an upload's `detail`. Source: "EventBridge event message structure" in S3's guide.
+const DETAILS_OF_UPLOAD: [&str; 8] = [
+    "version",
+    "event-version",
+    "bucket",
+    "object",
+    "request-id",
+    "requester",
+    "source-ip-address",
+    "reason",
+];
 
 impl Settings {
     pub(super) fn check_events(&self, described: &Described) -> Result<(), Trouble> {
         let Some(home) = described.definition.clouds.get(described.definition.home) else { return Ok(()) };
 
         for (name, section) in &self.events {
-            if let Some((what, hint)) = self.misfit(described, self.cloud(&home.name), &section.source) {
+            if let Some((what, hint)) = self.misfit(described, self.cloud(&home.name), section) {
                 return Err(Trouble::new(format!("`[events.{name}]` in {FILE} {what}")).hint(hint));
             }
         }
@@ -23,7 +36,7 @@ impl Settings {
         &self,
         described: &Described,
         home: &CloudSettings,
-        source: &EventSource,
+        EventSection { source, feeds_itself, .. }: &EventSection,
     ) -> Option<(String, String)> {
         let workflow = &described.definition.name;
         if described.events.is_none() {
@@ -66,6 +79,11 @@ impl Settings {
                 format!("has a queue in {region}, and the home of `{workflow}` is in {}", home.region),
                 "Lambda reads only the queues of its own region: move one of the two",
             ),
+            // No policy can follow a pattern to the objects that it matches.
+            EventSource::Pattern(pattern) if !feeds_itself && may_match_s3(pattern) => (
+                "has a `pattern` that may match events of S3, and nothing keeps a workflow from causing those".to_owned(),
+                "write `bucket` and `prefix`, list other services as its `source`, or write `feeds_itself = true`",
+            ),
             _ => return None,
         };
         Some((what, hint.to_owned()))
@@ -75,5 +93,32 @@ impl Settings {
     fn watchers(&self, bucket: &str, objects: &str) -> usize {
         let watches = |source: &&EventSource| matches!(source, EventSource::Bucket { name, prefix } if name == bucket && objects.starts_with(prefix));
         self.all_event_sources.iter().filter(watches).count()
+    }
+}
+
+/// Whether a pattern names S3, or has no field that rules out uploads.
+fn may_match_s3(pattern: &Map<String, Value>) -> bool {
+    let sources = pattern.get("source").and_then(Value::as_array);
+    if sources.is_some_and(|sources| sources.contains(&"aws.s3".into())) {
+        return true;
+    }
+
+    pattern.iter().all(|(field, rules)| match (field.as_str(), rules) {
+        ("source", Value::Array(rules)) => rules.iter().any(|rule| may_match(rule, "aws.s3")),
+        ("detail-type", Value::Array(rules)) => rules.iter().any(|rule| may_match(rule, "Object Created")),
+        ("detail", Value::Object(fields)) => {
+            fields.keys().all(|field| field == "$or" || DETAILS_OF_UPLOAD.contains(&field.as_str()))
+        }
+        ("$or", Value::Array(patterns)) => patterns.iter().filter_map(Value::as_object).any(may_match_s3),
+        _ => true,
+    })
+}
+
+/// Any rule but a text or a prefix counts as a match.
+fn may_match(rule: &Value, text: &str) -> bool {
+    match (rule.as_str(), rule["prefix"].as_str()) {
+        (Some(whole), _) => text == whole,
+        (None, Some(prefix)) => text.starts_with(prefix),
+        (None, None) => true,
     }
 }

@@ -118,6 +118,41 @@ fn a_source_that_cannot_work_is_refused() {
 }
 
 #[test]
+fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
+    let project = with_events(0, "");
+    project.build(&[]);
+
+    let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+    let build = |pattern: &Value, more: &str| {
+        project.write(SETTINGS, &format!("{built}\n[events.in]\npattern = '{pattern}'\n{more}"));
+        project.run(&["build"])
+    };
+
+    for pattern in [
+        json!({ "source": ["shop", "aws.s3"], "detail-type": ["Object Deleted"] }),
+        json!({ "detail-type": ["Object Created"], "detail": { "object": { "key": [{ "suffix": ".jpg" }] } } }),
+        json!({ "detail": { "bucket": { "name": ["photos"] } } }),
+        json!({ "source": [{ "prefix": "aws." }] }),
+        json!({ "source": [{ "anything-but": "shop" }] }),
+        json!({ "resources": ["arn:aws:s3:::photos"] }),
+        json!({ "$or": [{ "source": ["shop"] }, { "source": ["aws.s3"] }] }),
+    ] {
+        assert!(build(&pattern, "").error().contains("write `bucket`"), "{pattern}");
+        build(&pattern, "feeds_itself = true").ok();
+    }
+
+    for pattern in [
+        json!({ "source": ["shop"], "detail-type": ["Object Created"] }),
+        json!({ "source": [{ "prefix": "shop." }] }),
+        json!({ "detail-type": ["Order Placed"] }),
+        json!({ "detail": { "customer": [{ "exists": true }] } }),
+        json!({ "$or": [{ "source": ["shop"] }, { "source": ["web"] }] }),
+    ] {
+        build(&pattern, "").ok();
+    }
+}
+
+#[test]
 fn open_runs_can_read_the_uploads_of_an_earlier_section_until_it_is_pruned() {
     let policies = [
         ("aws", "/resource/aws_iam_role_policy/events/policy"),
