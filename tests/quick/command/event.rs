@@ -34,6 +34,17 @@ fn each_event_of_a_file_is_one_run_and_a_bad_one_holds_up_no_other() {
 }
 
 #[test]
+fn an_event_that_a_file_has_twice_is_one_run_without_a_store_too() {
+    let record =
+        |id: &str, name| json!({ "eventSource": "aws:sqs", "messageId": id, "body": greeting(name) });
+    let batch = json!({ "Records": [record("1", "ada"), record("1", "ada"), record("2", "ada")] });
+
+    let ran = run_with(GREETER, &["run", "--event", "-"], batch.to_string().as_bytes());
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    assert_eq!(ran.stdout.lines().filter(|line| *line == "\"hello ada\"").count(), 2, "{ran:?}");
+}
+
+#[test]
 fn an_event_needs_a_workflow_with_events_and_no_other_input() {
     let ran = run_with(GREETER, &["run", "--event", "-"], greeting("ada").as_bytes());
     assert!(ran.stdout.starts_with("\"hello ada\"\n"), "{ran:?}");

@@ -1,6 +1,6 @@
 //! `run --event`: starts the runs that a cloud would start for an event.
 
-use std::{io, process::ExitCode};
+use std::{collections::HashSet, io, process::ExitCode};
 
 use jointlambda_runtime::events;
 use jointlambda_text::typable;
@@ -20,10 +20,14 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
 
     // A plain invocation gets a fresh request id, as on a cloud.
     let messages = events::decode(&input::read(file, io::stdin().lock())?, &run::fresh_key());
-    let events = Vec::from_iter(messages.into_iter().flat_map(|message| message.events));
+    let mut events = Vec::from_iter(messages.into_iter().flat_map(|message| message.events));
     if events.is_empty() {
         say("note: this event starts no run");
     }
+
+    // Without a store, each run has its own clouds, which would not recognise a repetition.
+    let mut seen = HashSet::new();
+    events.retain(|event| seen.insert((event.key.clone(), event.input.clone())));
 
     let mut code = ExitCode::SUCCESS;
     for event in events {
