@@ -57,6 +57,8 @@ struct Item {
 enum Need {
     /// The event may end the process.
     Trial,
+    /// It has failed a trial in its first delivery. A new child decides in the next one.
+    Redelivery,
     Start,
     /// An earlier delivery has started its run, or kept it.
     Nothing,
@@ -124,11 +126,13 @@ impl Intake {
             Choice::AnyChild
         };
 
-        let mut items = Vec::from_iter(messages.into_iter().flat_map(|message| items_of(message, suspects)));
+        let is_batch = messages.len() > 1;
+        let mut items =
+            Vec::from_iter(messages.into_iter().flat_map(|message| items_of(message, suspects, is_batch)));
         if items.len() > 1 {
             self.skip_settled(&mut items).await;
         }
-        self.try_suspects(&mut items, child).await;
+        self.try_events(&mut items, child).await;
 
         // The whole batch may come again, and must not use up its time with the same events.
         let is_unfinished = items.iter().any(|item| item.needs == Need::Trial);
@@ -136,6 +140,7 @@ impl Intake {
         let outcomes = items.into_iter().map(async |Item { origin, event, is_suspect, needs }| {
             let result = match needs {
                 Need::Trial => Err(NoRun::NotYet("other events have left no time to try it".to_owned())),
+                Need::Redelivery => Err(NoRun::NotYet("it has crashed or blocked its trial".to_owned())),
                 Need::Start => self.settle(&event, is_suspect).await,
                 Need::Nothing => self.earlier_result(&event).await,
             };
@@ -152,7 +157,8 @@ impl Intake {
 
     /// A mark that cannot be read costs only time.
     async fn skip_settled(&self, items: &mut [Item]) {
-        let reads = items.iter_mut().filter(|item| item.needs == Need::Trial).map(async |item| {
+        let suspects = items.iter_mut().filter(|item| item.is_suspect && item.needs == Need::Trial);
+        let reads = suspects.map(async |item| {
             if let Ok(true) = self.client.is_settled(&item.origin, &item.event).await {
                 item.needs = Need::Nothing;
             }
@@ -167,32 +173,42 @@ impl Intake {
         if has_run { Ok(()) } else { Err(NoRun::bad("an earlier delivery has kept the event")) }
     }
 
-    /// Finds the events that would end this process, and take the others with them for ever.
-    async fn try_suspects(&self, items: &mut [Item], child: Choice) {
-        let suspects = Vec::from_iter(items.iter_mut().filter(|item| item.needs == Need::Trial));
+    /// Finds the events that would end this process, and take the others with them.
+    async fn try_events(&self, items: &mut [Item], child: Choice) {
+        // Suspects come first, because they cannot start untried.
+        let mut due = Vec::from_iter(items.iter_mut().filter(|item| item.needs == Need::Trial));
+        due.sort_by_key(|item| !item.is_suspect);
+
         let verdicts = match &self.trials {
-            Some(trials) => {
-                trials.verdicts(suspects.iter().map(|item| item.event.clone()).collect(), child).await
-            }
-            None => suspects.iter().map(|_| Verdict::Harmless).collect(),
+            Some(trials) => trials.verdicts(due.iter().map(|item| item.event.clone()).collect(), child).await,
+            None => due.iter().map(|_| Verdict::Harmless).collect(),
         };
 
-        for (item, verdict) in suspects.into_iter().zip(verdicts) {
-            item.needs = Need::Start;
-            if let Verdict::Deadly(why) = verdict {
-                item.event.flaw = Some(why);
-            }
+        let mut verdicts = verdicts.into_iter();
+        for item in due {
+            item.needs = match (verdicts.next(), item.is_suspect) {
+                (Some(Verdict::Harmless), _) | (None, false) => Need::Start,
+                (None, true) => Need::Trial,
+                (Some(Verdict::Deadly(_)), false) => Need::Redelivery,
+                (Some(Verdict::Deadly(why)), true) => {
+                    item.event.flaw = Some(why);
+                    Need::Start
+                }
+            };
         }
     }
 
     /// Starts the event's run. An event for which this returns [`NoRun::Bad`] is kept.
     async fn settle(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
-        match self.start(event, is_suspect).await {
-            Err(NoRun::Bad(reason)) if !self.keep(event, &reason).await => {
-                Err(NoRun::NotYet(format!("{}, and the event could not be kept", reason.why)))
-            }
-            result => result,
-        }
+        let reason = match self.start(event, is_suspect).await {
+            Err(NoRun::Bad(reason)) => reason,
+            result => return result,
+        };
+
+        Err(match self.keep(event, &reason).await {
+            Some(object) => NoRun::bad(format!("{}; the event is kept as {object}", reason.why)),
+            None => NoRun::NotYet(format!("{}, and the event could not be kept", reason.why)),
+        })
     }
 
     /// Makes sure that the event has a run. The user's code that reads the input may panic.
@@ -253,14 +269,14 @@ impl Intake {
         }
     }
 
-    /// Stores the event with its reason, and logs the line that raises the alarm. Returns whether it is stored.
-    async fn keep(&self, event: &Event, Reason { why, details }: &Reason) -> bool {
+    /// Stores the event with its reason, and logs the line that raises the alarm. Returns the name of its object if it is stored.
+    async fn keep(&self, event: &Event, Reason { why, details }: &Reason) -> Option<String> {
         let key = short_key(event);
-        let kept =
-            match timeout(TO_KEEP, self.client.keep_event(event, details.as_ref().unwrap_or(why))).await {
-                Ok(kept) => kept.map_err(|fault| chain(&fault)),
-                Err(_) => Err("the bucket has not responded in time".to_owned()),
-            };
+        let reason = details.as_ref().unwrap_or(why);
+        let kept = match timeout(TO_KEEP, self.client.keep_event(event, reason)).await {
+            Ok(kept) => kept.map_err(|fault| chain(&fault)),
+            Err(_) => Err("the bucket has not responded in time".to_owned()),
+        };
 
         match &kept {
             Ok(object) => tracing::error!(key, why, object, "{NO_RUN_STARTED}, and is kept"),
@@ -270,7 +286,7 @@ impl Intake {
                 tracing::error!(key, why, upload, fault, "{NO_RUN_STARTED}, and could not be kept");
             }
         }
-        kept.is_ok()
+        kept.ok()
     }
 }
 
@@ -288,11 +304,13 @@ fn decode(payload: &[u8], request: &str) -> Vec<Message> {
 fn items_of(
     Message { origin, has_failed, events }: Message,
     suspects: Suspects,
+    is_in_batch: bool,
 ) -> impl Iterator<Item = Item> {
     let is_suspect = has_failed || suspects == Suspects::All;
 
     events.into_iter().map(move |event| {
-        let needs = if is_suspect && event.flaw.is_none() { Need::Trial } else { Need::Start };
+        let needs =
+            if (is_suspect || is_in_batch) && event.flaw.is_none() { Need::Trial } else { Need::Start };
         Item { origin: origin.clone(), event, is_suspect, needs }
     })
 }

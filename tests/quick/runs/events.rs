@@ -300,7 +300,7 @@ async fn a_bad_invocation_fails_with_its_cause() {
         (of_oss("a", "ObjectCreated:UploadPart", "5A"), "no new object"),
     ] {
         let why = deployment.receive(&event, "1").await.unwrap_err();
-        assert!(why.contains(cause), "{event}: {why}");
+        assert!(why.contains(cause) && why.contains("kept-events/count/"), "{event}: {why}");
     }
     assert_eq!(Vec::from_iter(deployment.keys().await), ["taken"]);
 }

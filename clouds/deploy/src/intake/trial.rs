@@ -39,7 +39,7 @@ const SPARE_STACK_BYTES: usize = 256 * 1024;
 /// The command for a process that calls [`serve`] if it [is a child](is_child).
 pub type Program = fn() -> io::Result<Command>;
 
-/// The events that get a trial.
+/// The events that never start without a trial. The others get one if they are in a batch, and there is time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Suspects {
     /// Those that a queue delivers after a failure, and those that no queue would take.

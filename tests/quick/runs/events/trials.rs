@@ -229,6 +229,26 @@ async fn a_message_that_ends_the_process_holds_up_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn such_a_message_delays_no_other_in_the_first_delivery_of_their_batch() {
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
+
+    let response = deployment.receive(&batch(&[("a", "1"), ("b", "666"), ("c", "3")]), "1").await;
+    assert_eq!(response, Ok(json!({ "batchItemFailures": [{ "itemIdentifier": "b" }] })));
+
+    deployment.drain(&repeated(&[("b", "666")]), 1).await;
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-a", "sqs-c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_delivery_starts_the_events_that_it_has_no_time_to_try() {
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
+
+    let response = deployment.receive(&batch(&[("a", "999"), ("b", "2")]), "1").await;
+    assert_eq!(response, Ok(json!({ "batchItemFailures": [{ "itemIdentifier": "a" }] })));
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-b"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_trial_covers_the_code_that_follows_without_a_call_or_a_wait() {
     let program = || child_in("a_trial_covers_the_code_that_follows_without_a_call_or_a_wait");
 
