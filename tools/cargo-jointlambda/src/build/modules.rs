@@ -64,8 +64,8 @@ pub(super) fn add(
     let is_child = is_child(out, args);
     let (mut notes, mut built) = (image.map(|image| image.notes(top, parts)).unwrap_or_default(), Vec::new());
     let tag = image.map_or("", |image| &image.tag);
-    let of_events = terraform::key_policies::add_of_events(files, (out, top), writer, parts, args.prunes())
-        .map(|policy| policy.to_string());
+    let kept = if args.prunes() { Vec::new() } else { modules_of_deployments(&out.join(top))? };
+    let of_events = terraform::key_policies::of_events(writer, parts, &kept).map(|policy| policy.to_string());
     let shared = Shared { program, zip: &zip, image_tag: tag, events_policy: of_events.as_deref() };
     for part in parts {
         let deployment = part.described.short_deployment();
@@ -150,6 +150,18 @@ pub(super) fn is_child(out: &Path, args: &BuildArgs) -> bool {
 pub(super) fn module_in(folder: &Path) -> Value {
     serde_json::from_str(&fs::read_to_string(folder.join(MODULE_FILE)).unwrap_or_default())
         .unwrap_or_default()
+}
+
+/// The modules with the functions of all deployments that earlier builds left in a provider's folder.
+fn modules_of_deployments(folder: &Path) -> Result<Vec<Value>, Trouble> {
+    let mut modules = Vec::new();
+
+    for entry in Earlier::read(folder, "")?.others {
+        let own = folder.join(entry.short());
+        modules.push(module_in(&own));
+        modules.extend(entry.regions.keys().map(|region| module_in(&own.join(region))));
+    }
+    Ok(modules)
 }
 
 /// What the deployments of all workflows of a program have in common.

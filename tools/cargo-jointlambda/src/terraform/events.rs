@@ -22,6 +22,8 @@ pub(crate) struct OfEvents {
     pub(crate) denial: fn(region: &str, &EventSource) -> Value,
     /// Gives a policy to the role in the module of a deployment's functions.
     pub(crate) attach: fn(module: &mut Value, policy: &str),
+    /// The JSON pointer to that policy in the module.
+    pub(crate) attached_at: &'static str,
 }
 
 /// The statements for all roles and keys of an application on one provider.

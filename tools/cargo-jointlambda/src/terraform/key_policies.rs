@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{OfChild, Writer, events::Permissions};
+use super::{OfChild, Writer, events::Permissions, from_literal};
 use crate::{output::Files, program::Part};
 
 /// The file with the policy for functions and workers on other clouds.
@@ -19,8 +19,6 @@ pub(crate) const OF_FUNCTIONS: &str = "key-policy.json";
 pub(crate) const OF_COMMAND: &str = "command-policy.json";
 /// The file with the policy for a role of the caller.
 const OF_ROLE: &str = "role-policy.json";
-/// The file with the policy that generated roles get because of events. It tells the next build what they could read.
-const OF_EVENTS: &str = "events-policy.json";
 /// The longest managed policy of IAM, and the longest custom policy of RAM, in characters.
 const LONGEST: usize = 6_144;
 
@@ -112,27 +110,21 @@ pub(crate) fn add(
     notes
 }
 
-/// Adds and returns the policy that a role needs because of events, if it needs one. Open runs and queued events may name the
-/// uploads of earlier sections, so those stay readable unless the build prunes.
-pub(crate) fn add_of_events(
-    files: &mut Files,
-    (out, top): (&Path, &str),
-    writer: &Writer,
-    parts: &[Part<'_>],
-    prunes: bool,
-) -> Option<Value> {
-    let path = format!("{top}/{OF_EVENTS}");
-    let mut policy = Policy::read(&out.join(&path)).filter(|_| !prunes).unwrap_or_default();
+/// The policy that a role needs because of events, if it needs one. Open runs and queued events may name the uploads of earlier
+/// sections, so it keeps what the roles in the `earlier` modules may read.
+pub(crate) fn of_events(writer: &Writer, parts: &[Part<'_>], earlier: &[Value]) -> Option<Value> {
+    let attached = earlier.iter().filter_map(|module| module.pointer(writer.events.attached_at)?.as_str());
+
+    let mut policy = Policy::default();
+    for before in attached.filter_map(|text| Policy::parse(&from_literal(text))) {
+        for (actions, resources) in before.allowed {
+            policy.allowed.entry(actions).or_default().extend(resources);
+        }
+    }
     policy.add_events(&writer.events.permissions(parts));
 
-    if policy.allowed.is_empty() && policy.denials.is_empty() {
-        files.remove(path);
-        return None;
-    }
-
-    let document = policy.document(writer.key_policies.version);
-    files.add(path, super::text(&document));
-    Some(document)
+    let is_empty = policy.allowed.is_empty() && policy.denials.is_empty();
+    (!is_empty).then(|| policy.document(writer.key_policies.version))
 }
 
 #[derive(Clone, Default)]
@@ -144,7 +136,11 @@ struct Policy {
 
 impl Policy {
     fn read(path: &Path) -> Option<Self> {
-        let document: Value = serde_json::from_str(&fs::read_to_string(path).ok()?).ok()?;
+        Policy::parse(&fs::read_to_string(path).ok()?)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let document: Value = serde_json::from_str(text).ok()?;
         let statements = document["Statement"].as_array()?.iter().cloned();
         let (denials, allowed): (Vec<_>, Vec<_>) = statements.partition(|one| one["Effect"] == "Deny");
 

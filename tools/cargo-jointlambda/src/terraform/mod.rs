@@ -160,6 +160,11 @@ fn literal(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }
 
+/// Reverses [`literal`].
+fn from_literal(text: &str) -> String {
+    text.replace("$${", "${").replace("%%{", "%{")
+}
+
 /// The environment variables of a function. `JOINTLAMBDA_TABLE`, `JOINTLAMBDA_BUCKET` and others are for its
 /// own cloud, and one variable has the settings of all other clouds.
 pub(crate) fn environment(settings: &Settings, cloud: &str, function: &str) -> Value {

@@ -24,8 +24,14 @@ use crate::{
     },
 };
 
-pub(crate) const OF_EVENTS: OfEvents =
-    OfEvents { resources, variables: &["log_action_policy"], reading, denial, attach };
+pub(crate) const OF_EVENTS: OfEvents = OfEvents {
+    resources,
+    variables: &["log_action_policy"],
+    reading,
+    denial,
+    attach,
+    attached_at: "/resource/alicloud_ram_policy/events/policy_document",
+};
 
 /// How often a failed invocation is repeated: the most that the platform allows, because the queue does not take the largest ones.
 const REDELIVERIES: u32 = 8;

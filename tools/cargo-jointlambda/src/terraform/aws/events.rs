@@ -22,7 +22,14 @@ use crate::{
     },
 };
 
-pub(crate) const OF_EVENTS: OfEvents = OfEvents { resources, variables: &[], reading, denial, attach };
+pub(crate) const OF_EVENTS: OfEvents = OfEvents {
+    resources,
+    variables: &[],
+    reading,
+    denial,
+    attach,
+    attached_at: "/resource/aws_iam_role_policy/events/policy",
+};
 
 const QUEUE: &str = "${aws_sqs_queue.events.arn}";
 /// How long the queue keeps an event, in seconds: the most that SQS allows.
