@@ -98,8 +98,13 @@ impl Settings {
 
 /// Whether a pattern names S3, or has no field that rules out uploads.
 fn may_match_s3(pattern: &Map<String, Value>) -> bool {
-    let sources = pattern.get("source").and_then(Value::as_array);
-    if sources.is_some_and(|sources| sources.contains(&"aws.s3".into())) {
+    let lists = |rules: Option<&Value>, text: &str| {
+        rules.and_then(Value::as_array).is_some_and(|rules| rules.contains(&text.into()))
+    };
+
+    // CloudTrail reports requests to S3 in a form of its own.
+    let service = pattern.get("detail").and_then(|detail| detail.get("eventSource"));
+    if lists(pattern.get("source"), "aws.s3") || lists(service, "s3.amazonaws.com") {
         return true;
     }
 

@@ -134,6 +134,7 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
         json!({ "detail": { "bucket": { "name": ["photos"] } } }),
         json!({ "source": [{ "prefix": "aws." }] }),
         json!({ "source": [{ "anything-but": "shop" }] }),
+        json!({ "detail-type": ["AWS API Call via CloudTrail"], "detail": { "eventSource": ["s3.amazonaws.com"] } }),
         json!({ "resources": ["arn:aws:s3:::photos"] }),
         json!({ "$or": [{ "source": ["shop"] }, { "source": ["aws.s3"] }] }),
     ] {
