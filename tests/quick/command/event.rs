@@ -42,6 +42,16 @@ fn an_event_that_a_file_has_twice_is_one_run_without_a_store_too() {
     let ran = run_with(GREETER, &["run", "--event", "-"], batch.to_string().as_bytes());
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert_eq!(ran.stdout.lines().filter(|line| *line == "\"hello ada\"").count(), 2, "{ran:?}");
+
+    let keyed = |id, name| {
+        let body = format!(r#"{{ "key": "k", "input": {} }}"#, greeting(name));
+        json!({ "eventSource": "aws:sqs", "messageId": id, "body": body })
+    };
+    let batch = json!({ "Records": [keyed("1", "ada"), keyed("2", "ada"), keyed("3", "bob")] });
+
+    let ran = run_with(GREETER, &["run", "--event", "-"], batch.to_string().as_bytes());
+    assert_eq!(ran.stdout.lines().filter(|line| line.starts_with("\"hello")).count(), 1, "{ran:?}");
+    assert_eq!(ran.stderr.matches("another input").count(), 1, "{ran:?}");
 }
 
 #[test]
