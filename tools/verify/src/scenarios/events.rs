@@ -110,6 +110,7 @@ pub(super) async fn invocations(trial: Trial<'_>) -> Result {
     }
 
     let refused = trial.target.events.invoke(&json!({ "bucket": "clips" })).await;
-    let names_cause = refused.as_ref().is_err_and(|why| why.contains("missing field"));
+    let names_cause =
+        refused.as_ref().is_err_and(|why| why.contains("does not fit") && why.contains("kept-events/"));
     holds(names_cause, format_args!("a bad event got {refused:?}"))
 }
