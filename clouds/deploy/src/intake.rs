@@ -188,7 +188,7 @@ impl Intake {
         for item in due {
             item.needs = match (verdicts.next(), item.is_suspect) {
                 (Some(Verdict::Harmless), _) | (None, false) => Need::Start,
-                (None, true) => Need::Trial,
+                (Some(Verdict::Doubtful), _) | (None, true) => Need::Trial,
                 (Some(Verdict::Deadly(_)), false) => Need::Redelivery,
                 (Some(Verdict::Deadly(why)), true) => {
                     item.event.flaw = Some(why);

@@ -25,7 +25,7 @@ mod workflows {
 
     const AWS: Cloud = Cloud::aws("us-east-1");
 
-    /// A number that panics when 13 is read. Reading 666 ends the process, and reading 999 blocks it.
+    /// A number that panics when 13 is read. Reading 666 ends the process, 777 makes a trial slow, and 999 blocks the process.
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
     #[serde(from = "u128")]
     pub(super) struct Number(pub(super) u128);
@@ -35,6 +35,10 @@ mod workflows {
             match number {
                 13 => panic!("no thirteen"),
                 666 => std::process::exit(66),
+                777 if jointlambda_deploy::intake::trial::is_child() => {
+                    std::thread::sleep(std::time::Duration::from_millis(2_100));
+                    Number(number)
+                }
                 999 => loop {
                     print!("no end in sight");
                     std::thread::sleep(std::time::Duration::from_millis(10));

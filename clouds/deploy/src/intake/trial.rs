@@ -31,8 +31,11 @@ const READY: &str = "jointlambda: ready for an event\n";
 const TO_RETURN: Duration = Duration::from_secs(10);
 /// How long a delivery waits for the trials of others. It outlasts one event that hangs.
 const TO_WAIT: Duration = Duration::from_secs(12);
-/// After this time, a delivery begins no more trials.
+/// After this time, a delivery begins no more full trials.
 const TO_BEGIN: Duration = Duration::from_secs(2);
+/// How long a short trial may take, and all of them together. One outlasts the half second in which a trial begins code.
+const TO_RETURN_SOON: Duration = Duration::from_secs(1);
+const FOR_SHORT_TRIALS: Duration = Duration::from_secs(5);
 /// The child leaves so much of its stack unused, because a real start calls the code from deeper frames.
 const SPARE_STACK_BYTES: usize = 256 * 1024;
 
@@ -68,6 +71,8 @@ pub(super) enum Verdict {
     Harmless,
     /// The event would end the process or block it, for this reason.
     Deadly(String),
+    /// The event shares its batch with a deadly one, and no short trial has shown that it is harmless.
+    Doubtful,
 }
 
 impl Trials {
@@ -136,7 +141,31 @@ fn try_in_turn(program: Program, idle: &mut Option<Process>, events: &[Event]) -
             break;
         }
     }
+
+    // A faulty sender tends to send several bad events, and the good ones among them should not wait.
+    if verdicts.iter().any(|verdict| matches!(verdict, Verdict::Deadly(_))) {
+        verdicts.extend(try_briefly(program, idle, &events[verdicts.len()..]));
+    }
     verdicts
+}
+
+/// Finds the events that are harmless and quick. So short a trial cannot tell a slow event from one that hangs.
+fn try_briefly(program: Program, idle: &mut Option<Process>, events: &[Event]) -> Vec<Verdict> {
+    let began = Instant::now();
+
+    let verdicts = events.iter().map(|event| {
+        let has_passed = began.elapsed() < FOR_SHORT_TRIALS && passes_soon(program, idle, event);
+        if has_passed { Verdict::Harmless } else { Verdict::Doubtful }
+    });
+    verdicts.collect()
+}
+
+fn passes_soon(program: Program, idle: &mut Option<Process>, event: &Event) -> bool {
+    let Ok(mut process) = idle.take().map_or_else(|| Process::start(program), Ok) else { return false };
+
+    let has_passed = process.run(event, TO_RETURN_SOON).is_ok();
+    *idle = has_passed.then_some(process);
+    has_passed
 }
 
 fn try_one(program: Program, idle: &mut Option<Process>, event: &Event) -> io::Result<Verdict> {
@@ -146,7 +175,7 @@ fn try_one(program: Program, idle: &mut Option<Process>, event: &Event) -> io::R
     loop {
         let mut process = idle.take().map_or_else(|| Process::start(program), Ok)?;
 
-        match process.run(event) {
+        match process.run(event, TO_RETURN) {
             Ok(()) => {
                 *idle = Some(process);
                 return Ok(Verdict::Harmless);
@@ -191,10 +220,10 @@ impl Process {
         Ok(process)
     }
 
-    fn run(&mut self, event: &Event) -> Result<(), RecvTimeoutError> {
+    fn run(&mut self, event: &Event, limit: Duration) -> Result<(), RecvTimeoutError> {
         let line = serde_json::to_string(event).expect("it is JSON");
         self.input.send(line).map_err(|_| RecvTimeoutError::Disconnected)?;
-        self.ready.recv_timeout(TO_RETURN)
+        self.ready.recv_timeout(limit)
     }
 
     fn stop(&mut self) -> io::Result<ExitStatus> {

@@ -240,12 +240,22 @@ async fn such_a_message_delays_no_other_in_the_first_delivery_of_their_batch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_first_delivery_starts_the_events_that_it_has_no_time_to_try() {
+async fn a_good_message_behind_several_bad_ones_starts_in_the_first_delivery() {
+    let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
+    let messages = batch(&[("a", "999"), ("b", "666"), ("c", "999"), ("d", "4")]);
+
+    let failures = ["a", "b", "c"].map(|id| json!({ "itemIdentifier": id }));
+    assert_eq!(deployment.receive(&messages, "1").await, Ok(json!({ "batchItemFailures": failures })));
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-d"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_delivery_starts_the_events_that_slow_ones_leave_no_time_to_try() {
     let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
 
-    let response = deployment.receive(&batch(&[("a", "999"), ("b", "2")]), "1").await;
-    assert_eq!(response, Ok(json!({ "batchItemFailures": [{ "itemIdentifier": "a" }] })));
-    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-b"]);
+    let response = deployment.receive(&batch(&[("a", "777"), ("b", "2")]), "1").await;
+    assert_eq!(response, Ok(json!({ "batchItemFailures": [] })));
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-a", "sqs-b"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -288,12 +298,13 @@ async fn a_trial_leaves_the_children_of_a_wide_fan_out_to_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_that_comes_again_as_a_whole_gets_past_an_event_that_hangs() {
+async fn a_batch_that_comes_again_as_a_whole_gets_past_events_that_hang() {
     let deployment = Deployment::<Count>::new(&Schedule::default()).with_trials(child);
     let message = |key, input| of_smq(&json!({ "key": key, "input": input }))[0].take();
+    let messages = json!([message("a", 1), message("b", 999), message("c", 999), message("d", 4)]);
 
-    deployment.drain(&json!([message("a", 1), message("b", 999), message("c", 3)]), 3).await;
-    assert_eq!(Vec::from_iter(deployment.keys().await), ["a", "c"]);
+    deployment.drain(&messages, 4).await;
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["a", "d"]);
 }
 
 #[tokio::test(start_paused = true)]
