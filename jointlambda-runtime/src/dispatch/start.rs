@@ -147,8 +147,10 @@ impl Request {
     /// Takes an input apart.
     pub(crate) fn of(input: AnyInput) -> Result<(Self, Box<dyn Any + Send>), Fault> {
         let (json, convert) = (input.request, input.convert);
+        let digest = input.digest()?;
+
         let (encoded, value) = input.into_parts()?;
-        Ok((Request { digest: Digest::of(&codec::canonical(&encoded)), encoded, json, convert }, value))
+        Ok((Request { digest, encoded, json, convert }, value))
     }
 
     /// Whether the same request has started a run.

@@ -202,7 +202,16 @@ impl AnyInput {
         self.value.downcast().ok().map(|value| *value)
     }
 
-    /// The encoded value, by which two starts compare their inputs, and the value itself.
+    /// What two starts of a key compare.
+    ///
+    /// # Errors
+    /// The value cannot be encoded.
+    #[doc(hidden)]
+    pub fn digest(&self) -> Result<Digest, Fault> {
+        Ok(Digest::of(&codec::canonical(&self.encoded.clone()?)))
+    }
+
+    /// The encoded value, and the value itself.
     pub(crate) fn into_parts(self) -> Result<(Bytes, Box<dyn Any + Send>), Fault> {
         Ok((self.encoded?, self.value))
     }

@@ -1,6 +1,8 @@
 //! `run --event`.
 
-use serde_json::json;
+use std::slice;
+
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -52,6 +54,37 @@ fn an_event_that_a_file_has_twice_is_one_run_without_a_store_too() {
     let ran = run_with(GREETER, &["run", "--event", "-"], batch.to_string().as_bytes());
     assert_eq!(ran.stdout.lines().filter(|line| line.starts_with("\"hello")).count(), 1, "{ran:?}");
     assert_eq!(ran.stderr.matches("another input").count(), 1, "{ran:?}");
+}
+
+#[test]
+fn the_events_of_one_key_are_compared_as_a_cloud_compares_them() {
+    let run_all = |inputs: &[Value], flags: &[&str]| {
+        let records = inputs.iter().enumerate().map(|(id, input)| {
+            let body = json!({ "key": "k", "input": input }).to_string();
+            json!({ "eventSource": "aws:sqs", "messageId": id.to_string(), "body": body })
+        });
+        let batch = json!({ "Records": Vec::from_iter(records) });
+
+        run_with(GREETER, &[&["run", "--event", "-"], flags].concat(), batch.to_string().as_bytes())
+    };
+
+    // The type of the input ignores `sent_at`.
+    let [first, second] = [1, 2].map(|sent_at| json!({ "name": "ada", "times": 1, "sent_at": sent_at }));
+    let ran = run_all(&[first.clone(), second], &[]);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+
+    // So many greetings make the function panic.
+    let failing = json!({ "name": "ada", "times": usize::MAX });
+    let ran = run_all(&[failing.clone(), failing], &["--skip-time"]);
+    assert_eq!(ran.stderr.lines().filter(|line| line.starts_with("error:")).count(), 1, "{ran:?}");
+
+    // An event that the store refuses does not take the key.
+    let folder = tempfile::tempdir().unwrap();
+    let store = ["--store", folder.path().to_str().unwrap()];
+    run_all(slice::from_ref(&first), &store);
+
+    let ran = run_all(&[json!({ "name": "bob", "times": 1 }), first], &store);
+    assert!(ran.stdout.contains("\"hello ada\"") && !ran.stdout.contains("hello bob"), "{ran:?}");
 }
 
 #[test]

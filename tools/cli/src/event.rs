@@ -2,9 +2,12 @@
 
 use std::{collections::HashMap, io, process::ExitCode};
 
-use jointlambda_runtime::events::{self, Event};
+use jointlambda_runtime::{
+    error::chain,
+    events::{self, Event, ReadInput},
+    id::Digest,
+};
 use jointlambda_text::typable;
-use serde_json::Value;
 
 use crate::{
     Cli,
@@ -12,6 +15,9 @@ use crate::{
     exit::{Trouble, say},
     input, run,
 };
+
+/// The input with which each key has started. Without a store, each run has its own clouds, which would not recognise a repetition.
+type Started<'e> = HashMap<&'e str, Digest>;
 
 /// Runs each event of the file in turn. The exit code is that of the first one that has not succeeded.
 pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, Trouble> {
@@ -26,27 +32,13 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
         say("note: this event starts no run");
     }
 
-    // Without a store, each run has its own clouds, which would not recognise a repetition.
-    let mut started: HashMap<&str, &Event> = HashMap::new();
+    let mut started = Started::new();
     let mut code = ExitCode::SUCCESS;
 
     for event in &events {
         args.id = Some(event.key.clone());
-        let refused = |why| Trouble::new(format!("{} has no run: {why}", typable(&event.key)));
 
-        let ran = match started.get(event.key.as_str()) {
-            Some(first) if is_repetition(event, first) => continue,
-            Some(_) => Err(refused("its key already names a run with another input".to_owned())),
-            None => {
-                let input = || {
-                    let input = event.read(read_input, cli.workflow.parameters()).map_err(refused)?;
-                    started.insert(&event.key, event);
-                    Ok(input)
-                };
-                run::run(&args, input, cli)
-            }
-        };
-
+        let ran = run_once(event, read_input, &mut started, &args, cli);
         let own = ran.unwrap_or_else(|trouble| trouble.report());
         if code == ExitCode::SUCCESS {
             code = own;
@@ -55,8 +47,40 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
     Ok(code)
 }
 
-/// Whether an event with the key of another is the same event. Only a sender's own key can come with another input.
-fn is_repetition(event: &Event, first: &Event) -> bool {
-    let input_of = |event: &Event| serde_json::from_str::<Value>(&event.input).ok();
-    !event.is_key_chosen || input_of(event) == input_of(first)
+/// Runs an event, unless an earlier one of the file has its key.
+fn run_once<'e>(
+    event: &'e Event,
+    read_input: ReadInput,
+    started: &mut Started<'e>,
+    args: &RunArgs,
+    cli: &Cli,
+) -> Result<ExitCode, Trouble> {
+    let refused = |why: &str| Trouble::new(format!("{} has no run: {why}", typable(&event.key)));
+
+    // Only a sender's own key can come with another input.
+    let earlier = started.get(event.key.as_str());
+    if earlier.is_some() && !event.is_key_chosen {
+        return Ok(ExitCode::SUCCESS);
+    }
+
+    let input = event.read(read_input, cli.workflow.parameters()).map_err(|why| refused(&why))?;
+    let digest = input.digest().map_err(|fault| refused(&chain(&fault)))?;
+
+    match earlier {
+        Some(earlier) if *earlier == digest => Ok(ExitCode::SUCCESS),
+        // A store may have refused the earlier event, so it decides itself.
+        Some(_) if !has_store(args) => Err(refused("its key already names a run with another input")),
+        _ => {
+            started.insert(&event.key, digest);
+            run::run(args, || Ok(input), cli)
+        }
+    }
+}
+
+fn has_store(args: &RunArgs) -> bool {
+    #[cfg(feature = "deployed")]
+    if args.deployed.target.is_some() {
+        return true;
+    }
+    args.store.is_some()
 }
