@@ -7,16 +7,35 @@ use serde_json::{Map, Value};
 use super::{FILE, Settings};
 use crate::{described::Described, trouble::Trouble};
 
-/// The fields of an upload's `detail`. Source: "EventBridge event message structure" in S3's guide.
-const DETAILS_OF_UPLOAD: [&str; 8] = [
-    "version",
-    "event-version",
-    "bucket",
-    "object",
-    "request-id",
-    "requester",
-    "source-ip-address",
-    "reason",
+/// A form in which EventBridge reports an upload to S3.
+struct Report {
+    detail_type: &'static str,
+    /// The fields of its `detail`, with spaces between them.
+    details: &'static str,
+    /// All values of some of those fields.
+    values: &'static [(&'static str, &'static [&'static str])],
+}
+
+const REPORTS_OF_UPLOAD: [Report; 2] = [
+    // Source: "EventBridge event message structure" in S3's guide.
+    Report {
+        detail_type: "Object Created",
+        details: "version event-version bucket object request-id requester source-ip-address reason",
+        values: &[],
+    },
+    // Source: "CloudTrail record contents" in CloudTrail's guide.
+    Report {
+        detail_type: "AWS API Call via CloudTrail",
+        details: "eventVersion userIdentity eventTime eventSource eventName awsRegion sourceIPAddress userAgent \
+            errorCode errorMessage requestParameters responseElements additionalEventData requestID eventID \
+            eventType readOnly resources managementEvent recipientAccountId sharedEventID vpcEndpointId \
+            eventCategory tlsDetails",
+        values: &[
+            ("eventSource", &["s3.amazonaws.com"]),
+            ("eventType", &["AwsApiCall"]),
+            ("eventName", &["PutObject", "PostObject", "CopyObject", "CompleteMultipartUpload"]),
+        ],
+    },
 ];
 
 impl Settings {
@@ -102,21 +121,45 @@ fn may_match_s3(pattern: &Map<String, Value>) -> bool {
         rules.and_then(Value::as_array).is_some_and(|rules| rules.contains(&text.into()))
     };
 
-    // CloudTrail reports requests to S3 in a form of its own.
     let service = pattern.get("detail").and_then(|detail| detail.get("eventSource"));
     if lists(pattern.get("source"), "aws.s3") || lists(service, "s3.amazonaws.com") {
         return true;
     }
 
-    pattern.iter().all(|(field, rules)| match (field.as_str(), rules) {
-        ("source", Value::Array(rules)) => rules.iter().any(|rule| may_match(rule, "aws.s3")),
-        ("detail-type", Value::Array(rules)) => rules.iter().any(|rule| may_match(rule, "Object Created")),
-        ("detail", Value::Object(fields)) => {
-            fields.keys().all(|field| field == "$or" || DETAILS_OF_UPLOAD.contains(&field.as_str()))
+    REPORTS_OF_UPLOAD.iter().any(|report| pattern.iter().all(|(field, rules)| report.may_pass(field, rules)))
+}
+
+impl Report {
+    /// Whether the rules for one field of a pattern may let this report through.
+    fn may_pass(&self, field: &str, rules: &Value) -> bool {
+        match (field, rules) {
+            ("source", rules) => any_may_match(rules, "aws.s3"),
+            ("detail-type", rules) => any_may_match(rules, self.detail_type),
+            ("detail", Value::Object(fields)) => {
+                fields.iter().all(|(field, rules)| self.detail_may_pass(field, rules))
+            }
+            ("$or", Value::Array(patterns)) => patterns.iter().filter_map(Value::as_object).any(may_match_s3),
+            _ => true,
         }
-        ("$or", Value::Array(patterns)) => patterns.iter().filter_map(Value::as_object).any(may_match_s3),
-        _ => true,
-    })
+    }
+
+    fn detail_may_pass(&self, field: &str, rules: &Value) -> bool {
+        if let Some((_, values)) = self.values.iter().find(|(known, _)| *known == field) {
+            return values.iter().any(|value| any_may_match(rules, value));
+        }
+
+        // A dot leads to a nested field.
+        let outer = field.split_once('.').map_or(field, |(outer, _)| outer);
+        let has_field = self.details.split(' ').any(|detail| detail == outer);
+        let takes_absence =
+            rules.as_array().is_some_and(|rules| rules.iter().any(|rule| rule["exists"] == false));
+
+        field == "$or" || has_field || takes_absence
+    }
+}
+
+fn any_may_match(rules: &Value, text: &str) -> bool {
+    rules.as_array().is_none_or(|rules| rules.iter().any(|rule| may_match(rule, text)))
 }
 
 /// Any rule but a text or a prefix counts as a match.

@@ -135,6 +135,10 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
         json!({ "source": [{ "prefix": "aws." }] }),
         json!({ "source": [{ "anything-but": "shop" }] }),
         json!({ "detail-type": ["AWS API Call via CloudTrail"], "detail": { "eventSource": ["s3.amazonaws.com"] } }),
+        json!({ "detail": { "eventName": ["PutObject"], "requestParameters": { "bucketName": ["photos"] } } }),
+        json!({ "source": [{ "prefix": "aws." }], "detail-type": ["AWS API Call via CloudTrail"] }),
+        json!({ "detail": { "requestParameters.bucketName": ["photos"] } }),
+        json!({ "detail": { "customer": [{ "exists": false }] } }),
         json!({ "resources": ["arn:aws:s3:::photos"] }),
         json!({ "$or": [{ "source": ["shop"] }, { "source": ["aws.s3"] }] }),
     ] {
@@ -146,6 +150,10 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
         json!({ "source": ["shop"], "detail-type": ["Object Created"] }),
         json!({ "source": [{ "prefix": "shop." }] }),
         json!({ "detail-type": ["Order Placed"] }),
+        json!({ "detail": { "eventType": ["OrderPlaced"] } }),
+        json!({ "detail": { "eventName": ["OrderPlaced"] } }),
+        json!({ "source": ["aws.ec2"], "detail-type": ["AWS API Call via CloudTrail"] }),
+        json!({ "detail": { "eventSource": ["ec2.amazonaws.com"] } }),
         json!({ "detail": { "customer": [{ "exists": true }] } }),
         json!({ "$or": [{ "source": ["shop"] }, { "source": ["web"] }] }),
     ] {
