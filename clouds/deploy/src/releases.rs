@@ -7,7 +7,7 @@ use jointlambda_providers::Storage;
 use jointlambda_runtime::{
     Client, Which,
     app::AnyApp,
-    backend::{Invoked, Table},
+    backend::{Backend, Invoked, Table},
     client::Versions,
     error::chain,
     id::DeploymentId,
@@ -25,6 +25,8 @@ use crate::{
 
 /// How long the stores have to respond to each question.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How often a sweeper is invoked if no response comes. One invocation waits only as long as a function would before it fails over.
+const INVOCATIONS: usize = 4;
 
 /// `None` if the workflow has no lock file, or that passes its check.
 pub(crate) fn lock(workflow: AnyWorkflow) -> Option<Lock> {
@@ -199,8 +201,7 @@ impl Deployed {
                 (!is_served.map_err(|error| chain(&error))?)
                     .then(|| format!("no worker runs on `{}`", cloud.name))
             } else {
-                // An event without an envelope is one more sweep.
-                match backend.functions.invoke(SWEEPER, Bytes::new()).await {
+                match invoke_sweeper(&backend).await {
                     Invoked::Accepted | Invoked::Throttled => None,
                     Invoked::Denied(why) => Some(why),
                     other => {
@@ -217,5 +218,53 @@ impl Deployed {
             }
         }
         Ok(None)
+    }
+}
+
+/// An event without an envelope is one more sweep, so a repetition does no harm.
+async fn invoke_sweeper(backend: &Backend) -> Invoked {
+    let invoke = || backend.functions.invoke(SWEEPER, Bytes::new());
+
+    for _ in 1..INVOCATIONS {
+        match invoke().await {
+            Invoked::Unknown(_) => {}
+            invoked => return invoked,
+        }
+    }
+    invoke().await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use jointlambda_local::{CloudConfig, Config, LocalClouds, virtual_time};
+    use jointlambda_testkit::layer::{Event, Layer};
+
+    use super::*;
+
+    /// A platform whose first responses come too late.
+    struct Slow {
+        late: usize,
+        invocations: AtomicUsize,
+    }
+
+    impl Layer for Slow {
+        async fn send(&self, _beneath: &Backend, _event: Event) -> Invoked {
+            let is_late = self.invocations.fetch_add(1, Ordering::Relaxed) < self.late;
+            if is_late { Invoked::Unknown("it took too long".to_owned()) } else { Invoked::Accepted }
+        }
+    }
+
+    #[test]
+    fn a_sweeper_is_found_after_late_responses_but_not_sought_for_ever() {
+        virtual_time(1, async {
+            let clouds = LocalClouds::new(Config::of([CloudConfig::aws("AWS")])).unwrap();
+            let slow =
+                |late| Slow { late, invocations: AtomicUsize::new(0) }.over(clouds.backends().remove(0));
+
+            assert_eq!(invoke_sweeper(&slow(2)).await, Invoked::Accepted);
+            assert!(matches!(invoke_sweeper(&slow(usize::MAX)).await, Invoked::Unknown(_)));
+        });
     }
 }
