@@ -215,9 +215,10 @@ impl Intake {
     async fn start(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
         match timeout(TO_START, AssertUnwindSafe(self.try_start(event, is_suspect)).catch_unwind()).await {
             Ok(Ok(started)) => started,
-            Ok(Err(panic)) => {
-                Err(NoRun::bad(format!("reading the event has panicked: {}", message_of(&*panic))))
-            }
+            Ok(Err(panic)) => Err(NoRun::Bad(Reason {
+                why: "reading the event has panicked".to_owned(),
+                details: Some(message_of(&*panic)),
+            })),
             Err(_) => Err(NoRun::NotYet(NO_RESPONSE.to_owned())),
         }
     }

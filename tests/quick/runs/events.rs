@@ -294,7 +294,7 @@ async fn a_bad_invocation_fails_with_its_cause() {
     removal["Records"][0]["eventName"] = "ObjectRemoved:Delete".into();
     for (event, cause) in [
         (json!("five"), "does not fit"),
-        (json!(13), "no thirteen"),
+        (json!(13), "has panicked"),
         (json!({ "key": "taken", "input": 6 }), "another input"),
         (json!({ "key": "", "input": 6 }), "key"),
         (json!({ "key": 7, "input": 6 }), "needs a string"),
@@ -305,6 +305,7 @@ async fn a_bad_invocation_fails_with_its_cause() {
     ] {
         let why = deployment.receive(&event, "1").await.unwrap_err();
         assert!(why.contains(cause) && why.contains("kept-events/count/"), "{event}: {why}");
+        assert!(!why.contains("five") && !why.contains("thirteen"), "it may quote the input: {why}");
     }
     assert_eq!(Vec::from_iter(deployment.keys().await), ["taken"]);
 }

@@ -211,7 +211,7 @@ async fn an_invocation_that_no_queue_takes_is_tried_in_its_first_delivery() {
         resend::receive(Ok(&deployment.intake), payload.as_bytes(), number, &[MAX_BYTES], send).await
     };
 
-    for (number, cause) in [("666", "ends its process"), ("13", "no thirteen"), ("-1", "does not fit")] {
+    for (number, cause) in [("666", "ends its process"), ("13", "has panicked"), ("-1", "does not fit")] {
         let why = invoke(number).await.unwrap_err().why;
         assert!(why.contains(cause), "{why}");
     }
