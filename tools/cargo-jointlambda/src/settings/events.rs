@@ -16,6 +16,16 @@ struct Report {
     values: &'static [(&'static str, &'static [&'static str])],
 }
 
+const CALLS_OF_UPLOAD: &[&str] = &[
+    "PutObject",
+    "PostObject",
+    "CopyObject",
+    "CreateMultipartUpload",
+    "UploadPart",
+    "UploadPartCopy",
+    "CompleteMultipartUpload",
+];
+
 const REPORTS_OF_UPLOAD: [Report; 2] = [
     // Source: "EventBridge event message structure" in S3's guide.
     Report {
@@ -29,11 +39,12 @@ const REPORTS_OF_UPLOAD: [Report; 2] = [
         details: "eventVersion userIdentity eventTime eventSource eventName awsRegion sourceIPAddress userAgent \
             errorCode errorMessage requestParameters responseElements additionalEventData requestID eventID \
             eventType readOnly resources managementEvent recipientAccountId sharedEventID vpcEndpointId \
-            eventCategory tlsDetails",
+            vpcEndpointAccountId eventCategory tlsDetails apiVersion addendum sessionCredentialFromConsole \
+            edgeDeviceDetails eventContext",
         values: &[
             ("eventSource", &["s3.amazonaws.com"]),
             ("eventType", &["AwsApiCall"]),
-            ("eventName", &["PutObject", "PostObject", "CopyObject", "CompleteMultipartUpload"]),
+            ("eventName", CALLS_OF_UPLOAD),
         ],
     },
 ];
@@ -136,7 +147,7 @@ impl Report {
             ("source", rules) => any_may_match(rules, "aws.s3"),
             ("detail-type", rules) => any_may_match(rules, self.detail_type),
             ("detail", Value::Object(fields)) => {
-                fields.iter().all(|(field, rules)| self.detail_may_pass(field, rules))
+                all_may_pass(fields, &|field, rules| self.detail_may_pass(field, rules))
             }
             ("$or", Value::Array(patterns)) => patterns.iter().filter_map(Value::as_object).any(may_match_s3),
             _ => true,
@@ -150,11 +161,26 @@ impl Report {
 
         // A dot leads to a nested field.
         let outer = field.split_once('.').map_or(field, |(outer, _)| outer);
-        let has_field = self.details.split(' ').any(|detail| detail == outer);
-        let takes_absence =
-            rules.as_array().is_some_and(|rules| rules.iter().any(|rule| rule["exists"] == false));
+        self.details.split(' ').any(|detail| detail == outer) || takes_absence(rules)
+    }
+}
 
-        field == "$or" || has_field || takes_absence
+/// Whether all fields of a pattern may pass. Of the patterns in an `$or`, one is enough.
+fn all_may_pass(fields: &Map<String, Value>, may_pass: &dyn Fn(&str, &Value) -> bool) -> bool {
+    fields.iter().all(|(field, rules)| match (field.as_str(), rules) {
+        ("$or", Value::Array(patterns)) => {
+            patterns.iter().filter_map(Value::as_object).any(|fields| all_may_pass(fields, may_pass))
+        }
+        _ => may_pass(field, rules),
+    })
+}
+
+/// Whether the rules for a field let an event through that lacks it.
+fn takes_absence(rules: &Value) -> bool {
+    match rules {
+        Value::Array(rules) => rules.iter().any(|rule| rule["exists"] == false),
+        Value::Object(nested) => all_may_pass(nested, &|_, rules| takes_absence(rules)),
+        _ => false,
     }
 }
 

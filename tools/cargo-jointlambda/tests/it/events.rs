@@ -139,6 +139,9 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
         json!({ "source": [{ "prefix": "aws." }], "detail-type": ["AWS API Call via CloudTrail"] }),
         json!({ "detail": { "requestParameters.bucketName": ["photos"] } }),
         json!({ "detail": { "customer": [{ "exists": false }] } }),
+        json!({ "detail": { "customer": { "id": [{ "exists": false }] } } }),
+        json!({ "detail": { "eventName": ["UploadPart"], "vpcEndpointAccountId": ["1"] } }),
+        json!({ "detail": { "$or": [{ "customer": ["ada"] }, { "reason": ["PutObject"] }] } }),
         json!({ "resources": ["arn:aws:s3:::photos"] }),
         json!({ "$or": [{ "source": ["shop"] }, { "source": ["aws.s3"] }] }),
     ] {
@@ -155,6 +158,8 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
         json!({ "source": ["aws.ec2"], "detail-type": ["AWS API Call via CloudTrail"] }),
         json!({ "detail": { "eventSource": ["ec2.amazonaws.com"] } }),
         json!({ "detail": { "customer": [{ "exists": true }] } }),
+        json!({ "detail": { "customer": { "id": [{ "exists": false }], "name": ["ada"] } } }),
+        json!({ "detail": { "$or": [{ "customer": ["ada"] }, { "order": ["7"] }] } }),
         json!({ "$or": [{ "source": ["shop"] }, { "source": ["web"] }] }),
     ] {
         build(&pattern, "").ok();
