@@ -38,11 +38,19 @@ mod workflow {
             return Err(Error::new(format!("the clip has {} bytes, and may have {MAX_BYTES}", upload.size)));
         }
 
+        // OpenDAL takes a name as a path, and would look for another object. S3's console makes a folder as `NAME/`.
+        let name = &upload.key;
+        if name.trim() != name || name.split('/').any(|part| ["", ".", ".."].contains(&part)) {
+            return Err(Error::new(format!(
+                "{name:?} is no plain path of a file: upload the clip under another name"
+            )));
+        }
+
         opendal::install_default();
         let bucket = Operator::new(S3::default().bucket(&upload.bucket).disable_ec2_metadata())?;
 
         // A later upload with the same name has a run of its own.
-        let file = bucket.read_with(&upload.key).if_match(&format!("\"{}\"", upload.etag)).await?;
+        let file = bucket.read_with(name).if_match(&format!("\"{}\"", upload.etag)).await?;
         Ok(Clip { file: file.to_vec(), chunks: 4 })
     }
 }
