@@ -150,7 +150,7 @@ impl QueueWorker {
                     tracing::warn!(
                         concurrency = self.share.limit.events,
                         cpu_percent,
-                        "calls wait for a free place while the processors are idle: raise `concurrency`, or start more workers"
+                        "calls wait for a free place while this process is mostly idle: raise `concurrency`, or start more workers, unless other processes keep the processors busy"
                     );
                 });
             }
