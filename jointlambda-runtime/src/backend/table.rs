@@ -176,7 +176,7 @@ pub trait Table: Send + Sync {
     async fn changed(&self, key: &RowKey);
 
     /// Like [`changed`](Table::changed), for a caller that waits for one thing, perhaps for long and beside many others. A table
-    /// that can look for all of them in one request ends the wait only when that thing is there.
+    /// that can look for all of them in one request ends the wait only when that thing is there, or may never come.
     async fn watch(&self, key: &RowKey, _watched: Watched) {
         self.changed(key).await;
     }

@@ -327,7 +327,7 @@ impl<'r> Rows<'r> {
         Ok(backoff::store(|| self.table.fence_key(run, started_at)).await?)
     }
 
-    pub(super) fn restarts(self) -> u64 {
+    pub(crate) fn restarts(self) -> u64 {
         self.table.restarts()
     }
 

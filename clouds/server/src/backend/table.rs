@@ -49,7 +49,7 @@ use jointlambda_runtime::{
 /// The slot of a run row with the end of the run.
 const END: u32 = 0;
 const LARGEST_EVENT: usize = Provider::SERVER.limits().async_payload_bytes;
-/// How often a client that waits for a result reads the row. Only so does it learn that the run or the database is gone.
+/// How often a client that waits for a result reads the row. Only so does it learn that the database is gone.
 const READ_EVERY: Duration = Duration::from_secs(5);
 
 /// The rows of a stage.

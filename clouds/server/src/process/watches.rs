@@ -32,9 +32,11 @@ const PAUSE_BESIDE_RINGS_MS: u64 = 64;
 /// For how long after the last such watcher that holds.
 const TRUSTED_FOR_MS: u64 = 1_000;
 
+/// A run that is gone counts as one that has ended. A restore may lack it.
 const FOUND: &str =
     "select key, true as is_body from jl.rows where key = any($1::text[]) and body is not null
-union all select key, false from jl.rows where key = any($2::text[]) and 0 = any(slot_ids)";
+union all (select unnest($2::text[]), false
+  except select key, false from jl.rows where key = any($2::text[]) and 0 <> all(slot_ids))";
 
 /// What a client waits for in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -98,7 +100,7 @@ impl Watches {
         Arc::new(Watches { pool, state: Mutex::default(), earlier: Notify::new() })
     }
 
-    /// Waits until the row has what is awaited. While the database is down, it goes on waiting.
+    /// Waits until the row has what is awaited, or may have been lost. While the database is down, it goes on waiting.
     pub(crate) async fn watch(self: &Arc<Self>, key: String, awaited: Awaited) {
         let mut receiver = {
             let mut state = lock(&self.state);
@@ -106,7 +108,7 @@ impl Watches {
             let receiver = state.subscribe((awaited, key), now());
 
             if !mem::replace(&mut state.is_polling, true) {
-                background::spawn(self.clone().poll());
+                background::spawn(self.clone().poll(self.pool.connector.restarts.count()));
             } else if state.first_due() != first {
                 self.earlier.notify_one();
             }
@@ -126,7 +128,7 @@ impl Watches {
     }
 
     /// Polls for as long as anything is watched.
-    async fn poll(self: Arc<Self>) {
+    async fn poll(self: Arc<Self>, mut known_restarts: u64) {
         loop {
             let Some(tick) = lock(&self.state).next_poll() else { return };
             if timeout_at(*EPOCH + Duration::from_millis(tick), self.earlier.notified()).await.is_ok() {
@@ -138,9 +140,16 @@ impl Watches {
                 continue;
             }
 
-            for row in self.pool.ask(FOUND, values![bodies, ends]).await.unwrap_or_default() {
+            let Ok(found) = self.pool.ask(FOUND, values![bodies, ends]).await else { continue };
+            for row in found {
                 let watched = if row.get("is_body") { Watched::Body } else { Watched::FirstSlot };
                 lock(&self.state).remove(row.get("key"), watched);
+            }
+
+            // A failover may have lost a run or a message, and another one may have its key now.
+            let restarts = self.pool.connector.restarts.count();
+            if mem::replace(&mut known_restarts, restarts) != restarts {
+                lock(&self.state).watches.clear();
             }
         }
     }

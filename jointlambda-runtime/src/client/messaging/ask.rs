@@ -147,26 +147,31 @@ pub async fn replies_of(
 impl Core {
     fn reply<'a>(
         &'a self,
-        Accepted { key, actor, topic, position }: &'a Accepted,
+        accepted: &'a Accepted,
         mut stop: BoxFuture<'a, ()>,
     ) -> BoxFuture<'a, Result<Option<Bytes>, SendError>> {
         Box::pin(async move {
+            let Accepted { key, actor, topic, position, .. } = accepted;
             let core = self.holding(&actor.run).await?;
             let (rows, replies) = (core.rows(), topics::replies(&core.runtime, actor, topic));
+            let read = async || {
+                let reply = replies.get(*position).await?;
+                accepted.check_is_kept(&core).await.map(|()| reply)
+            };
+
             let mut reads = 0;
             loop {
-                if let Some(reply) = replies.get(*position).await? {
+                if let Some(reply) = read().await? {
                     return Ok(Some(reply));
                 }
                 let run = rows.latest(&actor.run).await?.ok_or_else(|| SendError::NoSuchRun(key.clone()))?;
                 if run.has_ended() {
                     // It may have replied since the read above.
-                    return replies
-                        .get(*position)
-                        .await?
-                        .map(Some)
-                        .ok_or(SendError::NoReply(Status::of(&run)));
+                    return read().await?.map(Some).ok_or(SendError::NoReply(Status::of(&run)));
                 }
+                // The wait does not end for a restart that the last read has noticed.
+                accepted.check_is_kept(&core).await?;
+
                 reads += 1;
                 let row = replies.at(*position);
                 let early = pin!(async {

@@ -283,6 +283,9 @@ impl Reader {
                 let Followed { core, actor, .. } = &self.run;
                 let run =
                     core.rows().latest(&actor.run).await?.filter(|run| run.actor.origin() == actor.origin());
+                if run.is_none() && self.find_run_again().await? {
+                    continue;
+                }
                 self.status = run.as_ref().map(Status::of);
 
                 if let Some(open) = run.filter(|run| !run.has_ended()) {
@@ -316,6 +319,20 @@ impl Reader {
             self.awaited = Awaited::RowOf(self.run.actor.run.clone());
         }
         Ok(self.last_read > 0)
+    }
+
+    /// Looks for a missing run by its key. A failover may have lost only its move, and a series starts a lost run again.
+    async fn find_run_again(&mut self) -> Result<bool, Fault> {
+        let Some(found) = Followed::of(&self.core, self.run.key.clone()).await? else { return Ok(false) };
+
+        if found.actor.origin() != self.run.actor.origin() {
+            if !self.crosses_runs || Member::of(&found.key).is_none() {
+                return Ok(false);
+            }
+            self.position = 0;
+        }
+        self.run = found;
+        Ok(true)
     }
 
     /// Returns whether the series has another run.

@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::client::{Core, MAX_KEY_BYTES, MAX_SERIES_BYTES, OtherDeployment, StartError, Status};
 use crate::{
     codec::{self, from_json::Misfit},
-    error::Fault,
+    error::{Fault, StoreError},
     id::Digest,
     lang::{
         answers::{self, AnswerType},
@@ -16,7 +16,7 @@ use crate::{
     },
     runtime::actor::Actor,
     store::{
-        log::{Appended, Content},
+        log::{Appended, Content, Identified as _},
         runs::Run,
         topics::{self, Entry},
     },
@@ -165,6 +165,9 @@ pub(in crate::client) struct Accepted {
     /// The name under which the run stores the topic.
     pub(in crate::client) topic: String,
     pub(in crate::client) position: u32,
+    id: Digest,
+    /// The restarts of the table before it was stored.
+    restarts: u64,
 }
 
 impl<'a> Message<'a> {
@@ -197,13 +200,18 @@ impl<'a> Message<'a> {
 }
 
 impl Accepted {
-    fn at(run: &Run, topic: &TopicRecord, position: u32) -> Self {
-        Accepted {
-            key: run.record.key.clone(),
-            actor: run.actor.clone(),
-            topic: topic.name.clone(),
-            position,
+    /// Fails if a failover has lost the message. Another one may have its position now.
+    pub(in crate::client) async fn check_is_kept(&self, core: &Core) -> Result<(), Fault> {
+        if core.rows().restarts() == self.restarts {
+            return Ok(());
         }
+
+        let stored = topics::messages(&core.runtime, &self.actor, &self.topic).get(self.position).await?;
+        if stored.and_then(|entry| entry.id()) == Some(self.id) {
+            return Ok(());
+        }
+        Err(StoreError::Unavailable("it has restarted without the message, so send that again".to_owned())
+            .into())
     }
 }
 
@@ -255,7 +263,17 @@ impl Core {
     ) -> BoxFuture<'a, Result<Accepted, SendError>> {
         Box::pin(async move {
             let (rows, run) = (self.rows(), self.run_id(key));
+            let restarts = rows.restarts();
             let run = rows.latest(&run).await?.ok_or_else(|| SendError::NoSuchRun(key.to_owned()))?;
+            let accepted = |topic: &TopicRecord, position| Accepted {
+                key: run.record.key.clone(),
+                actor: run.actor.clone(),
+                topic: topic.name.clone(),
+                position,
+                id: Digest::of(message.id.as_bytes()),
+                restarts,
+            };
+
             let (known, shape) = (run.record.relations.topics.iter(), message.of_type.id());
             let topic = known.clone().find(|known| self.runtime.is_one_topic(&known.name, message.topic));
             if let Some(topic) = topic.filter(|topic| topic.shapes.contains(&shape)) {
@@ -266,13 +284,13 @@ impl Core {
                     .await?
                     .ok_or_else(|| SendError::Ended(Status::of(&run)))?;
                 self.notify_reader(&run, &topic.name, position).await?;
-                return Ok(Accepted::at(&run, topic, position));
+                return Ok(accepted(topic, position));
             }
             // The run cannot read it now, but may have accepted it before a release.
             if let Some(topic) = topic
                 && let Some(position) = self.append(&run, topic, &message).await?
             {
-                return Ok(Accepted::at(&run, topic, position));
+                return Ok(accepted(topic, position));
             }
             let is_ours = |own: &AnyTopic| {
                 self.runtime.is_one_topic(own.name, message.topic) && (own.message)().id() == shape

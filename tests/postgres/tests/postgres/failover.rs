@@ -1,8 +1,9 @@
 //! A primary that hangs or loses commits, with a real standby, and a clock that jumps.
 
-use std::fs;
+use std::{fs, pin::pin};
 
-use jointlambda::{Client, Status};
+use futures_util::FutureExt as _;
+use jointlambda::{Client, Status, runs::SendError};
 use jointlambda_postgres_tests::till::Book;
 use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
 
@@ -151,6 +152,97 @@ async fn a_stream_has_no_gap_after_lost_commits() {
     let reply = eventually("the reply", async || client.ask("one", &COMMANDS, "a", SAY).await).await;
     let mut from_the_start = client.follow("one", &WORDS, 0).await.unwrap();
     assert_eq!(in_time(Texts::default().read(&mut from_the_start, 1)).await.done, [reply]);
+}
+
+/// Waits until a message is stored, in a database that has had none.
+async fn until_a_message_is_stored(server: &Postgres) {
+    until(server, "select exists (select from jl.rows where key like '%/m0')").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_ends_the_waits_for_a_run_that_it_lacks() {
+    let server = Postgres::shared();
+    register::<Tally>(&server.address()).await;
+    let client = client::<Tally>(&server.address());
+    start(&client, "lost", 0).await;
+
+    let mut follower = client.follow("lost", &WORDS, 0).await.unwrap();
+    let ask = client.ask("lost", &COMMANDS, "a", Command::Say(1)).into_future();
+    let restore = async {
+        until_a_message_is_stored(&server).await;
+        server.ask("delete from jl.rows");
+    };
+
+    let (part, reply, ()) = tokio::join!(in_time(follower.wait_and_next()), in_time(ask), restore);
+    assert!(part.unwrap().is_none() && follower.status().is_none());
+    assert!(matches!(reply, Err(SendError::NoSuchRun(_))), "{reply:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_of_a_lost_run_ends_although_another_run_has_its_key() {
+    let mut pair = Pair::start();
+    register::<Tally>(&pair.address()).await;
+    pair.cut_replication().await;
+
+    let before = client::<Tally>(&pair.address());
+    start(&before, "one", 0).await;
+    let mut follower = before.follow("one", &WORDS, 0).await.unwrap();
+    let mut part = pin!(follower.wait_and_next());
+    assert!(part.as_mut().now_or_never().is_none());
+
+    pair.promote();
+    start(&client::<Tally>(&pair.standby.address()), "one", 0).await;
+    pair.primary.crash();
+    assert!(in_time(part).await.unwrap().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_of_a_series_reads_the_run_that_replaces_a_lost_one() {
+    let mut pair = Pair::start();
+    let _workers = serve::<Tally>(settings(&pair.address())).await;
+    let client = client::<Tally>(&pair.address());
+    let series = client.series("ada").or_start(0);
+
+    let first = series.send(&COMMANDS, "kept", Command::End).await.unwrap();
+    in_time(client.result(&client.run_id(&first))).await.expect("it returns");
+    pair.cut_replication().await;
+
+    let lost = series.send(&COMMANDS, "lost", Command::Add(1)).await.unwrap();
+    let mut follower = client.follow(&lost, &WORDS, 0).await.unwrap().across_runs();
+    pair.primary.crash();
+    pair.promote();
+
+    let reply = eventually("the reply", async || series.ask(&COMMANDS, "later", Command::Say(1)).await).await;
+    assert_eq!(series.current().await.unwrap(), Some(lost));
+    assert_eq!(in_time(Texts::default().read(&mut follower, 1)).await.done, [reply]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_message_does_not_get_the_reply_to_the_one_in_its_place() {
+    let mut pair = Pair::start();
+    register::<Tally>(&pair.address()).await;
+    let before = client::<Tally>(&pair.address());
+    start(&before, "one", 0).await;
+    pair.cut_replication().await;
+
+    // Its reply needs a call, and the primary has no workers.
+    let ask = || before.ask("one", &COMMANDS, "lost", Command::Say(1)).into_future();
+    let failover = async {
+        until_a_message_is_stored(&pair.primary).await;
+        pair.promote();
+
+        let workers = serve::<Tally>(settings(&pair.standby.address())).await;
+        let after = client::<Tally>(&pair.standby.address());
+        let reply = after.ask("one", &COMMANDS, "other", Command::Add(50));
+        assert_eq!(in_time(reply.into_future()).await.unwrap(), "50");
+
+        pair.primary.crash();
+        workers
+    };
+
+    let (reply, _workers) = tokio::join!(in_time(ask()), failover);
+    assert!(matches!(reply, Err(SendError::Fault(_))), "{reply:?}");
+    assert!(eventually("the reply", async || ask().await).await.ends_with(".0 "));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
