@@ -4,6 +4,8 @@
 //! that has begun last appends chunks, so text is never mixed. An older one continues in silence, because two that gave up
 //! could use up each other's attempts. If it is the first to end, its *end* has its whole text. The first *end* counts.
 
+mod cursor;
+
 use std::{mem, time::Duration};
 
 use bytes::Bytes;
@@ -11,6 +13,7 @@ use futures_util::future::{BoxFuture, try_join_all};
 use jointlambda_providers::Storage;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::cursor::Cursor;
 use super::{log::Log, parts::RunPart};
 use crate::{
     backoff::CONCURRENCY,
@@ -64,6 +67,7 @@ struct Ending {
 
 /// A row as followers see it. Its chunks are JSON.
 pub(crate) struct Update {
+    pub(crate) index: u32,
     pub(crate) call: String,
     pub(crate) replaces: bool,
     pub(crate) chunks: Vec<String>,
@@ -87,11 +91,20 @@ impl<'r> StreamRows<'r> {
         Ok(self.log().end().await?.0)
     }
 
-    /// The rows from a position on: more than the caller has got the last time, or all that are there. It stops after an
-    /// *end* of several rows, which may be large.
-    pub(crate) async fn updates(self, from: u32, last_time: usize) -> Result<Vec<Update>, Fault> {
+    /// Passes the next rows: more than the caller has got the last time, or all that are there. It stops after an *end* of
+    /// several rows, which may be large. If passed rows are lost, it begins again, since each call's first row replaces its text.
+    pub(crate) async fn updates(self, cursor: &mut Cursor, last_time: usize) -> Result<Vec<Update>, Fault> {
+        let page = loop {
+            match cursor.page(self, last_time).await? {
+                Some(page) => break page,
+                None => *cursor = Cursor::at(self, 0),
+            }
+        };
+
+        // The caller's cursor stays if a read fails, or this future is dropped.
+        let mut passed = *cursor;
         let mut updates = Vec::new();
-        for Entry { call, writer, event } in self.page(from, last_time).await? {
+        for Entry { call, writer, event } in page {
             let is_large = matches!(event, Event::End { more: 1.., .. });
             let (replaces, chunks, done) = match event {
                 Event::Begin { replaces, .. } => (replaces, Vec::new(), false),
@@ -100,11 +113,15 @@ impl<'r> StreamRows<'r> {
                     (replaces, self.ending(writer, replaces, first, more).await?.chunks, true)
                 }
             };
-            updates.push(Update { call, replaces, chunks, done });
+
+            updates.push(Update { index: passed.position(), call, replaces, chunks, done });
+            passed.pass(writer);
             if is_large {
                 break;
             }
         }
+
+        *cursor = passed;
         Ok(updates)
     }
 
@@ -112,8 +129,8 @@ impl<'r> StreamRows<'r> {
         Log::new(self.runtime, self.actor, self.name, RunPart::Streams)
     }
 
-    async fn page(self, from: u32, last_time: usize) -> Result<Vec<Entry>, Fault> {
-        self.log().page(from, page_after(last_time)).await
+    fn restarts(self) -> u64 {
+        self.runtime.home_rows().restarts()
     }
 
     fn piece(self, writer: u64, replaces: bool, number: usize) -> RowKey {
@@ -152,10 +169,7 @@ pub(crate) struct StreamWriter {
     /// The digest of the call's arguments and types. A move or a repair may change them, and keeps the id.
     request: Digest,
     id: u64,
-    /// The first row that it has not passed.
-    position: u32,
-    /// The restarts of the table after which the rows before that position were there.
-    restarts: u64,
+    cursor: Cursor,
     standing: Standing,
     /// What followers have of the call until it begins, and from then on its own text.
     text: Vec<String>,
@@ -190,6 +204,8 @@ impl StreamWriter {
             Earlier::RolledBack => codec::pack(&id),
         };
 
+        let cursor = Cursor::at(StreamRows { runtime, actor, name: opening.stream }, 0);
+
         StreamWriter {
             runtime: runtime.clone(),
             actor: actor.clone(),
@@ -197,8 +213,7 @@ impl StreamWriter {
             call,
             request: Digest::of(&request),
             id,
-            position: 0,
-            restarts: runtime.home_rows().restarts(),
+            cursor,
             standing: Standing::Reading { may_resume: false },
             text: Vec::new(),
         }
@@ -208,22 +223,32 @@ impl StreamWriter {
         StreamRows { runtime: &self.runtime, actor: &self.actor, name: self.opening.stream }
     }
 
+    fn place(&mut self) -> (StreamRows<'_>, &mut Cursor) {
+        let rows = StreamRows { runtime: &self.runtime, actor: &self.actor, name: self.opening.stream };
+        (rows, &mut self.cursor)
+    }
+
     /// Tries to append an event. If another row is there, it passes all rows up to the end of the log.
     async fn put(&mut self, event: Event) -> Result<Put, Fault> {
-        if self.position >= MAX_ROWS {
+        if self.cursor.position() >= MAX_ROWS {
             let name = self.opening.stream;
             return Err(Fault::Bound(format!(
                 "the stream `{name}` is full with {MAX_ROWS} rows: continue in another run"
             )));
         }
-        self.check_position().await?;
+
+        let (rows, cursor) = self.place();
+        if !cursor.check(rows).await? {
+            return Err(lost_rows());
+        }
 
         let entry = Entry { call: self.call.clone(), writer: self.id, event };
-        let mut passed = vec![self.rows().log().put(self.position, entry).await?];
+        let mut passed = vec![self.rows().log().put(self.cursor.position(), entry).await?];
         if passed[0].writer == self.id {
-            self.position += 1;
+            self.cursor.pass(self.id);
             return Ok(Put::Appended);
         }
+
         while !passed.is_empty() {
             let count = passed.len();
             for entry in passed {
@@ -231,30 +256,16 @@ impl StreamWriter {
                     return Ok(Put::Ended(value));
                 }
             }
-            passed = self.rows().page(self.position, count).await?;
+
+            let (rows, cursor) = self.place();
+            passed = cursor.page(rows, count).await?.ok_or_else(lost_rows)?;
         }
         Ok(Put::Passed)
     }
 
-    /// Fails if the table has lost the last row that was passed. Followers would stop at the gap, so the call must begin again.
-    async fn check_position(&mut self) -> Result<(), Fault> {
-        while self.restarts != self.runtime.home_rows().restarts() {
-            let restarts = self.runtime.home_rows().restarts();
-            if let Some(last) = self.position.checked_sub(1)
-                && self.rows().page(last, 1).await?.is_empty()
-            {
-                return Err(
-                    StoreError::Unknown("the database has lost the end of a stream".to_owned()).into()
-                );
-            }
-            self.restarts = restarts;
-        }
-        Ok(())
-    }
-
     /// Reads a row of another execution. Returns the value, if it ends this request.
     async fn pass(&mut self, Entry { call, writer, event }: Entry) -> Result<Option<Bytes>, Fault> {
-        self.position += 1;
+        self.cursor.pass(writer);
         match (event, self.standing) {
             _ if call != self.call => {}
             (Event::End { request, replaces, first, more }, _) if request == self.request => {
@@ -297,6 +308,11 @@ impl StreamWriter {
     }
 }
 
+/// The text of the call would have a hole, or followers would stop at a gap. So the call must begin again.
+fn lost_rows() -> Fault {
+    StoreError::Unknown("the database has lost the end of a stream".to_owned()).into()
+}
+
 enum Put {
     Appended,
     Passed,
@@ -307,7 +323,9 @@ enum Put {
 impl Writer for StreamWriter {
     fn begin(&mut self) -> BoxFuture<'_, Result<Opened, Fault>> {
         Box::pin(async move {
-            self.position = self.rows().log().first_end(Digest::of(self.call.as_bytes())).await?;
+            let first = self.rows().log().first_end(Digest::of(self.call.as_bytes())).await?;
+            self.cursor.skip_to(first);
+
             while let Standing::Reading { may_resume } = self.standing {
                 let (request, run_started_at) = (self.request, self.actor.term.started_at);
                 match self.put(Event::Begin { request, run_started_at, replaces: !may_resume }).await? {

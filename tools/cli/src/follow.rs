@@ -68,6 +68,10 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
             loop {
                 match if is_idle { follower.try_next().await } else { follower.next().await } {
                     Ok(Some(part)) => {
+                        if part.key == key && part.index < from {
+                            say("the stream begins again: its run was purged, or the database has lost some of its parts");
+                        }
+
                         let text =
                             if args.json { json::document(cli.definition().name, &part)? } else { printer.text(&part) };
                         print(&text)?;

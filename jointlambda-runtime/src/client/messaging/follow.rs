@@ -5,6 +5,7 @@ use std::{collections::VecDeque, fmt, marker::PhantomData, time::Duration};
 use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
+use tokio::time::{Instant, timeout_at};
 
 use crate::client::{Client, Core, Status};
 use crate::{
@@ -14,12 +15,15 @@ use crate::{
     runtime::actor::Actor,
     store::{
         series::Member,
-        streams::{StreamRows, page_after},
+        streams::{Cursor, StreamRows, page_after},
     },
 };
 
 /// How often a follower between two runs checks whether their series has been forgotten, and has begun anew.
 const BETWEEN_RUNS: Duration = Duration::from_secs(600);
+
+/// The same if a failover may have lost its last run. The series may then continue under that key or any other.
+const AFTER_LOST_RUN: Duration = Duration::from_secs(5);
 
 /// What has happened in a stream. Keep a text for each `call`. Clear it if `replaces` is set, and then append the `chunks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -75,7 +79,7 @@ fn options(known: &[String]) -> String {
     }
 }
 
-/// Reads the [parts](Part) of a stream in order: see [`Client::follow`].
+/// Reads the [parts](Part) of a stream in order: see [`Client::follow`]. If a failover loses parts that it has read, it reads its run again.
 pub struct Follower<T> {
     reader: Reader,
     of: PhantomData<fn() -> T>,
@@ -182,18 +186,19 @@ impl<T: DeserializeOwned> Follower<T> {
     /// Skips all parts but the last few. Returns how many it has skipped.
     #[doc(hidden)]
     pub async fn keep_last(&mut self, parts: u32) -> Result<u32, FollowError> {
-        self.reader.position = self.reader.rows().len().await?.saturating_sub(parts);
-        Ok(self.reader.position)
+        let skipped = self.reader.rows().len().await?.saturating_sub(parts);
+        self.reader.cursor.skip_to(skipped);
+        Ok(skipped)
     }
 }
 
 impl<T> fmt::Debug for Follower<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Reader { stream, run, position, .. } = &self.reader;
+        let Reader { stream, run, cursor, .. } = &self.reader;
         f.debug_struct("Follower")
             .field("stream", stream)
             .field("key", &run.key)
-            .field("position", position)
+            .field("position", &cursor.position())
             .finish()
     }
 }
@@ -203,9 +208,10 @@ struct Reader {
     core: Core,
     stream: &'static str,
     crosses_runs: bool,
+    /// The table's count of restarts when it began to follow.
+    first_restarts: u64,
     run: Followed,
-    /// The first row that it has not read.
-    position: u32,
+    cursor: Cursor,
     ready: VecDeque<Part<String>>,
     /// How many rows the last read has brought.
     last_read: usize,
@@ -225,10 +231,12 @@ struct Followed {
 
 /// What would bring the next part.
 enum Awaited {
+    /// Another read, because the last one has failed or was dropped.
+    Read,
     /// A row, or the end of this run.
     RowOf(RunId),
-    /// The next run of the series.
-    Start(RunId),
+    /// The next run of the series, or the time to look at the series again.
+    Start(RunId, Instant),
     Nothing,
 }
 
@@ -237,6 +245,10 @@ impl Followed {
         let run = core.run_id(&key);
         let core = core.holding(&run).await?;
         Ok(core.rows().latest(&run).await?.map(|run| Followed { key, core, actor: run.actor }))
+    }
+
+    fn rows(&self, stream: &'static str) -> StreamRows<'_> {
+        StreamRows { runtime: &self.core.runtime, actor: &self.actor, name: stream }
     }
 }
 
@@ -254,15 +266,18 @@ impl Reader {
                 known: known().map(str::to_owned).collect(),
             })?;
             let core = core.located().await?.into_owned();
+            let first_restarts = core.rows().restarts();
             let run = Followed::of(&core, key.to_owned()).await?;
             let run = run.ok_or_else(|| FollowError::NoSuchRun(key.to_owned()))?;
             let (ready, awaited) = (VecDeque::new(), Awaited::RowOf(run.actor.run.clone()));
+            let cursor = Cursor::at(run.rows(stream), position);
             Ok(Reader {
                 core,
                 stream,
                 crosses_runs: false,
+                first_restarts,
                 run,
-                position,
+                cursor,
                 ready,
                 last_read: 0,
                 is_behind: false,
@@ -273,13 +288,23 @@ impl Reader {
     }
 
     fn rows(&self) -> StreamRows<'_> {
-        StreamRows { runtime: &self.run.core.runtime, actor: &self.run.actor, name: self.stream }
+        self.run.rows(self.stream)
+    }
+
+    fn begin(&mut self, run: Followed) {
+        self.cursor = Cursor::at(run.rows(self.stream), 0);
+        self.run = run;
     }
 
     /// Reads until a part is ready, or it is known what to wait for.
     fn fill(&mut self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
-            while self.ready.is_empty() && !self.read().await? {
+            while self.ready.is_empty() {
+                self.awaited = Awaited::Read;
+                if self.read().await? {
+                    break;
+                }
+
                 let Followed { core, actor, .. } = &self.run;
                 let run =
                     core.rows().latest(&actor.run).await?.filter(|run| run.actor.origin() == actor.origin());
@@ -303,19 +328,18 @@ impl Reader {
 
     /// Reads the next rows. Returns whether there are any.
     async fn read(&mut self) -> Result<bool, Fault> {
-        let updates = self.rows().updates(self.position, self.last_read).await?;
+        let updates = self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await?;
         self.is_behind = updates.len() as u32 == page_after(self.last_read);
         self.last_read = updates.len();
         for update in updates {
             self.ready.push_back(Part {
                 key: self.run.key.clone(),
-                index: self.position,
+                index: update.index,
                 call: update.call,
                 replaces: update.replaces,
                 chunks: update.chunks,
                 done: update.done,
             });
-            self.position += 1;
             self.awaited = Awaited::RowOf(self.run.actor.run.clone());
         }
         Ok(self.last_read > 0)
@@ -325,13 +349,13 @@ impl Reader {
     async fn find_run_again(&mut self) -> Result<bool, Fault> {
         let Some(found) = Followed::of(&self.core, self.run.key.clone()).await? else { return Ok(false) };
 
-        if found.actor.origin() != self.run.actor.origin() {
-            if !self.crosses_runs || Member::of(&found.key).is_none() {
-                return Ok(false);
-            }
-            self.position = 0;
+        if found.actor.origin() == self.run.actor.origin() {
+            self.run = found;
+        } else if self.crosses_runs && Member::of(&found.key).is_some() {
+            self.begin(found);
+        } else {
+            return Ok(false);
         }
-        self.run = found;
         Ok(true)
     }
 
@@ -342,31 +366,38 @@ impl Reader {
             return Ok(false);
         };
         let mut next = Followed::of(&self.core, member.next().key(series)).await?;
-        // The next run may be purged, or the series may have begun anew.
+
+        // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
+        let may_be_lost = self.status.is_none() && self.core.rows().restarts() != self.first_restarts;
         if next.is_none()
             && let Some(named) = self.core.member_of(series).await?
-            && named.is_after(member)
+            && (named.is_after(member) || may_be_lost && member.is_after(named))
         {
             next = Followed::of(&self.core, named.key(series)).await?;
         }
+
         let Some(next) = next else {
-            self.awaited = Awaited::Start(self.core.run_id(&member.next().key(series)));
+            let pause = if may_be_lost { AFTER_LOST_RUN } else { BETWEEN_RUNS };
+            let next = self.core.run_id(&member.next().key(series));
+            self.awaited = Awaited::Start(next, Instant::now() + pause);
             return Ok(false);
         };
-        (self.run, self.position) = (next, 0);
+        self.begin(next);
         Ok(true)
     }
 
     fn wait(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             match &self.awaited {
+                // The table has restarted since the last read. No watch ends for that, so it must read again.
+                _ if self.cursor.needs_check(self.rows()) => {}
                 Awaited::RowOf(run) => {
-                    self.run.core.rows().until_row_or_end(&self.rows().at(self.position), run).await
+                    self.run.core.rows().until_row_or_end(&self.rows().at(self.cursor.position()), run).await
                 }
-                Awaited::Start(run) => {
-                    _ = tokio::time::timeout(BETWEEN_RUNS, self.core.rows().until_started(run)).await
+                Awaited::Start(run, until) => {
+                    _ = timeout_at(*until, self.core.rows().until_started(run)).await
                 }
-                Awaited::Nothing => {}
+                Awaited::Read | Awaited::Nothing => {}
             }
         })
     }

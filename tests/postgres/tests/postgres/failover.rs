@@ -1,11 +1,17 @@
 //! A primary that hangs or loses commits, with a real standby, and a clock that jumps.
 
-use std::{fs, pin::pin};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    pin::pin,
+    time::Duration,
+};
 
 use futures_util::FutureExt as _;
 use jointlambda::{Client, Status, runs::SendError};
 use jointlambda_postgres_tests::till::Book;
 use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
+use tokio::time::timeout;
 
 use crate::{leases::differ_by, prelude::*};
 
@@ -141,17 +147,100 @@ async fn a_stream_has_no_gap_after_lost_commits() {
     start(&client, "one", 0).await;
     client.send("one", &COMMANDS, "a", SAY).await.unwrap();
     let mut follower = client.follow("one", &WORDS, 0).await.unwrap();
-    in_time(follower.next()).await.unwrap();
+    let mut far_ahead = client.follow("one", &WORDS, 100_000).await.unwrap();
+    let mut shown = Texts::default();
+    shown.add(&in_time(follower.next()).await.unwrap().unwrap());
     pair.cut_replication().await;
 
     let rows = pair.primary.ask("select count(*) from jl.rows");
     until(&pair.primary, &format!("select count(*) > {rows} + 5 from jl.rows")).await;
+    while let Some(part) = follower.try_next().await.unwrap() {
+        shown.add(&part);
+    }
+
     pair.primary.crash();
     pair.promote();
 
-    let reply = eventually("the reply", async || client.ask("one", &COMMANDS, "a", SAY).await).await;
+    let reply = [eventually("the reply", async || client.ask("one", &COMMANDS, "a", SAY).await).await];
     let mut from_the_start = client.follow("one", &WORDS, 0).await.unwrap();
-    assert_eq!(in_time(Texts::default().read(&mut from_the_start, 1)).await.done, [reply]);
+    assert_eq!(in_time(Texts::default().read(&mut from_the_start, 1)).await.done, reply);
+    assert_eq!(in_time(shown.read(&mut follower, 1)).await.done, reply, "it had read lost chunks");
+    assert_eq!(far_ahead.try_next().await.unwrap(), None);
+}
+
+/// Two calls that write one stream, at the pace of the test.
+#[jointlambda::workflow_mod]
+mod duet {
+    use std::sync::LazyLock;
+
+    use jointlambda::{Stream, prelude::*};
+    use tokio::sync::watch;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[stream]
+    pub(super) const NOTES: Stream<u32> = Stream::named("notes");
+
+    /// The highest note that may be sung.
+    pub(super) static BEAT: LazyLock<watch::Sender<u32>> = LazyLock::new(watch::Sender::default);
+
+    #[workflow]
+    pub(super) async fn duet(voices: Vec<Vec<u32>>) -> Vec<()> {
+        fan_out(voices, async |notes| sing(notes).await).await
+    }
+
+    #[function]
+    async fn sing(notes: Vec<u32>) {
+        until_beat(notes[0]).await;
+
+        let sung = NOTES.write(async |out| {
+            for &note in &notes {
+                until_beat(note).await;
+                out.emit(note);
+            }
+            Ok::<_, ()>(())
+        });
+        sung.await.expect("it has no error");
+    }
+
+    async fn until_beat(note: u32) {
+        BEAT.subscribe().wait_for(|beat| *beat >= note).await.expect("the sender is static");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_writer_begins_again_although_another_one_has_filled_the_gap() {
+    use duet::{BEAT, Duet, NOTES};
+
+    let mut pair = Pair::start();
+    let _workers = serve::<Duet>(settings(&pair.address())).await;
+    let client = client::<Duet>(&pair.address());
+    let voices = vec![vec![0, 1, 3], vec![2]];
+    start(&client, "one", voices.clone()).await;
+
+    let mut follower = client.follow("one", &NOTES, 0).await.unwrap();
+    let mut sing = async |note| {
+        BEAT.send_replace(note);
+        while !in_time(follower.next()).await.unwrap().unwrap().chunks.contains(&note) {}
+    };
+
+    sing(0).await;
+    pair.cut_replication().await;
+    sing(1).await;
+    pair.primary.crash();
+    pair.promote();
+
+    sing(2).await;
+    BEAT.send_replace(3);
+
+    let mut from_the_start = client.follow("one", &NOTES, 0).await.unwrap();
+    let mut texts = BTreeMap::<String, Vec<u32>>::new();
+    while let Some(part) = in_time(from_the_start.next()).await.unwrap() {
+        let text = texts.entry(part.call).or_default();
+        text.retain(|_| !part.replaces);
+        text.extend(part.chunks);
+    }
+    assert_eq!(BTreeSet::from_iter(texts.into_values()), BTreeSet::from_iter(voices));
 }
 
 /// Waits until a message is stored, in a database that has had none.
@@ -197,7 +286,7 @@ async fn a_follower_of_a_lost_run_ends_although_another_run_has_its_key() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_of_a_series_reads_the_run_that_replaces_a_lost_one() {
+async fn the_followers_of_a_series_read_the_run_that_replaces_a_lost_one() {
     let mut pair = Pair::start();
     let _workers = serve::<Tally>(settings(&pair.address())).await;
     let client = client::<Tally>(&pair.address());
@@ -208,13 +297,22 @@ async fn a_follower_of_a_series_reads_the_run_that_replaces_a_lost_one() {
     pair.cut_replication().await;
 
     let lost = series.send(&COMMANDS, "lost", Command::Add(1)).await.unwrap();
-    let mut follower = client.follow(&lost, &WORDS, 0).await.unwrap().across_runs();
+    let mut early = client.follow(&lost, &WORDS, 0).await.unwrap().across_runs();
+    let mut late = client.follow(&lost, &WORDS, 0).await.unwrap().across_runs();
     pair.primary.crash();
     pair.promote();
 
+    assert_eq!(eventually("a read", async || early.try_next().await).await, None);
+
     let reply = eventually("the reply", async || series.ask(&COMMANDS, "later", Command::Say(1)).await).await;
     assert_eq!(series.current().await.unwrap(), Some(lost));
-    assert_eq!(in_time(Texts::default().read(&mut follower, 1)).await.done, [reply]);
+
+    // An open response drops its wait for each comment that it sends.
+    let a_moment = async || timeout(Duration::from_millis(200), early.wait_and_next()).await;
+    let part = eventually("a part", a_moment).await;
+    assert_eq!(part.unwrap().unwrap().index, 0);
+
+    assert_eq!(in_time(Texts::default().read(&mut late, 1)).await.done, [reply]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

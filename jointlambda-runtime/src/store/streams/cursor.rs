@@ -1,0 +1,86 @@
+//! A place in a stream. A failover may lose the rows before it, and other rows may take their positions.
+
+use super::{Entry, StreamRows, page_after};
+use crate::error::Fault;
+
+/// How far a follower or a writer has come.
+#[derive(Clone, Copy)]
+pub(crate) struct Cursor {
+    /// The first row that it has not passed.
+    position: u32,
+    previous: Previous,
+    /// The table's count of restarts when the previous row was last checked.
+    restarts: u64,
+}
+
+/// What a cursor knows of the row before it.
+#[derive(Clone, Copy)]
+enum Previous {
+    /// There is none, or a follower has asked for a position that the stream may not have reached.
+    Unknown,
+    Exists,
+    /// That also vouches for all earlier rows, because no execution continues once a row that it has passed is lost.
+    WrittenBy(u64),
+}
+
+impl Cursor {
+    pub(crate) fn at(rows: StreamRows<'_>, position: u32) -> Self {
+        Cursor { position, previous: Previous::Unknown, restarts: rows.restarts() }
+    }
+
+    pub(crate) fn position(&self) -> u32 {
+        self.position
+    }
+
+    /// Skips rows that exist.
+    pub(crate) fn skip_to(&mut self, position: u32) {
+        self.position = position;
+        self.previous = if position == 0 { Previous::Unknown } else { Previous::Exists };
+    }
+
+    pub(super) fn pass(&mut self, writer: u64) {
+        self.position += 1;
+        self.previous = Previous::WrittenBy(writer);
+    }
+
+    pub(crate) fn needs_check(&self, rows: StreamRows<'_>) -> bool {
+        self.restarts != rows.restarts()
+    }
+
+    /// Returns whether the table still has the rows before it. That takes a request only after a restart.
+    pub(super) async fn check(&mut self, rows: StreamRows<'_>) -> Result<bool, Fault> {
+        while self.needs_check(rows) {
+            let restarts = rows.restarts();
+
+            let log = rows.log();
+            let is_kept = match self.previous {
+                Previous::Unknown => true,
+                Previous::Exists => log.get(self.position - 1).await?.is_some(),
+                Previous::WrittenBy(writer) => {
+                    log.get(self.position - 1).await?.is_some_and(|row| row.writer == writer)
+                }
+            };
+            if !is_kept {
+                return Ok(false);
+            }
+
+            self.restarts = restarts;
+        }
+        Ok(true)
+    }
+
+    /// The rows that follow it. `None` if those before it are lost.
+    pub(super) async fn page(
+        &mut self,
+        rows: StreamRows<'_>,
+        last_time: usize,
+    ) -> Result<Option<Vec<Entry>>, Fault> {
+        while self.check(rows).await? {
+            let page = rows.log().page(self.position, page_after(last_time)).await?;
+            if !self.needs_check(rows) {
+                return Ok(Some(page));
+            }
+        }
+        Ok(None)
+    }
+}
