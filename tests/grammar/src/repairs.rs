@@ -17,7 +17,10 @@ use jointlambda_runtime::{
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
 use jointlambda_testing::harness::{Harness, Parts};
-use jointlambda_testkit::{fault::Schedule, layer};
+use jointlambda_testkit::{
+    fault::{Operation, Schedule},
+    layer,
+};
 
 const KEY: &str = "source";
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -116,6 +119,8 @@ async fn run(
         Ok::<_, String>(harness.any_ends_of(std::slice::from_ref(run)).await?.remove(0).ok().map(shown))
     };
     let ended = end_of(&source).await?;
+    let had_large_values = harness.faults.log().contains(&Operation::Put);
+
     let steps = client.report(&source).await.map_err(|error| error.to_string())?.instances;
     for (number, step) in
         steps.iter().rev().filter(|step| !gives && step.waits_for.is_none()).take(FORKS).enumerate()
@@ -129,6 +134,8 @@ async fn run(
             {
                 continue;
             }
+            // A run deletes them when it returns, so the guide lists this refusal.
+            Err(RepairError::Refused(why)) if had_large_values && why.contains("large values") => continue,
             Err(error) => return Err(format!("a fork from {}\t{ended:?}\t{error}", step.title())),
         }
         let forked = end_of(&client.run_id(&key)).await?;
