@@ -11,6 +11,7 @@ use jointlambda::http::{Scope, Verb};
 use jointlambda_runtime::keys::Keys;
 use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use crate::prelude::*;
 
@@ -31,6 +32,36 @@ async fn a_follower_in_another_process_has_the_text_once_after_a_worker_is_kille
     let _second = start_worker();
     let reply = in_time(client.ask("one", &COMMANDS, "a", Command::Say(100)).into_future()).await.unwrap();
     assert_eq!(in_time(texts.read(&mut follower, 1)).await.done, [reply]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_whose_reads_are_dropped_misses_no_part() {
+    let server = Postgres::shared();
+    let _workers = serve::<Tally>(settings(&server.address())).await;
+    let client = client::<Tally>(&server.address());
+
+    // The run stays open, so only a read brings these parts. A large end takes several requests.
+    start(&client, "one", 0).await;
+    for (id, command) in [("a", Command::Say(9)), ("b", Command::Shout(9)), ("c", Command::Say(9))] {
+        in_time(client.ask("one", &COMMANDS, id, command).into_future()).await.unwrap();
+    }
+
+    let follow = async || client.follow("one", &WORDS, 0).await.unwrap();
+    let all = in_time(Texts::default().read(&mut follow().await, 3)).await;
+
+    let mut follower = follow().await;
+    let mut shown = Texts::default();
+    let mut patience = Duration::ZERO;
+    while shown != all {
+        match timeout(patience, follower.next()).await {
+            Ok(part) => {
+                shown.add(&part.unwrap().unwrap());
+                patience = Duration::ZERO;
+            }
+            Err(_) => patience = patience * 2 + Duration::from_micros(100),
+        }
+        assert!(patience < Duration::from_mins(1), "it waits for parts that are there");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
