@@ -382,13 +382,14 @@ macro_rules! serve {
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{
-        Activity, Asking, ChildReport, CleanupReport, CleanupState, Condition, EditKind, EditRecord,
-        ErrorGroup, FailedAttempt, Filter, FollowError, Follower, ForkSource, InstanceReport, InstanceState,
-        Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket, OpenFanOut, OpenSignals,
-        OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError, Rate, RedriveError, Repair,
-        RepairError, RepairMode, RepairRecord, ResetError, RunList, RunRepair, RunReport, RunSummary,
-        RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series, Shown, SignalError,
-        StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf, VersionLoad, WaitsFor,
+        Activity, Asking, BadBookmark, Bookmark, ChildReport, CleanupReport, CleanupState, Condition,
+        EditKind, EditRecord, ErrorGroup, FailedAttempt, Filter, FollowError, Follower, ForkSource,
+        InstanceReport, InstanceState, Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket,
+        OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError,
+        Rate, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError, RunList, RunRepair,
+        RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series,
+        Shown, SignalError, StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf,
+        VersionLoad, WaitsFor,
         backend::{KeyLoad, LimitChange, LimitRule, LimitWait, Queue, Timestamp},
         envelope::LimitKey,
         id::DeploymentId,

@@ -58,12 +58,13 @@ pub mod testing;
 #[doc(hidden)]
 pub use carryover::saved::Saved;
 pub use client::{
-    Activity, Asking, ChildReport, CleanupReport, CleanupState, Client, Condition, EditKind, EditRecord,
-    ErrorGroup, Filter, FollowError, Follower, ForkSource, LimitError, LimitReport, MAX_LISTED, MAX_REDRIVES,
-    MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun, Part, Period, PurgeError,
-    RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError, RunError, RunList, RunRepair,
-    RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series,
-    Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode, Upgraded, VersionLoad, Which,
+    Activity, Asking, BadBookmark, Bookmark, ChildReport, CleanupReport, CleanupState, Client, Condition,
+    EditKind, EditRecord, ErrorGroup, Filter, FollowError, Follower, ForkSource, LimitError, LimitReport,
+    MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun,
+    Part, Period, PurgeError, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError,
+    RunError, RunList, RunRepair, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError,
+    ScheduleReport, SendError, Series, Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode,
+    Upgraded, VersionLoad, Which,
 };
 #[doc(hidden)]
 pub use codec::from_json;

@@ -35,6 +35,7 @@ pub use self::{
     },
     messaging::{
         ask::Asking,
+        bookmark::{BadBookmark, Bookmark},
         follow::{FollowError, Follower, Part},
         send::SendError,
         series::{ResetError, Series},

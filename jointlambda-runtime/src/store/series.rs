@@ -59,6 +59,14 @@ impl Member {
         Member { number: self.number.saturating_add(1), ..self }
     }
 
+    pub(crate) fn number(self) -> u32 {
+        self.number
+    }
+
+    pub(crate) fn with_number(self, number: u32) -> Self {
+        Member { number, ..self }
+    }
+
     pub(crate) fn previous(self) -> Option<Self> {
         Some(Member { number: self.number.checked_sub(1)?, ..self })
     }

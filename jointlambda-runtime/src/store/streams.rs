@@ -68,6 +68,7 @@ struct Ending {
 /// A row as followers see it. Its chunks are JSON.
 pub(crate) struct Update {
     pub(crate) index: u32,
+    pub(crate) writer: u64,
     pub(crate) call: String,
     pub(crate) replaces: bool,
     pub(crate) chunks: Vec<String>,
@@ -92,15 +93,23 @@ impl<'r> StreamRows<'r> {
     }
 
     /// Passes the next rows: more than the caller has got the last time, or all that are there. It stops after an *end* of
-    /// several rows, which may be large. If passed rows are lost, it begins again, since each call's first row replaces its text.
-    pub(crate) async fn updates(self, cursor: &mut Cursor, last_time: usize) -> Result<Vec<Update>, Fault> {
-        let page = loop {
-            match cursor.page(self, last_time).await? {
-                Some(page) => break page,
-                None => *cursor = Cursor::at(self, 0),
+    /// several rows, which may be large. `None` if passed rows are lost.
+    pub(crate) async fn updates(
+        self,
+        cursor: &mut Cursor,
+        last_time: usize,
+    ) -> Result<Option<Vec<Update>>, Fault> {
+        while let Some(page) = cursor.page(self, last_time).await? {
+            match self.pass_page(cursor, page).await {
+                // A failover may have lost the further rows of an *end*.
+                Err(_) if cursor.needs_check(self) => {}
+                updates => return updates.map(Some),
             }
-        };
+        }
+        Ok(None)
+    }
 
+    async fn pass_page(self, cursor: &mut Cursor, page: Vec<Entry>) -> Result<Vec<Update>, Fault> {
         // The caller's cursor stays if a read fails, or this future is dropped.
         let mut passed = *cursor;
         let mut updates = Vec::new();
@@ -114,7 +123,7 @@ impl<'r> StreamRows<'r> {
                 }
             };
 
-            updates.push(Update { index: passed.position(), call, replaces, chunks, done });
+            updates.push(Update { index: passed.position(), writer, call, replaces, chunks, done });
             passed.pass(writer);
             if is_large {
                 break;

@@ -30,6 +30,17 @@ fn a_series_replies_and_its_stream_is_printed() {
         parts.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     parts.iter().for_each(check_shape);
     assert!(parts[0]["index"] == 1 && parts.last().unwrap()["done"] == true, "{parts:?}");
+
+    let key = parts[0]["key"].as_str().unwrap();
+    let after = |bookmark: &str| with(&["follow", key, "words", "--after", bookmark, "--json"]);
+    assert_eq!(after(parts[0]["bookmark"].as_str().unwrap()).stdout.lines().count(), parts.len() - 1);
+    assert!(after("tea").error().contains("expected the bookmark of a part"));
+    assert!(with(&["follow", "ada", "words", "--after", "1"]).error().contains("names a series"));
+
+    let anew = after("1-0-0");
+    assert!(anew.stderr.contains("the stream begins again"), "{anew:?}");
+    assert_eq!(anew.stdout.lines().count(), parts.len() + 1);
+
     assert!(send(&[r#"{"Add": 1}"#, "--input", "0", "--wait", "0s"]).error().contains("has no reply yet"));
 
     let follow = |more: &[&str]| with(&[&["follow", "ada", "words"], more].concat());

@@ -1,5 +1,6 @@
 //! Replies, series and streams.
 
+mod bookmarks;
 mod http;
 
 use std::{cell::Cell, time::Duration};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::{Args, Command};
-use jointlambda_runtime::{FollowError, Part, RunError, Status};
+use jointlambda_runtime::{Bookmark, FollowError, Part, RunError, Status};
 use serde_json::value::RawValue;
 
 use crate::{
@@ -31,6 +31,9 @@ pub(super) struct FollowArgs {
     /// Begin at the part with this index
     #[arg(long, value_name = "INDEX", default_value_t = 0)]
     from: u32,
+    /// Continue after the part with this bookmark. `--json` prints it, and the key of its run
+    #[arg(long, value_name = "BOOKMARK", conflicts_with = "from")]
+    after: Option<Bookmark>,
     /// Continue with the next runs of the series, for ever
     #[arg(long)]
     series: bool,
@@ -56,10 +59,19 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
     let failed = |error: RunError| Trouble::of(&error);
     runtime()?.block_on(async {
         let mut place = args.at.open(cli, args.at.owners(cli)[0], Use::Look).await?.of(cli);
-        let (mut key, mut from) = (place.client().key_of(&args.key).await.map_err(failed)?, args.from);
+        let mut key = place.client().key_of(&args.key).await.map_err(failed)?;
+        if args.after.is_some() && key.starts_with(&format!("{}@", args.key)) {
+            let error = Trouble::new("a bookmark belongs to one run, and this key names a series");
+            return Err(error.hint("use the `key` of the same part, and add `--series` to continue with later runs"));
+        }
+
+        let mut last = args.after;
         loop {
-            let follower = place.client().follow_named::<Box<RawValue>>(&key, &args.stream, from).await;
+            let follower = place.client().follow_named::<Box<RawValue>>(&key, &args.stream, args.from).await;
             let mut follower = follower.map_err(|error| Trouble::of(&error))?;
+            if let Some(last) = last {
+                follower = follower.after(last);
+            }
             if args.series {
                 follower = follower.across_runs();
             }
@@ -68,14 +80,15 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
             loop {
                 match if is_idle { follower.try_next().await } else { follower.next().await } {
                     Ok(Some(part)) => {
-                        if part.key == key && part.index < from {
+                        if last.is_some_and(|last| goes_back(&key, last.index(), &part)) {
                             say("the stream begins again: its run was purged, or the database has lost some of its parts");
                         }
 
                         let text =
                             if args.json { json::document(cli.definition().name, &part)? } else { printer.text(&part) };
                         print(&text)?;
-                        (key, from) = (part.key, part.index + 1);
+                        key = part.key;
+                        last = Some(part.bookmark);
                     }
                     Ok(None) if follower.has_ended() => return Ok(args.exit_code(warn_of_end(follower.status()))),
                     Ok(None) => {
@@ -96,6 +109,19 @@ impl FollowArgs {
     fn exit_code(&self, of_run: u8) -> ExitCode {
         ExitCode::from(if self.exit_status { of_run } else { 0 })
     }
+}
+
+/// Whether a part does not come after the one with this key and index. The key of a run of a series ends in its number.
+fn goes_back<T>(key: &str, index: u32, part: &Part<T>) -> bool {
+    if part.key == key {
+        return part.index <= index;
+    }
+
+    let split = |key: &str| {
+        let (generation, number) = key.rsplit_once('.')?;
+        Some((generation.to_owned(), number.parse::<u32>().ok()?))
+    };
+    split(&part.key).zip(split(key)).is_some_and(|(new, old)| new.0 == old.0 && new.1 < old.1)
 }
 
 /// Warns unless the run has returned a value. Returns the exit code for its end.

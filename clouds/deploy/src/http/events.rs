@@ -15,17 +15,24 @@ use http::{
     HeaderMap, HeaderValue, StatusCode,
     header::{ACCEPT, CONTENT_TYPE},
 };
-use jointlambda_runtime::{FollowError, Follower, Part, Status, error::chain, token::Scope};
+use jointlambda_runtime::{Bookmark, Fault, FollowError, Follower, Part, Status, error::chain, token::Scope};
 use serde_json::{json, value::RawValue};
+use tokio::time::{Instant, sleep};
 
 use super::{
     Refusal, Response, Served, plain,
-    route::{Follow, LONGEST_WAIT, Target},
+    route::{Follow, Ids, LONGEST_WAIT, Target},
     waiting::Waiting,
 };
 
 /// A comment after this much silence keeps proxies from closing the response, and finds clients that have left.
 const SILENCE: Duration = Duration::from_secs(15);
+
+/// For how long an open response repeats reads that fail. Then its client may try another server.
+const LONGEST_OUTAGE: Duration = Duration::from_secs(120);
+
+/// The pause between its reads meanwhile.
+const OUTAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// No part is added to events of this size.
 const BATCH_BYTES: usize = 256 * 1024;
@@ -39,7 +46,9 @@ pub(super) struct Events {
     follower: Follower<Box<RawValue>>,
     /// What the keys of the series' runs begin with. The ids of their events have the rest.
     prefix: Option<String>,
+    ids: Ids,
     scope: Scope,
+    failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
     is_idle: bool,
     has_ended: bool,
@@ -49,36 +58,39 @@ impl Events {
     pub(super) async fn of(
         served: &Served,
         target: &Target,
-        Follow { stream, after, .. }: Follow,
+        Follow { stream, after, ids, .. }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
         let wrong =
             || Refusal::new(StatusCode::BAD_REQUEST, "`after` and `Last-Event-ID` take the id of an event");
         let last = headers.get("last-event-id").map(|id| id.to_str().map_err(|_| wrong())).transpose()?;
         let prefix = target.is_series.then(|| format!("{}@", target.key));
-        let follow = async |key: &str, from| served.client.follow_named(key, &stream, from).await;
-        let resumed = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
-            None => None,
+        let follow = async |key: &str| served.client.follow_named(key, &stream, 0).await;
+
+        let follower = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
+            None => follow(&served.key_of(target).await?).await?,
             Some(id) => {
-                let (key, index) = match (&prefix, id.split_once(':')) {
+                let (key, last) = match (&prefix, id.split_once(':')) {
                     (None, None) => (target.key.clone(), id),
                     // Any other character could name a run of another series.
-                    (Some(prefix), Some((run, index))) if is_suffix(run) => (format!("{prefix}{run}"), index),
+                    (Some(prefix), Some((run, last))) if is_suffix(run) => (format!("{prefix}{run}"), last),
                     _ => return Err(wrong()),
                 };
-                let from =
-                    index.parse::<u32>().ok().and_then(|index| index.checked_add(1)).ok_or_else(wrong)?;
-                // A series outlasts its runs.
-                Some(follow(&key, from).await)
-                    .filter(|found| prefix.is_none() || !matches!(found, Err(FollowError::NoSuchRun(_))))
+                let last = last.parse::<Bookmark>().map_err(|_| wrong())?;
+
+                match follow(&key).await {
+                    // A series outlasts its runs.
+                    Err(FollowError::NoSuchRun(_)) if target.is_series => {
+                        let newest = follow(&served.key_of(target).await?).await?;
+                        if last.is_index() { newest } else { newest.after(last) }
+                    }
+                    follower => follower?.after(last),
+                }
             }
         };
-        let follower = match resumed {
-            Some(follower) => follower?,
-            None => follow(&served.key_of(target).await?, 0).await?,
-        };
+
         let follower = if target.is_series { follower.across_runs() } else { follower };
-        Ok(Events { follower, prefix, scope, is_idle: false, has_ended: false })
+        Ok(Events { follower, prefix, ids, scope, failing_since: None, is_idle: false, has_ended: false })
     }
 
     /// A whole response, with the first events that come.
@@ -88,20 +100,42 @@ impl Events {
         Ok(response(format!("{retry}{events}").into()))
     }
 
-    /// The body of a response that stays open. It ends with its token, or if a store fails. The client then comes back.
+    /// The body of a response that stays open. It ends with its token, or if a store fails for too long. The client then comes back.
     pub(super) fn all(self) -> http::Response<impl Stream<Item = Bytes> + Send + 'static> {
         let rest = stream::unfold(self, async |mut events| {
             if events.has_ended || events.scope.has_expired(SystemTime::now()) {
                 return None;
             }
-            let next = events.next(tokio::time::sleep(SILENCE)).await;
-            let next = next
-                .inspect_err(|error| tracing::warn!(why = chain(error), "failed to follow a stream"))
-                .ok()?;
+
+            let next = events.next_unless_failed().await?;
             Some((if next.is_empty() { ":\n\n".into() } else { next.into() }, events))
         });
         let first = stream::iter([Bytes::from_static(b"retry: 500\n\n")]);
         response(Bytes::new()).map(|_| first.chain(rest))
+    }
+
+    /// The next events of an open response. `None` ends it.
+    async fn next_unless_failed(&mut self) -> Option<String> {
+        let error = match self.next(sleep(SILENCE)).await {
+            Ok(events) => {
+                self.failing_since = None;
+                return Some(events);
+            }
+            Err(error) => error,
+        };
+
+        let since = *self.failing_since.get_or_insert_with(|| {
+            tracing::warn!(why = chain(&error), "failed to follow a stream");
+            Instant::now()
+        });
+
+        // This may be a failover. The follower knows which parts the client has, and an index would not tell the next one.
+        let may_pass = matches!(&error, FollowError::Fault(Fault::Store(error)) if error.is_transient());
+        if self.ids == Ids::Indexes && may_pass && since.elapsed() < LONGEST_OUTAGE {
+            sleep(OUTAGE_PAUSE).await;
+            return Some(String::new());
+        }
+        None
     }
 
     /// The events that are there, or else the first that come before `stop` ends.
@@ -133,16 +167,15 @@ impl Events {
 
     fn write(&self, part: &Part<Box<RawValue>>, events: &mut String) {
         let run = self.prefix.as_ref().and_then(|prefix| part.key.strip_prefix(prefix));
-        let (run, data) =
-            (run.map(|run| format!("{run}:")), serde_json::to_string(part).expect("it holds JSON"));
+        let run = run.map(|run| format!("{run}:")).unwrap_or_default();
+        let place = match self.ids {
+            Ids::Indexes => part.index.to_string(),
+            Ids::Bookmarks => part.bookmark.to_string(),
+        };
+
         // A chunk that is raw JSON may have line ends between its tokens.
-        _ = write!(
-            events,
-            "id: {}{}\ndata: {}\n\n",
-            run.unwrap_or_default(),
-            part.index,
-            data.replace(['\r', '\n'], " ")
-        );
+        let data = serde_json::to_string(part).expect("it holds JSON").replace(['\r', '\n'], " ");
+        _ = write!(events, "id: {run}{place}\ndata: {data}\n\n");
     }
 }
 

@@ -155,10 +155,19 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
             operation(&format!("follow_{stream}"), &[(200, "Server-sent events, one for each part")], None);
         follow["responses"]["200"]["content"] = json!({ "text/event-stream": { "schema": { "type": "string" }, "x-event-data": part(chunk(schemas)) } });
         follow["security"] = json!([{ "token": [] }, { "token_in_url": [] }]);
-        let ids = if of == Of::Run { "^[0-9]{1,9}$" } else { "^[0-9a-f]{8}\\.[0-9]{1,9}:[0-9]{1,9}$" };
+
+        let run = if of == Of::Run { "" } else { "[0-9a-f]{8}\\.[0-9]{1,9}:" };
+        let pattern = format!("^{run}[0-9]{{1,9}}(-[0-9a-f]{{1,16}}-[0-9a-f]{{1,16}})?$");
         let what = "The id of the last event that the client has. The header `Last-Event-ID` overrides it";
-        let after = in_query("after", what, json!({ "type": "string", "pattern": ids }));
-        items.push((format!("/streams/{stream}"), json!({ "parameters": [key, after], "get": follow })));
+        let after = in_query("after", what, json!({ "type": "string", "pattern": pattern }));
+
+        let what = "Choose `bookmarks`. Only with those ids does the server notice that another part has taken the place of the client's last one";
+        let ids = in_query(
+            "ids",
+            what,
+            json!({ "type": "string", "enum": ["bookmarks", "indexes"], "default": "indexes" }),
+        );
+        items.push((format!("/streams/{stream}"), json!({ "parameters": [key, after, ids], "get": follow })));
     }
     items
 }
@@ -171,6 +180,7 @@ fn part(chunk: Value) -> Value {
         "properties": {
             "key": { "type": "string" },
             "index": { "type": "integer" },
+            "bookmark": { "type": "string" },
             "call": { "type": "string" },
             "replaces": { "type": "boolean", "description": "Whether the earlier chunks of this call no longer count" },
             "chunks": { "type": "array", "items": chunk },

@@ -48,6 +48,25 @@ pub(super) struct Follow {
     pub(super) after: Option<String>,
     /// `EventSource` cannot send a header.
     pub(super) token: Option<String>,
+    pub(super) ids: Ids,
+}
+
+/// What the id of an event has of its part.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ids {
+    /// This is the default, because programs may read an id as a number.
+    Indexes,
+    Bookmarks,
+}
+
+impl Ids {
+    fn parse(parameter: Option<&str>) -> Result<Self, Refusal> {
+        match parameter {
+            None | Some("indexes") => Ok(Ids::Indexes),
+            Some("bookmarks") => Ok(Ids::Bookmarks),
+            Some(_) => Err(Refusal::new(StatusCode::BAD_REQUEST, "`ids` takes `bookmarks` or `indexes`")),
+        }
+    }
 }
 
 impl Route {
@@ -84,8 +103,9 @@ impl Route {
                 )
             }
             ["streams", stream] => {
-                let [after, token] = parameters(query, ["after", "token"], Others::Refused)?;
-                ("GET", Action::Follow(Follow { stream: decoded(stream)?, after, token }))
+                let [after, token, ids] = parameters(query, ["after", "token", "ids"], Others::Refused)?;
+                let ids = Ids::parse(ids.as_deref())?;
+                ("GET", Action::Follow(Follow { stream: decoded(stream)?, after, token, ids }))
             }
             ["cancel"] => ("POST", Action::Cancel),
             _ => return Err(unknown()),

@@ -7,16 +7,20 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
 
+use super::{
+    bookmark::{Bookmark, Source},
+    followed::Followed,
+};
 use crate::client::{Client, Core, Status};
 use crate::{
     error::Fault,
     id::RunId,
     lang::{machine::Travel, stream::Stream},
-    runtime::actor::Actor,
     store::{
         series::Member,
         streams::{Cursor, StreamRows, page_after},
     },
+    time::Timestamp,
 };
 
 /// How often a follower between two runs checks whether their series has been forgotten, and has begun anew.
@@ -31,8 +35,10 @@ const AFTER_LOST_RUN: Duration = Duration::from_secs(5);
 pub struct Part<T> {
     /// The key of the run.
     pub key: String,
-    /// Its place in the run's stream, from 0. To continue later, follow from the next one.
+    /// Its place in the run's stream, from 0. At 0, forget any texts that you have of this run, and of later runs of its series.
     pub index: u32,
+    /// To continue later, follow [`after`](Follower::after) it.
+    pub bookmark: Bookmark,
     /// The [id](crate::current::CurrentCall::id) of the call that has written it.
     pub call: String,
     /// Whether the earlier chunks of this call no longer count.
@@ -87,7 +93,7 @@ pub struct Follower<T> {
 
 impl<W> Client<W> {
     /// Follows a stream of the run that `key` names, from the part with the index `from`. The stream lasts through redrives and
-    /// moves, and is kept as long as its run.
+    /// moves, and is kept as long as its run. To continue where an earlier follower has stopped, use [`Follower::after`].
     ///
     /// # Errors
     /// See [`FollowError`].
@@ -119,6 +125,19 @@ impl<T: DeserializeOwned> Follower<T> {
     #[must_use]
     pub fn across_runs(mut self) -> Self {
         self.reader.crosses_runs = true;
+        self
+    }
+
+    /// Continues after the part with this bookmark. If the stream no longer has that part, the follower begins at the index 0.
+    /// [Across runs](Self::across_runs), it first goes back to the run of that part, or to the last run before it that the database has kept.
+    #[must_use]
+    pub fn after(mut self, bookmark: Bookmark) -> Self {
+        let Bookmark { index, source } = bookmark;
+        self.reader.cursor = Cursor::after(index, source.map(|source| source.writer));
+        self.reader.known_until = source.map_or(self.reader.run.started_at, |source| source.run_started_at);
+
+        self.reader.ready.clear();
+        self.reader.awaited = Awaited::Read;
         self
     }
 
@@ -165,12 +184,13 @@ impl<T: DeserializeOwned> Follower<T> {
     /// The next part, if it has been read already.
     #[doc(hidden)]
     pub fn buffered(&mut self) -> Result<Option<Part<T>>, FollowError> {
-        let Some(Part { key, index, call, replaces, chunks, done }) = self.reader.ready.pop_front() else {
+        let Some(Part { key, index, bookmark, call, replaces, chunks, done }) = self.reader.ready.pop_front()
+        else {
             return Ok(None);
         };
         let chunks: Result<_, _> = chunks.iter().map(|chunk| serde_json::from_str(chunk)).collect();
         let chunks = chunks.map_err(|why| FollowError::OtherType { index, why: why.to_string() })?;
-        Ok(Some(Part { key, index, call, replaces, chunks, done }))
+        Ok(Some(Part { key, index, bookmark, call, replaces, chunks, done }))
     }
 
     /// Whether the last read has found that no part will follow, unless the run is redriven.
@@ -212,6 +232,8 @@ struct Reader {
     first_restarts: u64,
     run: Followed,
     cursor: Cursor,
+    /// When the run of the cursor has started. After a loss, later runs are unknown even if it has read their keys.
+    known_until: Timestamp,
     ready: VecDeque<Part<String>>,
     /// How many rows the last read has brought.
     last_read: usize,
@@ -220,13 +242,6 @@ struct Reader {
     awaited: Awaited,
     /// That of the run when it was last read.
     status: Option<Status>,
-}
-
-struct Followed {
-    key: String,
-    /// The client on the table that has the run.
-    core: Core,
-    actor: Actor,
 }
 
 /// What would bring the next part.
@@ -238,18 +253,6 @@ enum Awaited {
     /// The next run of the series, or the time to look at the series again.
     Start(RunId, Instant),
     Nothing,
-}
-
-impl Followed {
-    async fn of(core: &Core, key: String) -> Result<Option<Self>, Fault> {
-        let run = core.run_id(&key);
-        let core = core.holding(&run).await?;
-        Ok(core.rows().latest(&run).await?.map(|run| Followed { key, core, actor: run.actor }))
-    }
-
-    fn rows(&self, stream: &'static str) -> StreamRows<'_> {
-        StreamRows { runtime: &self.core.runtime, actor: &self.actor, name: stream }
-    }
 }
 
 impl Reader {
@@ -276,6 +279,7 @@ impl Reader {
                 stream,
                 crosses_runs: false,
                 first_restarts,
+                known_until: run.started_at,
                 run,
                 cursor,
                 ready,
@@ -293,7 +297,22 @@ impl Reader {
 
     fn begin(&mut self, run: Followed) {
         self.cursor = Cursor::at(run.rows(self.stream), 0);
+        self.known_until = run.started_at;
         self.run = run;
+    }
+
+    /// Begins again after a loss. That may also have taken the end of an earlier run, which has then written other parts.
+    async fn begin_again(&mut self, mut run: Followed) -> Result<(), Fault> {
+        if self.crosses_runs {
+            run = run.back_to_time(&self.core, self.known_until).await?;
+        }
+        self.begin(run);
+        Ok(())
+    }
+
+    /// Whether the table may have lost commits since it began to follow.
+    fn has_seen_restart(&self) -> bool {
+        self.core.rows().restarts() != self.first_restarts
     }
 
     /// Reads until a part is ready, or it is known what to wait for.
@@ -328,13 +347,21 @@ impl Reader {
 
     /// Reads the next rows. Returns whether there are any.
     async fn read(&mut self) -> Result<bool, Fault> {
-        let updates = self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await?;
+        let updates = loop {
+            match self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await? {
+                Some(updates) => break updates,
+                None => self.begin_again(self.run.clone()).await?,
+            }
+        };
+
         self.is_behind = updates.len() as u32 == page_after(self.last_read);
         self.last_read = updates.len();
         for update in updates {
+            let source = Source { writer: update.writer, run_started_at: self.known_until };
             self.ready.push_back(Part {
                 key: self.run.key.clone(),
                 index: update.index,
+                bookmark: Bookmark { index: update.index, source: Some(source) },
                 call: update.call,
                 replaces: update.replaces,
                 chunks: update.chunks,
@@ -351,10 +378,12 @@ impl Reader {
 
         if found.actor.origin() == self.run.actor.origin() {
             self.run = found;
-        } else if self.crosses_runs && Member::of(&found.key).is_some() {
-            self.begin(found);
-        } else {
+        } else if !self.crosses_runs || Member::of(&found.key).is_none() {
             return Ok(false);
+        } else if self.has_seen_restart() {
+            self.begin_again(found).await?;
+        } else {
+            self.begin(found);
         }
         Ok(true)
     }
@@ -365,25 +394,32 @@ impl Reader {
             self.awaited = Awaited::Nothing;
             return Ok(false);
         };
-        let mut next = Followed::of(&self.core, member.next().key(series)).await?;
-
-        // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
-        let may_be_lost = self.status.is_none() && self.core.rows().restarts() != self.first_restarts;
-        if next.is_none()
-            && let Some(named) = self.core.member_of(series).await?
-            && (named.is_after(member) || may_be_lost && member.is_after(named))
-        {
-            next = Followed::of(&self.core, named.key(series)).await?;
+        if let Some(next) = Followed::of(&self.core, member.next().key(series)).await? {
+            self.begin(next);
+            return Ok(true);
         }
 
-        let Some(next) = next else {
-            let pause = if may_be_lost { AFTER_LOST_RUN } else { BETWEEN_RUNS };
-            let next = self.core.run_id(&member.next().key(series));
-            self.awaited = Awaited::Start(next, Instant::now() + pause);
-            return Ok(false);
-        };
-        self.begin(next);
-        Ok(true)
+        // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
+        let may_be_lost = self.status.is_none() && self.has_seen_restart();
+        if let Some(named) = self.core.member_of(series).await?
+            && (named.is_after(member) || may_be_lost && member.is_after(named))
+            && let Some(current) = Followed::of(&self.core, named.key(series)).await?
+        {
+            if named.is_after(member) {
+                let is_same_series = named.with_number(member.number()) == member;
+                let first = if is_same_series { member.next().number() } else { 0 };
+                let next = current.back_to_number(&self.core, first).await?;
+                self.begin(next);
+            } else {
+                self.begin_again(current).await?;
+            }
+            return Ok(true);
+        }
+
+        let pause = if may_be_lost { AFTER_LOST_RUN } else { BETWEEN_RUNS };
+        let next = self.core.run_id(&member.next().key(series));
+        self.awaited = Awaited::Start(next, Instant::now() + pause);
+        Ok(false)
     }
 
     fn wait(&self) -> BoxFuture<'_, ()> {

@@ -9,12 +9,12 @@ pub(crate) struct Cursor {
     /// The first row that it has not passed.
     position: u32,
     previous: Previous,
-    /// The table's count of restarts when the previous row was last checked.
-    restarts: u64,
+    /// The table's count of restarts when the previous row was last checked. `None` if another follower has read that row.
+    restarts: Option<u64>,
 }
 
 /// What a cursor knows of the row before it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Previous {
     /// There is none, or a follower has asked for a position that the stream may not have reached.
     Unknown,
@@ -25,7 +25,13 @@ enum Previous {
 
 impl Cursor {
     pub(crate) fn at(rows: StreamRows<'_>, position: u32) -> Self {
-        Cursor { position, previous: Previous::Unknown, restarts: rows.restarts() }
+        Cursor { position, previous: Previous::Unknown, restarts: Some(rows.restarts()) }
+    }
+
+    /// The place after a row that another follower has read.
+    pub(crate) fn after(position: u32, writer: Option<u64>) -> Self {
+        let previous = writer.map_or(Previous::Exists, Previous::WrittenBy);
+        Cursor { position: position + 1, previous, restarts: None }
     }
 
     pub(crate) fn position(&self) -> u32 {
@@ -44,27 +50,24 @@ impl Cursor {
     }
 
     pub(crate) fn needs_check(&self, rows: StreamRows<'_>) -> bool {
-        self.restarts != rows.restarts()
+        self.restarts != Some(rows.restarts())
     }
 
-    /// Returns whether the table still has the rows before it. That takes a request only after a restart.
+    /// Returns whether the table still has the rows before it. Once it knows that, only a restart costs another request.
     pub(super) async fn check(&mut self, rows: StreamRows<'_>) -> Result<bool, Fault> {
         while self.needs_check(rows) {
             let restarts = rows.restarts();
 
-            let log = rows.log();
-            let is_kept = match self.previous {
-                Previous::Unknown => true,
-                Previous::Exists => log.get(self.position - 1).await?.is_some(),
-                Previous::WrittenBy(writer) => {
-                    log.get(self.position - 1).await?.is_some_and(|row| row.writer == writer)
+            if self.previous != Previous::Unknown {
+                let Some(row) = rows.log().get(self.position - 1).await? else { return Ok(false) };
+                let found = Previous::WrittenBy(row.writer);
+                if self.previous != Previous::Exists && self.previous != found {
+                    return Ok(false);
                 }
-            };
-            if !is_kept {
-                return Ok(false);
+                self.previous = found;
             }
 
-            self.restarts = restarts;
+            self.restarts = Some(restarts);
         }
         Ok(true)
     }

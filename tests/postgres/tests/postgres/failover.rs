@@ -3,14 +3,22 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    ops::Range,
     pin::pin,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use futures_util::FutureExt as _;
-use jointlambda::{Client, Status, runs::SendError};
+use jointlambda::{
+    Client, Status,
+    http::{Scope, Verb},
+    runs::SendError,
+};
 use jointlambda_postgres_tests::till::Book;
+use jointlambda_runtime::keys::Keys;
 use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
+use reqwest::Method;
+use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::{leases::differ_by, prelude::*};
@@ -149,13 +157,16 @@ async fn a_stream_has_no_gap_after_lost_commits() {
     let mut follower = client.follow("one", &WORDS, 0).await.unwrap();
     let mut far_ahead = client.follow("one", &WORDS, 100_000).await.unwrap();
     let mut shown = Texts::default();
-    shown.add(&in_time(follower.next()).await.unwrap().unwrap());
+    let first = in_time(follower.next()).await.unwrap().unwrap();
+    shown.add(&first);
     pair.cut_replication().await;
 
     let rows = pair.primary.ask("select count(*) from jl.rows");
     until(&pair.primary, &format!("select count(*) > {rows} + 5 from jl.rows")).await;
+    let mut saved = first.bookmark;
     while let Some(part) = follower.try_next().await.unwrap() {
         shown.add(&part);
+        saved = part.bookmark;
     }
 
     pair.primary.crash();
@@ -164,8 +175,72 @@ async fn a_stream_has_no_gap_after_lost_commits() {
     let reply = [eventually("the reply", async || client.ask("one", &COMMANDS, "a", SAY).await).await];
     let mut from_the_start = client.follow("one", &WORDS, 0).await.unwrap();
     assert_eq!(in_time(Texts::default().read(&mut from_the_start, 1)).await.done, reply);
-    assert_eq!(in_time(shown.read(&mut follower, 1)).await.done, reply, "it had read lost chunks");
+    assert_eq!(in_time(shown.clone().read(&mut follower, 1)).await.done, reply, "it had read lost chunks");
     assert_eq!(far_ahead.try_next().await.unwrap(), None);
+
+    let mut resumed = client.follow("one", &WORDS, 0).await.unwrap().after(saved);
+    assert_eq!(in_time(shown.read(&mut resumed, 1)).await.done, reply, "its bookmark names a lost part");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_open_response_sends_its_stream_again_after_lost_commits() {
+    const SAY: &str = r#"{"Say": 100}"#;
+    let mut pair = Pair::start();
+    let address = free_address();
+    let secret = Keys::secret_from(b"one");
+    let mut command = worker_command("tally-server", &pair.address(), &["--listen", &address.to_string()]);
+    let _workers = Program::spawn(command.env("JOINTLAMBDA_KEYS", &secret));
+
+    let verbs = [Verb::Start, Verb::Send, Verb::Result];
+    let scope = Scope::new(&["tally"], &verbs, SystemTime::now() + Duration::from_hours(1));
+    let token = scope.sign(&secret.parse().unwrap()).unwrap();
+    let request = async |method: Method, path: &str, body: &'static str| {
+        let request =
+            reqwest::Client::new().request(method, format!("http://{address}/v1/tally/runs/one{path}"));
+        let request = request.bearer_auth(&token).header("content-type", "application/json").body(body);
+        request.send().await?.error_for_status()
+    };
+
+    eventually("the start", async || request(Method::PUT, "", "0").await).await;
+    let mut response = request(Method::GET, "/streams/words", "").await.unwrap();
+    let mut body = String::new();
+    let mut read_until = async |wanted: &str| {
+        while !body.contains(wanted) {
+            let bytes = response.chunk().await.unwrap().expect("the response stays open");
+            body.push_str(str::from_utf8(&bytes).unwrap());
+        }
+    };
+
+    // The standby gets no row of the stream.
+    is_drained(&pair.primary).await;
+    pair.cut_replication().await;
+    request(Method::PUT, "/messages/commands/a", SAY).await.unwrap();
+    in_time(read_until("id: 4\n")).await;
+    pair.primary.crash();
+    pair.promote();
+
+    let ask = async || {
+        let response = request(Method::PUT, "/messages/commands/a?wait=25s", SAY).await.ok()?;
+        let json: Value = serde_json::from_str(&response.text().await.ok()?).unwrap();
+        json["reply"].as_str().map(str::to_owned)
+    };
+    let reply = eventually("the reply", ask).await;
+    request(Method::PUT, "/messages/commands/b", r#""End""#).await.unwrap();
+    in_time(read_until("event: end")).await;
+
+    // The stream has begun anew at its last event with the id 0.
+    let (lost, last) = body.rsplit_once("id: 0\n").unwrap();
+    assert!(lost.contains("id: 4\n"), "{body}");
+
+    let mut text = String::new();
+    for data in
+        last.split("event: end").next().unwrap().lines().filter_map(|line| line.strip_prefix("data: "))
+    {
+        let part: Value = serde_json::from_str(data).unwrap();
+        text.retain(|_| part["replaces"] == false);
+        text.extend(part["chunks"].as_array().unwrap().iter().map(|chunk| chunk.as_str().unwrap()));
+    }
+    assert_eq!(text, reply);
 }
 
 /// Two calls that write one stream, at the pace of the test.
@@ -227,10 +302,15 @@ async fn a_writer_begins_again_although_another_one_has_filled_the_gap() {
     sing(0).await;
     pair.cut_replication().await;
     sing(1).await;
+
+    // This follower knows only the index of the part that will be lost.
+    let mut resumed = client.follow("one", &NOTES, 0).await.unwrap().after("2".parse().unwrap());
+    assert_eq!(resumed.try_next().await.unwrap(), None);
     pair.primary.crash();
     pair.promote();
 
     sing(2).await;
+    assert_eq!(in_time(resumed.next()).await.unwrap().unwrap().index, 0);
     BEAT.send_replace(3);
 
     let mut from_the_start = client.follow("one", &NOTES, 0).await.unwrap();
@@ -313,6 +393,53 @@ async fn the_followers_of_a_series_read_the_run_that_replaces_a_lost_one() {
     assert_eq!(part.unwrap().unwrap().index, 0);
 
     assert_eq!(in_time(Texts::default().read(&mut late, 1)).await.done, [reply]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_followers_of_a_series_go_back_to_the_last_run_that_a_failover_has_kept() {
+    let mut pair = Pair::start();
+    let _workers = serve::<Tally>(settings(&pair.address())).await;
+    let client = client::<Tally>(&pair.address());
+    let series = client.series("ada").or_start(0);
+
+    // Streams a text in each of these runs, and ends it.
+    let talk = async |runs: Range<u32>| {
+        let mut texts = Vec::new();
+        for run in runs {
+            let ask = async || series.ask(&COMMANDS, &format!("say {run}"), Command::Say(2)).await;
+            texts.push(eventually("the reply", ask).await);
+
+            let key = series.send(&COMMANDS, &format!("end {run}"), Command::End).await.unwrap();
+            in_time(client.result(&client.run_id(&key))).await.expect("it returns");
+        }
+        texts
+    };
+
+    talk(0..2).await;
+    series.ask(&COMMANDS, "kept", Command::Add(1)).await.unwrap();
+    pair.cut_replication().await;
+    talk(2..6).await;
+
+    let lost = series.current().await.unwrap().unwrap();
+    let follow = async |key: &str| client.follow(key, &WORDS, 0).await.unwrap().across_runs();
+    let mut early = follow(&lost).await;
+    let mut late = follow(&lost).await;
+    let saved = in_time(follow(&lost).await.next()).await.unwrap().unwrap().bookmark;
+    pair.primary.crash();
+    pair.promote();
+
+    // The key of their run is free at first, and then another run has it.
+    let mut texts = talk(2..4).await;
+    let mut resumed = follow(&series.current().await.unwrap().unwrap()).await.after(saved);
+    for follower in [&mut early, &mut resumed] {
+        assert_eq!(in_time(Texts::default().read(follower, texts.len())).await.done, texts);
+    }
+
+    texts.extend(talk(4..6).await);
+    let mut resumed = follow(&lost).await.after(saved);
+    for follower in [&mut late, &mut resumed] {
+        assert_eq!(in_time(Texts::default().read(follower, texts.len())).await.done, texts);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

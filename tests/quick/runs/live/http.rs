@@ -1,26 +1,41 @@
 //! The same over HTTP.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
+use axum::body::{Body, to_bytes};
 use jointlambda_deploy::http::{Api, NoWaiting, Request};
 use jointlambda_runtime::{
+    backend::Backend,
     keys::Keys,
     token::{Scope, Verb},
 };
-use jointlambda_testing::harness::Harness;
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::fault::{Outages, Schedule, TableState};
 use jointlambda_trials::live::Tally;
 use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{
+    DAY,
+    bookmarks::{purge, say},
+};
 
 struct Caller {
-    _harness: Harness<Tally>,
+    harness: Harness<Tally>,
     api: Api,
 }
 
 impl Caller {
     fn new() -> Self {
-        let harness = super::tally();
+        Caller::on(super::tally())
+    }
+
+    fn on(harness: Harness<Tally>) -> Self {
         let api = Api::of(&harness.client, Keys::secret_from(b"one").parse().unwrap()).unwrap();
-        Caller { _harness: harness, api }
+        Caller { harness, api }
     }
 
     fn token(&self, verbs: &[Verb], key: Option<&str>) -> String {
@@ -93,8 +108,8 @@ async fn a_follower_comes_back_with_its_last_id_through_the_runs_of_a_series() {
     let token = caller.token(&[Verb::Result], Some("ada"));
     let (mut last, mut text) = (format!("{}.0:0", &newest[4..12]), String::new());
     while text != said {
-        let (_, body) =
-            caller.ask("", &format!("tally/series/ada/streams/words?token={token}&after={last}"), None).await;
+        let path = format!("tally/series/ada/streams/words?token={token}&ids=bookmarks&after={last}");
+        let (_, body) = caller.ask("", &path, None).await;
         assert!(!events(&body).is_empty(), "{text} of {said}: {body}");
         for (id, part) in events(&body) {
             text.extend(part["chunks"].as_array().unwrap().iter().map(|chunk| chunk.as_str().unwrap()));
@@ -106,6 +121,111 @@ async fn a_follower_comes_back_with_its_last_id_through_the_runs_of_a_series() {
     assert!(
         caller.ask(&all, &path, None).await.1.ends_with("event: end\ndata: {\"status\":\"returned\"}\n\n")
     );
+}
+
+/// The chunks of all events of a response.
+fn text_of(body: &str) -> String {
+    let chunks =
+        |(_, part): (_, Value)| serde_json::from_value::<Vec<String>>(part["chunks"].clone()).unwrap();
+    events(body).into_iter().flat_map(chunks).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_comes_back_to_other_parts_gets_them_from_the_start() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let token = caller.token(&[Verb::Result], None);
+    let follow =
+        async |query: &str| caller.ask(&token, &format!("tally/runs/one/streams/words?{query}"), None).await;
+
+    say(client, 40).await;
+    let (_, indexes) = follow("").await;
+    let (_, bookmarks) = follow("ids=bookmarks").await;
+    let gone = events(&indexes).last().unwrap().0;
+    let replaced = events(&bookmarks)[2].0;
+
+    let (_, rest) = follow(&format!("ids=bookmarks&after={replaced}")).await;
+    assert_eq!(events(&rest), events(&bookmarks)[3..]);
+
+    purge(client).await;
+    let text = say(client, 9).await;
+
+    // An index tells only that its part is gone.
+    for query in [format!("after={gone}"), format!("ids=bookmarks&after={replaced}")] {
+        assert_eq!(text_of(&follow(&query).await.1), text, "{query}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_whose_run_is_gone_misses_no_later_run_of_its_series() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let token = caller.token(&[Verb::Result], Some("ada"));
+    let follow = async |after: &str| {
+        caller
+            .ask(&token, &format!("tally/series/ada/streams/words?ids=bookmarks&after={after}"), None)
+            .await
+            .1
+    };
+    let talk = async |run: u32| {
+        let said = caller.send(200, &format!("{run}?input=0&wait=20s"), json!({ "Say": 2 })).await;
+        caller.send(200, &format!("{run}-end?wait=20s"), json!("End")).await;
+        client.result(&client.run_id(said["key"].as_str().unwrap())).await.unwrap();
+        said["reply"].as_str().unwrap().to_owned()
+    };
+
+    talk(0).await;
+    talk(1).await;
+    let seen = follow("").await;
+    let (last, part) = events(&seen).pop().unwrap();
+
+    let mut later = String::new();
+    for run in 2..9 {
+        later += &talk(run).await;
+    }
+    sleep(2 * DAY).await;
+    client.purge(&client.run_id(part["key"].as_str().unwrap())).await.unwrap();
+
+    let mut last = last.to_owned();
+    let mut text = String::new();
+    while text.len() < later.len() {
+        let body = follow(&last).await;
+        text += &text_of(&body);
+        last = events(&body).last().expect("there are later parts").0.to_owned();
+    }
+    assert_eq!(text, later);
+}
+
+struct WithOutages(Arc<Outages>);
+
+impl Parts for WithOutages {
+    fn services(&self, embedded: Vec<Backend>) -> Vec<Backend> {
+        self.0.around(embedded)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_response_whose_ids_are_indexes_outlasts_a_short_outage() {
+    for (ids, minutes, outlasts) in [("indexes", 1, true), ("indexes", 10, false), ("bookmarks", 1, false)] {
+        let outages = Arc::<Outages>::default();
+        let caller = Caller::on(Harness::new(&WithOutages(outages.clone()), &Schedule::default()).unwrap());
+        let client = &caller.harness.client;
+        client.start("one", 0).await.unwrap();
+
+        let token = caller.token(&[Verb::Result], Some("one"));
+        let request = Request::get(format!("/v1/tally/runs/one/streams/words?ids={ids}&token={token}"));
+        let response = caller.api.answer_open(request.body(Body::empty()).unwrap(), ()).await;
+
+        outages.set_table(0, TableState::Down);
+        let (body, text) = tokio::join!(to_bytes(Body::new(response.into_body()), usize::MAX), async {
+            sleep(Duration::from_mins(minutes)).await;
+            outages.set_table(0, TableState::Fine);
+            say(client, 9).await
+        });
+
+        let expected = if outlasts { text } else { String::new() };
+        assert_eq!(text_of(str::from_utf8(&body.unwrap()).unwrap()), expected, "{ids}, {minutes} min");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,6 +268,8 @@ async fn a_follower_gets_only_what_its_token_allows() {
         (format!("words?token={wide}"), 401),
         (format!("letters?token={own}"), 404),
         (format!("words?token={own}&after=x@00000000.0:0"), 400),
+        (format!("words?token={own}&after=00000000.0:0-tea"), 400),
+        (format!("words?token={own}&ids={own}"), 400),
         (format!("words?token={own}&{own}"), 400),
     ] {
         let (given, body) = caller.ask("", &format!("tally/series/ada/streams/{rest}"), None).await;

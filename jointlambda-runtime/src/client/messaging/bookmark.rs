@@ -1,0 +1,87 @@
+//! Names a part of a stream, so that another follower can continue after it.
+
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use thiserror::Error;
+
+use crate::time::Timestamp;
+
+/// Names a [part](super::follow::Part) of a stream: see [`Follower::after`](super::follow::Follower::after). Save it as text, or with serde.
+///
+/// An index names only a place, and another part may take that place after a failover, a restore or a purge. A bookmark also says
+/// which execution has written its part. An index alone parses too, and stands for whichever part is there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bookmark {
+    pub(super) index: u32,
+    pub(super) source: Option<Source>,
+}
+
+/// Where a part has come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Source {
+    pub(super) writer: u64,
+    /// If the part is lost, the runs of its series that have started after this time are new to the follower.
+    pub(super) run_started_at: Timestamp,
+}
+
+/// The text is not a [`Bookmark`].
+#[derive(Debug, Error)]
+#[error("expected the bookmark of a part of a stream")]
+#[non_exhaustive]
+pub struct BadBookmark;
+
+impl Bookmark {
+    /// The index of its part.
+    pub fn index(&self) -> u32 {
+        self.index
+    }
+
+    /// Whether it is an index alone, and so means nothing in another run.
+    #[doc(hidden)]
+    pub fn is_index(&self) -> bool {
+        self.source.is_none()
+    }
+}
+
+impl fmt::Display for Bookmark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.source {
+            Some(Source { writer, run_started_at }) => {
+                write!(f, "{}-{writer:x}-{run_started_at:x}", self.index)
+            }
+            None => write!(f, "{}", self.index),
+        }
+    }
+}
+
+impl FromStr for Bookmark {
+    type Err = BadBookmark;
+
+    fn from_str(text: &str) -> Result<Self, BadBookmark> {
+        let hex = |digits| u64::from_str_radix(digits, 16).or(Err(BadBookmark));
+        let (index, source) = match Vec::from_iter(text.splitn(3, '-'))[..] {
+            [index] => (index, None),
+            [index, writer, time] => {
+                (index, Some(Source { writer: hex(writer)?, run_started_at: hex(time)? }))
+            }
+            _ => return Err(BadBookmark),
+        };
+
+        // A follower continues at the next index.
+        let index = index.parse().ok().filter(|index| *index < u32::MAX).ok_or(BadBookmark)?;
+        Ok(Bookmark { index, source })
+    }
+}
+
+impl Serialize for Bookmark {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Bookmark {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
+}
