@@ -37,7 +37,7 @@ fn a_series_replies_and_its_stream_is_printed() {
     assert!(after("tea").error().contains("expected the bookmark of a part"));
     assert!(with(&["follow", "ada", "words", "--after", "1"]).error().contains("names a series"));
 
-    let anew = after("1-0-0");
+    let anew = after("1-0-0-0");
     assert!(anew.stderr.contains("the stream begins again"), "{anew:?}");
     assert_eq!(anew.stdout.lines().count(), parts.len() + 1);
 

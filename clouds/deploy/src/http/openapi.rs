@@ -157,7 +157,7 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
         follow["security"] = json!([{ "token": [] }, { "token_in_url": [] }]);
 
         let run = if of == Of::Run { "" } else { "[0-9a-f]{8}\\.[0-9]{1,9}:" };
-        let pattern = format!("^{run}[0-9]{{1,9}}(-[0-9a-f]{{1,16}}-[0-9a-f]{{1,16}})?$");
+        let pattern = format!("^{run}[0-9]{{1,9}}(-[0-9a-f]{{1,16}}-[0-9a-f]{{1,16}}-[0-9]{{1,9}})?$");
         let what = "The id of the last event that the client has. The header `Last-Event-ID` overrides it";
         let after = in_query("after", what, json!({ "type": "string", "pattern": pattern }));
 

@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use thiserror::Error;
 
-use crate::time::Timestamp;
+use super::followed::Rank;
 
 /// Names a [part](super::follow::Part) of a stream: see [`Follower::after`](super::follow::Follower::after). Save it as text, or with serde.
 ///
@@ -21,8 +21,8 @@ pub struct Bookmark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Source {
     pub(super) writer: u64,
-    /// If the part is lost, the runs of its series that have started after this time are new to the follower.
-    pub(super) run_started_at: Timestamp,
+    /// If the part is lost, the runs of its series after this one are new to the follower.
+    pub(super) run: Rank,
 }
 
 /// The text is not a [`Bookmark`].
@@ -47,8 +47,8 @@ impl Bookmark {
 impl fmt::Display for Bookmark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.source {
-            Some(Source { writer, run_started_at }) => {
-                write!(f, "{}-{writer:x}-{run_started_at:x}", self.index)
+            Some(Source { writer, run }) => {
+                write!(f, "{}-{writer:x}-{:x}-{}", self.index, run.started_at, run.number)
             }
             None => write!(f, "{}", self.index),
         }
@@ -60,10 +60,11 @@ impl FromStr for Bookmark {
 
     fn from_str(text: &str) -> Result<Self, BadBookmark> {
         let hex = |digits| u64::from_str_radix(digits, 16).or(Err(BadBookmark));
-        let (index, source) = match Vec::from_iter(text.splitn(3, '-'))[..] {
+        let (index, source) = match Vec::from_iter(text.splitn(4, '-'))[..] {
             [index] => (index, None),
-            [index, writer, time] => {
-                (index, Some(Source { writer: hex(writer)?, run_started_at: hex(time)? }))
+            [index, writer, time, number] => {
+                let run = Rank { number: number.parse().or(Err(BadBookmark))?, started_at: hex(time)? };
+                (index, Some(Source { writer: hex(writer)?, run }))
             }
             _ => return Err(BadBookmark),
         };

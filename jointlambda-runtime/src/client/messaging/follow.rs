@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     bookmark::{Bookmark, Source},
-    followed::Followed,
+    followed::{Followed, Rank},
 };
 use crate::client::{Client, Core, Status};
 use crate::{
@@ -20,13 +20,12 @@ use crate::{
         series::Member,
         streams::{Cursor, StreamRows, page_after},
     },
-    time::Timestamp,
 };
 
 /// How often a follower between two runs checks whether their series has been forgotten, and has begun anew.
 const BETWEEN_RUNS: Duration = Duration::from_secs(600);
 
-/// The same if a failover may have lost its last run. The series may then continue under that key or any other.
+/// The same if a failover may have lost its last run, or the current one is gone. The series may then continue under any key.
 const AFTER_LOST_RUN: Duration = Duration::from_secs(5);
 
 /// What has happened in a stream. Keep a text for each `call`. Clear it if `replaces` is set, and then append the `chunks`.
@@ -134,7 +133,7 @@ impl<T: DeserializeOwned> Follower<T> {
     pub fn after(mut self, bookmark: Bookmark) -> Self {
         let Bookmark { index, source } = bookmark;
         self.reader.cursor = Cursor::after(index, source.map(|source| source.writer));
-        self.reader.known_until = source.map_or(self.reader.run.started_at, |source| source.run_started_at);
+        self.reader.known_until = source.map_or(self.reader.run.rank, |source| source.run);
 
         self.reader.ready.clear();
         self.reader.awaited = Awaited::Read;
@@ -232,8 +231,8 @@ struct Reader {
     first_restarts: u64,
     run: Followed,
     cursor: Cursor,
-    /// When the run of the cursor has started. After a loss, later runs are unknown even if it has read their keys.
-    known_until: Timestamp,
+    /// The run of the cursor. After a loss, later runs are unknown even if it has read their keys.
+    known_until: Rank,
     ready: VecDeque<Part<String>>,
     /// How many rows the last read has brought.
     last_read: usize,
@@ -279,7 +278,7 @@ impl Reader {
                 stream,
                 crosses_runs: false,
                 first_restarts,
-                known_until: run.started_at,
+                known_until: run.rank,
                 run,
                 cursor,
                 ready,
@@ -297,14 +296,14 @@ impl Reader {
 
     fn begin(&mut self, run: Followed) {
         self.cursor = Cursor::at(run.rows(self.stream), 0);
-        self.known_until = run.started_at;
+        self.known_until = run.rank;
         self.run = run;
     }
 
     /// Begins again after a loss. That may also have taken the end of an earlier run, which has then written other parts.
     async fn begin_again(&mut self, mut run: Followed) -> Result<(), Fault> {
         if self.crosses_runs {
-            run = run.back_to_time(&self.core, self.known_until).await?;
+            run = run.back_to(&self.core, self.known_until).await?;
         }
         self.begin(run);
         Ok(())
@@ -357,7 +356,7 @@ impl Reader {
         self.is_behind = updates.len() as u32 == page_after(self.last_read);
         self.last_read = updates.len();
         for update in updates {
-            let source = Source { writer: update.writer, run_started_at: self.known_until };
+            let source = Source { writer: update.writer, run: self.known_until };
             self.ready.push_back(Part {
                 key: self.run.key.clone(),
                 index: update.index,
@@ -383,7 +382,9 @@ impl Reader {
         } else if self.has_seen_restart() {
             self.begin_again(found).await?;
         } else {
-            self.begin(found);
+            // A series that has begun anew may have the same keys.
+            let first = found.back_to_first_after(&self.core, self.known_until).await?;
+            self.begin(first);
         }
         Ok(true)
     }
@@ -400,23 +401,29 @@ impl Reader {
         }
 
         // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
-        let may_be_lost = self.status.is_none() && self.has_seen_restart();
-        if let Some(named) = self.core.member_of(series).await?
-            && (named.is_after(member) || may_be_lost && member.is_after(named))
-            && let Some(current) = Followed::of(&self.core, named.key(series)).await?
-        {
-            if named.is_after(member) {
-                let is_same_series = named.with_number(member.number()) == member;
-                let first = if is_same_series { member.next().number() } else { 0 };
-                let next = current.back_to_number(&self.core, first).await?;
-                self.begin(next);
-            } else {
-                self.begin_again(current).await?;
+        let is_gone = self.status.is_none();
+        let mut pause = if is_gone && self.has_seen_restart() { AFTER_LOST_RUN } else { BETWEEN_RUNS };
+
+        match self.core.member_of(series).await? {
+            Some(named) if named.is_after(member) => {
+                if let Some(next) = Followed::oldest_after(&self.core, series, member, named).await? {
+                    self.begin(next);
+                    return Ok(true);
+                }
+                pause = AFTER_LOST_RUN;
             }
-            return Ok(true);
+            Some(named) if is_gone => {
+                if member.is_after(named)
+                    && let Some(current) = Followed::of(&self.core, named.key(series)).await?
+                {
+                    self.begin_again(current).await?;
+                    return Ok(true);
+                }
+                pause = AFTER_LOST_RUN;
+            }
+            _ => {}
         }
 
-        let pause = if may_be_lost { AFTER_LOST_RUN } else { BETWEEN_RUNS };
         let next = self.core.run_id(&member.next().key(series));
         self.awaited = Awaited::Start(next, Instant::now() + pause);
         Ok(false)

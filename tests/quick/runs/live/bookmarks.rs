@@ -1,13 +1,30 @@
 //! A follower continues where another one has stopped.
 
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
 use jointlambda::{
     Client,
     runs::{Bookmark, Follower, Part},
 };
+use jointlambda_runtime::{
+    backend::{Backend, Row, StoreError},
+    id::RowKey,
+    runtime::OldTable,
+};
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::{
+    fault::Schedule,
+    layer::{self, Layer},
+};
 use jointlambda_trials::live::{COMMANDS, Command, Tally, Texts, WORDS};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{DAY, tally};
+
+const SOON: Duration = Duration::from_secs(30);
 
 /// Runs `one` to its end, with a text of this many words.
 pub(super) async fn say(client: &Client<Tally>, words: u32) -> String {
@@ -86,8 +103,13 @@ async fn a_follower_of_a_series_does_not_go_back_when_its_run_is_purged() {
     client.purge(&client.run_id(&newest)).await.unwrap();
     assert_eq!(follower.try_next().await.unwrap(), None);
 
-    let (_, text) = talk(client, 2).await;
-    assert_eq!(texts_of(follower).await, [text]);
+    let (key, text) = talk(client, 2).await;
+    let first = timeout(SOON, follower.next()).await.expect("it looks again soon").unwrap().unwrap();
+    assert_eq!((&first.key, first.index), (&key, 0));
+
+    let mut texts = Texts::default();
+    texts.add(&first);
+    assert_eq!(texts.read(&mut follower, 1).await.done, [text]);
 }
 
 /// Streams a text in a new run of the series `ada`, and ends that run. Returns its key and the text.
@@ -113,8 +135,7 @@ async fn texts_of(mut follower: Follower<String>) -> Vec<String> {
 async fn the_followers_of_a_series_miss_no_run_whichever_others_are_purged() {
     const RUNS: usize = 6;
 
-    // The last run stays.
-    for purged in 0..(1 << (RUNS - 1)) {
+    for purged in 0..(1 << RUNS) {
         let harness = tally();
         let client = &harness.client;
         let follow = async |key: &str| client.follow(key, &WORDS, 0).await.unwrap().across_runs();
@@ -133,18 +154,60 @@ async fn the_followers_of_a_series_miss_no_run_whichever_others_are_purged() {
 
         sleep(2 * DAY).await;
         let mut kept = Vec::new();
+        let mut newest = None;
         for (number, (key, text)) in runs.iter().enumerate() {
             if purged & (1 << number) != 0 {
                 client.purge(&client.run_id(key)).await.unwrap();
             } else if number > 0 {
                 kept.push(text.clone());
+                newest = Some(key);
             }
         }
 
-        let (key, _) = &runs[if purged & 1 == 0 { 0 } else { RUNS - 1 }];
-        assert_eq!(texts_of(follow(key).await.after(saved.unwrap())).await, kept, "{purged:05b}");
-        assert_eq!(texts_of(open).await, kept, "{purged:05b}");
+        assert_eq!(texts_of(open).await, kept, "{purged:06b}");
+
+        let (first, _) = &runs[0];
+        if let Some(key) = if purged & 1 == 0 { Some(first) } else { newest } {
+            assert_eq!(texts_of(follow(key).await.after(saved.unwrap())).await, kept, "{purged:06b}");
+        }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_soon_finds_the_run_after_a_purged_current_one() {
+    let harness = tally();
+    let client = &harness.client;
+    let (first, _) = talk(client, 0).await;
+    let later = [talk(client, 1).await, talk(client, 2).await];
+
+    sleep(2 * DAY).await;
+    for (key, _) in later {
+        client.purge(&client.run_id(&key)).await.unwrap();
+    }
+
+    let mut follower = client.follow(&first, &WORDS, 0).await.unwrap().across_runs();
+    while follower.try_next().await.unwrap().is_some() {}
+
+    let (key, _) = talk(client, 3).await;
+    let part = timeout(SOON, follower.next()).await.expect("it looks again soon");
+    assert_eq!(part.unwrap().unwrap().key, key);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_misses_no_run_that_is_dated_before_its_own() {
+    let harness = tally();
+    let client = &harness.client;
+    let (first, _) = talk(client, 0).await;
+    let (_, second) = talk(client, 1).await;
+    let (newest, third) = talk(client, 2).await;
+
+    sleep(2 * DAY).await;
+    client.purge(&client.run_id(&first)).await.unwrap();
+
+    // This is a part of the run 0, which claims to have started after the others.
+    let bookmark = format!("0-0-{:x}-0", u64::MAX).parse().unwrap();
+    let follower = client.follow(&newest, &WORDS, 0).await.unwrap().across_runs().after(bookmark);
+    assert_eq!(texts_of(follower).await, [second, third]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -164,6 +227,80 @@ async fn a_follower_reads_a_series_that_has_begun_anew_from_its_first_run() {
     assert_eq!(texts_of(follower).await, texts);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_misses_no_run_of_a_series_that_has_begun_anew_with_the_same_keys() {
+    for runs in 1..5 {
+        // With an old database, each series has the same generation.
+        let [old, new] = [tally(), tally()];
+        let Backend { table, objects, .. } = old.clouds.backends_for_client().remove(0);
+        let tables = vec![OldTable { table, objects: Some(objects), functions: None }];
+        let client = &Client::clone(&new.client).moved_from_stores(tables);
+
+        let (first, _) = talk(client, 0).await;
+        talk(client, 1).await;
+        talk(client, 2).await;
+        let mut follower = client.follow(&first, &WORDS, 0).await.unwrap().across_runs();
+        while follower.try_next().await.unwrap().is_some() {}
+
+        sleep(200 * DAY).await;
+        new.clouds.sweep_expired().await.unwrap();
+
+        let mut texts = Vec::new();
+        for id in 0..runs {
+            texts.push(talk(client, id).await.1);
+        }
+        assert!(client.follow(&first, &WORDS, 0).await.is_ok(), "the first key is used again");
+        assert_eq!(texts_of(follower).await, texts);
+    }
+}
+
+/// Once it has the id of a run, the row of that run cannot be read.
+#[derive(Clone, Default)]
+struct Damaged(Arc<OnceLock<String>>);
+
+impl Layer for Damaged {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
+        if self.0.get().is_some_and(|run| keys.iter().any(|key| key.as_str().starts_with(run))) {
+            return Err(StoreError::Corrupt("the row is damaged".into()));
+        }
+        layer::read(beneath, keys).await
+    }
+}
+
+impl Parts for Damaged {
+    fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
+        layer::over_all(sound, |_| self.clone())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_run_stops_only_a_follower_that_has_not_passed_it() {
+    let damaged = Damaged::default();
+    let harness = Harness::<Tally>::new(&damaged, &Schedule::default()).unwrap();
+    let client = &harness.client;
+    let follow = async |key: &str| client.follow(key, &WORDS, 0).await.unwrap().across_runs();
+
+    let mut runs = Vec::new();
+    for id in 0..5 {
+        runs.push(talk(client, id).await);
+    }
+    let [(first, _), (second, _), (middle, _), (own, _), (newest, text)] = &runs[..] else { unreachable!() };
+    let saved = follow(own).await.next().await.unwrap().unwrap().bookmark;
+
+    sleep(2 * DAY).await;
+    client.purge(&client.run_id(own)).await.unwrap();
+    damaged.0.set(client.run_id(middle).to_string()).unwrap();
+    assert!(client.follow(middle, &WORDS, 0).await.is_err());
+
+    assert_eq!(texts_of(follow(newest).await.after(saved)).await, [text.as_str()]);
+
+    client.purge(&client.run_id(second)).await.unwrap();
+    let mut behind = follow(first).await;
+    while let Ok(part) = behind.try_next().await {
+        assert_eq!(&part.expect("it reports the damage").key, first);
+    }
+}
+
 #[test]
 fn other_text_is_no_bookmark() {
     for text in [
@@ -172,9 +309,10 @@ fn other_text_is_no_bookmark() {
         "7-",
         "-7",
         "7-1",
-        "7-tea-1",
-        "7-1-1-1",
-        "7-c0ffee00c0ffee000-1",
+        "7-tea-1-1",
+        "7-1-1",
+        "7-1-1-1-1",
+        "7-c0ffee00c0ffee000-1-1",
         "4294967295",
         " 7",
         "７",
