@@ -359,6 +359,34 @@ def chat_has_its_answer_once_after_a_kill(new_page, store: str) -> None:
             server.kill()
 
 
+def chat_forgets_what_the_database_has_lost(new_page, store: str) -> None:
+    """When the stream of a run begins anew, the page removes the lines of that run and of later ones."""
+    parts = [
+        ("00000001.20", 0, "of an earlier series"),
+        ("00000002.8", 0, "of an earlier run"),
+        ("00000002.9", 0, "lost"),
+        ("00000002.9", 1, "also lost"),
+        ("00000002.10", 0, "of a lost run"),
+        ("00000002.9", 0, "anew"),
+        ("00000002.9", 1, "last"),
+    ]
+    events = "retry: 3600000\n\n"
+    for run, index, text in parts:
+        part = {"key": f"guest@{run}", "index": index, "call": text, "replaces": True, "chunks": [{"token": text}], "done": True}
+        events += f"data: {json.dumps(part)}\n\n"
+
+    page = new_page()
+    page.route(re.compile("transcript.ids=bookmarks"), lambda route: route.fulfill(content_type="text/event-stream", body=events))
+
+    command = [BINARIES / "chat-web", "--port", "0", "--store", store]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            page.goto(server.stdout.readline().strip())
+            expect(page.get_by_role("log").locator("p")).to_have_text(["of an earlier series", "of an earlier run", "anew", "last"])
+        finally:
+            server.kill()
+
+
 def many_runs_are_cancelled_in_two_goes(new_page, store):
     """A bulk action can be stopped and repeated, and takes only the runs of its filter."""
     order(store, "other\n", "bob", "sleep", "--detach")
@@ -632,6 +660,7 @@ SCENARIOS = (
     limit_is_explained_and_paused,
     series_replies_and_shows_its_stream,
     chat_has_its_answer_once_after_a_kill,
+    chat_forgets_what_the_database_has_lost,
     many_runs_are_cancelled_in_two_goes,
     waiting_runs_are_upgraded,
     wide_map_is_a_small_page,
