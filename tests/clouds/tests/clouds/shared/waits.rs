@@ -3,22 +3,13 @@
 use std::time::{Duration, Instant};
 
 use jointlambda::runs::SignalError;
-use jointlambda_cloud_tests::{Account as _, Address, Deploy, sweeping, waits::Answered};
+use jointlambda_cloud_tests::{Account as _, Deploy, sweeping, waits::Answered};
 use jointlambda_deploy::CALLBACKS;
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::keys::Keys;
 use jointlambda_test_support::in_time;
 
-use super::{Cloud, Waits};
-
-fn request(address: &Address, method: &str, path: &str, body: &str) -> reqwest::RequestBuilder {
-    let mut request =
-        reqwest::Client::new().request(method.parse().unwrap(), format!("{}/{path}", address.url));
-    if let Some(host) = &address.host {
-        request = request.header("host", host);
-    }
-    request.header("content-type", "application/json").body(body.to_owned())
-}
+use super::{Cloud, Waits, request};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_goes_on_at_its_time_and_with_answers_from_outside() {
