@@ -35,7 +35,9 @@ fn a_series_replies_and_its_stream_is_printed() {
     let after = |bookmark: &str| with(&["follow", key, "words", "--after", bookmark, "--json"]);
     assert_eq!(after(parts[0]["bookmark"].as_str().unwrap()).stdout.lines().count(), parts.len() - 1);
     assert!(after("tea").error().contains("expected the bookmark of a part"));
-    assert!(with(&["follow", "ada", "words", "--after", "1"]).error().contains("names a series"));
+
+    let refused = with(&["follow", "ada", "words", "--after", "1"]);
+    assert!(refused.error().contains("names a series") && refused.stderr.contains(key), "{refused:?}");
 
     let anew = after("1-0-0-0");
     assert!(anew.stderr.contains("the stream begins again"), "{anew:?}");

@@ -62,7 +62,8 @@ pub(super) fn follow(args: &FollowArgs, cli: &Cli) -> Result<ExitCode, Trouble> 
         let mut key = place.client().key_of(&args.key).await.map_err(failed)?;
         if args.after.is_some() && key.starts_with(&format!("{}@", args.key)) {
             let error = Trouble::new("a bookmark belongs to one run, and this key names a series");
-            return Err(error.hint("use the `key` of the same part, and add `--series` to continue with later runs"));
+            let gone = format!("if that run is gone, use `{}`", key.escape_debug());
+            return Err(error.hint(format!("use the `key` of the same part, and add `--series` to continue with later runs; {gone}")));
         }
 
         let mut last = args.after;

@@ -81,8 +81,13 @@ impl Events {
                 match follow(&key).await {
                     // A series outlasts its runs.
                     Err(FollowError::NoSuchRun(_)) if target.is_series => {
-                        let newest = follow(&served.key_of(target).await?).await?;
-                        if last.is_index() { newest } else { newest.after(last) }
+                        let mut newest = follow(&served.key_of(target).await?).await?;
+                        if last.is_index() {
+                            newest.back_to_run_after(&key).await?;
+                            newest
+                        } else {
+                            newest.after(last)
+                        }
                     }
                     follower => follower?.after(last),
                 }

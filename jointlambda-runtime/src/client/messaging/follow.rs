@@ -25,8 +25,8 @@ use crate::{
 /// How often a follower between two runs checks whether their series has been forgotten, and has begun anew.
 const BETWEEN_RUNS: Duration = Duration::from_secs(600);
 
-/// The same if a failover may have lost its last run, or the current one is gone. The series may then continue under any key.
-const AFTER_LOST_RUN: Duration = Duration::from_secs(5);
+/// The same if the series may continue under another key than the next one: after a failover or a purge, or with a redrive.
+const AFTER_TROUBLE: Duration = Duration::from_secs(5);
 
 /// What has happened in a stream. Keep a text for each `call`. Clear it if `replaces` is set, and then append the `chunks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -138,6 +138,18 @@ impl<T: DeserializeOwned> Follower<T> {
         self.reader.ready.clear();
         self.reader.awaited = Awaited::Read;
         self
+    }
+
+    /// Goes back to the oldest run of its series after the one with this key, which is gone.
+    #[doc(hidden)]
+    pub async fn back_to_run_after(&mut self, key: &str) -> Result<(), FollowError> {
+        let reader = &mut self.reader;
+        if let Some(((series, gone), (_, own))) = Member::of(key).zip(Member::of(&reader.run.key))
+            && let Some(oldest) = Followed::oldest_after(&reader.core, series, gone, own).await?
+        {
+            reader.begin(oldest);
+        }
+        Ok(())
     }
 
     /// Waits for the next part. `None` when the run has ended, and all parts were read. It is safe to drop this future.
@@ -402,7 +414,9 @@ impl Reader {
 
         // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
         let is_gone = self.status.is_none();
-        let mut pause = if is_gone && self.has_seen_restart() { AFTER_LOST_RUN } else { BETWEEN_RUNS };
+        let may_be_lost = is_gone && self.has_seen_restart();
+        let may_be_redriven = !is_gone && self.status != Some(Status::Returned);
+        let mut pause = if may_be_lost || may_be_redriven { AFTER_TROUBLE } else { BETWEEN_RUNS };
 
         match self.core.member_of(series).await? {
             Some(named) if named.is_after(member) => {
@@ -410,7 +424,7 @@ impl Reader {
                     self.begin(next);
                     return Ok(true);
                 }
-                pause = AFTER_LOST_RUN;
+                pause = AFTER_TROUBLE;
             }
             Some(named) if is_gone => {
                 if member.is_after(named)
@@ -419,7 +433,7 @@ impl Reader {
                     self.begin_again(current).await?;
                     return Ok(true);
                 }
-                pause = AFTER_LOST_RUN;
+                pause = AFTER_TROUBLE;
             }
             _ => {}
         }

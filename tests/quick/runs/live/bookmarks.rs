@@ -194,6 +194,26 @@ async fn a_follower_soon_finds_the_run_after_a_purged_current_one() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_follower_of_a_series_soon_notices_a_redrive() {
+    let harness = tally();
+    let client = &harness.client;
+    let series = client.series("ada").or_start(0);
+    let key = series.send(&COMMANDS, "a", Command::Add(1)).await.unwrap();
+    let run = client.run_id(&key);
+
+    client.cancel(&run).await.unwrap();
+    client.result(&run).await.unwrap_err();
+    let mut follower = client.follow(&key, &WORDS, 0).await.unwrap().across_runs();
+    assert_eq!(follower.try_next().await.unwrap(), None);
+
+    client.redrive(&run).await.unwrap();
+    let text = series.ask(&COMMANDS, "b", Command::Say(2)).await.unwrap();
+
+    let shown = timeout(SOON, Texts::default().read(&mut follower, 1)).await.expect("it looks again soon");
+    assert_eq!(shown.done, [text]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_follower_misses_no_run_that_is_dated_before_its_own() {
     let harness = tally();
     let client = &harness.client;

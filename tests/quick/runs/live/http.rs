@@ -158,14 +158,16 @@ async fn a_follower_that_comes_back_to_other_parts_gets_them_from_the_start() {
 
 #[tokio::test(start_paused = true)]
 async fn a_follower_whose_run_is_gone_misses_no_later_run_of_its_series() {
+    resume_after_a_purged_run("bookmarks").await;
+    resume_after_a_purged_run("indexes").await;
+}
+
+async fn resume_after_a_purged_run(ids: &str) {
     let caller = Caller::new();
     let client = &caller.harness.client;
     let token = caller.token(&[Verb::Result], Some("ada"));
     let follow = async |after: &str| {
-        caller
-            .ask(&token, &format!("tally/series/ada/streams/words?ids=bookmarks&after={after}"), None)
-            .await
-            .1
+        caller.ask(&token, &format!("tally/series/ada/streams/words?ids={ids}&after={after}"), None).await.1
     };
     let talk = async |run: u32| {
         let said = caller.send(200, &format!("{run}?input=0&wait=20s"), json!({ "Say": 2 })).await;
@@ -193,7 +195,7 @@ async fn a_follower_whose_run_is_gone_misses_no_later_run_of_its_series() {
         text += &text_of(&body);
         last = events(&body).last().expect("there are later parts").0.to_owned();
     }
-    assert_eq!(text, later);
+    assert_eq!(text, later, "{ids}");
 }
 
 struct WithOutages(Arc<Outages>);
