@@ -71,6 +71,10 @@ impl Member {
         Some(Member { number: self.number.checked_sub(1)?, ..self })
     }
 
+    pub(crate) fn has_generation_of(self, other: Self) -> bool {
+        self.generation == other.generation
+    }
+
     /// Whether a cell that has named `other` can name this one later.
     pub(crate) fn is_after(self, other: Self) -> bool {
         self.generation != other.generation || self.number > other.number

@@ -180,6 +180,7 @@ pub trait Layer: Send + Sync + Sized + 'static {
         table.now() -> Timestamp;
         table.known_time() -> Option<Timestamp>;
         table.ahead_ms() -> i64;
+        table.restarts() -> u64;
     }
 }
 

@@ -4,7 +4,7 @@
 //! with `Last-Event-ID`.
 
 use std::{
-    fmt::Write as _,
+    fmt::{Display, Write as _},
     sync::atomic::Ordering::Relaxed,
     time::{Duration, SystemTime},
 };
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::{
     HeaderMap, HeaderValue, StatusCode,
-    header::{ACCEPT, CONTENT_TYPE},
+    header::{ACCEPT, CONTENT_TYPE, PRAGMA},
 };
 use jointlambda_runtime::{Bookmark, Fault, FollowError, Follower, Part, Status, error::chain, token::Scope};
 use serde_json::{json, value::RawValue};
@@ -34,6 +34,9 @@ const LONGEST_OUTAGE: Duration = Duration::from_secs(120);
 /// The pause between its reads meanwhile.
 const OUTAGE_PAUSE: Duration = Duration::from_secs(1);
 
+/// For how long a response searches for the next run of a series, even if it may not wait.
+const LEAST_SEARCH: Duration = Duration::from_secs(4);
+
 /// No part is added to events of this size.
 const BATCH_BYTES: usize = 256 * 1024;
 
@@ -47,6 +50,7 @@ pub(super) struct Events {
     /// What the keys of the series' runs begin with. The ids of their events have the rest.
     prefix: Option<String>,
     ids: Ids,
+    is_for_browser: bool,
     scope: Scope,
     failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
@@ -70,37 +74,54 @@ impl Events {
         let follower = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
             None => follow(&served.key_of(target).await?).await?,
             Some(id) => {
-                let (key, last) = match (&prefix, id.split_once(':')) {
+                let (key, bookmark) = match (&prefix, id.split_once(':')) {
                     (None, None) => (target.key.clone(), id),
                     // Any other character could name a run of another series.
-                    (Some(prefix), Some((run, last))) if is_suffix(run) => (format!("{prefix}{run}"), last),
+                    (Some(prefix), Some((run, rest))) if is_suffix(run) => (format!("{prefix}{run}"), rest),
                     _ => return Err(wrong()),
                 };
-                let last = last.parse::<Bookmark>().map_err(|_| wrong())?;
+                let bookmark = bookmark.parse::<Bookmark>().map_err(|_| wrong())?;
 
-                match follow(&key).await {
+                let own = match follow(&key).await {
                     // A series outlasts its runs.
-                    Err(FollowError::NoSuchRun(_)) if target.is_series => {
-                        let mut newest = follow(&served.key_of(target).await?).await?;
-                        if last.is_index() {
-                            newest.back_to_run_after(&key).await?;
-                            newest
-                        } else {
-                            newest.after(last)
-                        }
-                    }
-                    follower => follower?.after(last),
+                    Err(FollowError::NoSuchRun(_)) if target.is_series => None,
+                    Ok(_) if target.is_series && bookmark.is_of_search() => None,
+                    own => Some(own?),
+                };
+                match own {
+                    Some(own) => own.after(bookmark),
+                    None => follow(&served.key_of(target).await?).await?.after_other_run(&key, bookmark),
                 }
             }
         };
 
         let follower = if target.is_series { follower.across_runs() } else { follower };
-        Ok(Events { follower, prefix, ids, scope, failing_since: None, is_idle: false, has_ended: false })
+        Ok(Events {
+            follower,
+            prefix,
+            ids,
+            is_for_browser: is_from_browser(headers),
+            scope,
+            failing_since: None,
+            is_idle: false,
+            has_ended: false,
+        })
     }
 
     /// A whole response, with the first events that come.
     pub(super) async fn first(mut self, waiting: Waiting<'_>) -> Result<Response, Refusal> {
-        let events = self.next(waiting.as_follower().at_most(LONGEST_WAIT)).await?;
+        // A search may come before the wait, and the function's timeout has little more room.
+        let until = Instant::now() + LONGEST_WAIT;
+        let stop = async { waiting.as_follower().at_most(until - Instant::now()).await };
+
+        let events = match self.next(stop).await {
+            // The search may itself be what the table throttles.
+            Err(error) if may_pass(&error) && self.follower.is_searching() => {
+                return Ok(response(format!("{TRY_AGAIN}{}", self.progress_of_search()).into()));
+            }
+            events => events?,
+        };
+
         let retry = if waiting.was_cut_short.load(Relaxed) { NO_ROOM } else { "retry: 50\n\n" };
         Ok(response(format!("{retry}{events}").into()))
     }
@@ -135,8 +156,7 @@ impl Events {
         });
 
         // This may be a failover. The follower knows which parts the client has, and an index would not tell the next one.
-        let may_pass = matches!(&error, FollowError::Fault(Fault::Store(error)) if error.is_transient());
-        if self.ids == Ids::Indexes && may_pass && since.elapsed() < LONGEST_OUTAGE {
+        if self.ids != Ids::Bookmarks && may_pass(&error) && since.elapsed() < LONGEST_OUTAGE {
             sleep(OUTAGE_PAUSE).await;
             return Some(String::new());
         }
@@ -147,7 +167,7 @@ impl Events {
     async fn next(&mut self, stop: impl Future<Output = ()>) -> Result<String, FollowError> {
         let (mut events, mut part) = (String::new(), None);
         if !self.is_idle {
-            part = self.follower.try_next().await?;
+            part = self.follower.try_next_within(LEAST_SEARCH).await?;
         }
         if part.is_none() && !self.follower.has_ended() {
             part = tokio::select! {
@@ -156,11 +176,13 @@ impl Events {
                 part = self.follower.wait_and_next() => part?,
             };
         }
-        self.is_idle = part.is_none();
+        self.is_idle = part.is_none() && !self.follower.is_searching();
         while let Some(one) = part {
             self.write(&one, &mut events);
             part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
         }
+
+        events += &self.progress_of_search();
         if events.is_empty() && self.follower.has_ended() {
             // Without this event, `EventSource` would come back for ever.
             let status = self.follower.status().map(Status::name);
@@ -170,18 +192,41 @@ impl Events {
         Ok(events)
     }
 
+    /// An id without which the next response would repeat a search, so that a long one would never end.
+    fn progress_of_search(&self) -> String {
+        let is_wanted = self.ids != Ids::Indexes || self.follower.is_searching();
+        let progress = self.follower.progress_of_search().filter(|_| is_wanted);
+        progress.map(|(key, bookmark)| self.id_alone(&key, bookmark)).unwrap_or_default()
+    }
+
     fn write(&self, part: &Part<Box<RawValue>>, events: &mut String) {
-        let run = self.prefix.as_ref().and_then(|prefix| part.key.strip_prefix(prefix));
-        let run = run.map(|run| format!("{run}:")).unwrap_or_default();
-        let place = match self.ids {
-            Ids::Indexes => part.index.to_string(),
-            Ids::Bookmarks => part.bookmark.to_string(),
+        let id = match self.ids {
+            Ids::Indexes => self.id(&part.key, part.index),
+            Ids::Bookmarks => self.id(&part.key, part.bookmark),
         };
 
         // A chunk that is raw JSON may have line ends between its tokens.
         let data = serde_json::to_string(part).expect("it holds JSON").replace(['\r', '\n'], " ");
-        _ = write!(events, "id: {run}{place}\ndata: {data}\n\n");
+        _ = write!(events, "id: {id}\ndata: {data}\n\n");
     }
+
+    /// Sets the id with which the client comes back, and gives it no part.
+    fn id_alone(&self, key: &str, bookmark: Bookmark) -> String {
+        // Against the standard, Firefox and WebKit ignore an id without an event. `onmessage` gets no event that has a name.
+        let event = if self.is_for_browser { "event: bookmark\ndata\n" } else { "" };
+        format!("id: {}\n{event}\n", self.id(key, bookmark))
+    }
+
+    fn id(&self, key: &str, place: impl Display) -> String {
+        match self.prefix.as_ref().and_then(|prefix| key.strip_prefix(prefix)) {
+            Some(run) => format!("{run}:{place}"),
+            None => place.to_string(),
+        }
+    }
+}
+
+fn may_pass(error: &FollowError) -> bool {
+    matches!(error, FollowError::Fault(Fault::Store(error)) if error.is_transient())
 }
 
 /// Whether a client asks for events, as `EventSource` does.
@@ -189,7 +234,12 @@ pub(super) fn are_wanted(headers: &HeaderMap) -> bool {
     headers.get(ACCEPT).is_some_and(|types| types.as_bytes().starts_with(b"text/event-stream"))
 }
 
-/// A refusal for such a client. It gives up for good on any status but 200, so a passing fault is a response without events.
+/// Whether the client is the `EventSource` of a browser. Unlike a plain `fetch`, that bypasses caches.
+fn is_from_browser(headers: &HeaderMap) -> bool {
+    are_wanted(headers) && headers.contains_key(PRAGMA)
+}
+
+/// A refusal for a client that asks for events. It gives up for good on any status but 200, so a passing fault is a response without events.
 pub(super) fn refusal(refused: Response) -> Response {
     if refused.status() == StatusCode::SERVICE_UNAVAILABLE { response(TRY_AGAIN.into()) } else { refused }
 }

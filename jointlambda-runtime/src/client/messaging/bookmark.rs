@@ -7,6 +7,9 @@ use thiserror::Error;
 
 use super::followed::Rank;
 
+/// Stands in for the writer in the bookmark of a search.
+const NO_WRITER: u64 = 0;
+
 /// Names a [part](super::follow::Part) of a stream: see [`Follower::after`](super::follow::Follower::after). Save it as text, or with serde.
 ///
 /// An index names only a place, and another part may take that place after a failover, a restore or a purge. A bookmark also says
@@ -41,6 +44,17 @@ impl Bookmark {
     #[doc(hidden)]
     pub fn is_index(&self) -> bool {
         self.source.is_none()
+    }
+
+    /// Names no part. It says that a [search](super::search) for the runs after a known one has come to a number.
+    pub(super) fn of_search(number: u32, known: Rank) -> Self {
+        Bookmark { index: number, source: Some(Source { writer: NO_WRITER, run: known }) }
+    }
+
+    /// Whether it says how far a search has come.
+    #[doc(hidden)]
+    pub fn is_of_search(&self) -> bool {
+        self.source.is_some_and(|source| source.writer == NO_WRITER)
     }
 }
 

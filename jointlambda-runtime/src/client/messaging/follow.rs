@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     bookmark::{Bookmark, Source},
     followed::{Followed, Rank},
+    search::{Loss, Search},
 };
 use crate::client::{Client, Core, Status};
 use crate::{
@@ -135,21 +136,46 @@ impl<T: DeserializeOwned> Follower<T> {
         self.reader.cursor = Cursor::after(index, source.map(|source| source.writer));
         self.reader.known_until = source.map_or(self.reader.run.rank, |source| source.run);
 
+        self.reader.search = None;
+        self.reader.searched_until = None;
         self.reader.ready.clear();
         self.reader.awaited = Awaited::Read;
         self
     }
 
-    /// Goes back to the oldest run of its series after the one with this key, which is gone.
+    /// Like [`after`](Self::after), for a bookmark that came with the key of another run of its series: one that is gone, or the
+    /// end of a [search](Self::progress_of_search).
     #[doc(hidden)]
-    pub async fn back_to_run_after(&mut self, key: &str) -> Result<(), FollowError> {
-        let reader = &mut self.reader;
-        if let Some(((series, gone), (_, own))) = Member::of(key).zip(Member::of(&reader.run.key))
-            && let Some(oldest) = Followed::oldest_after(&reader.core, series, gone, own).await?
-        {
-            reader.begin(oldest);
+    #[must_use]
+    pub fn after_other_run(mut self, key: &str, bookmark: Bookmark) -> Self {
+        let Some(((series, other), (_, own))) = Member::of(key).zip(Member::of(&self.reader.run.key)) else {
+            return self;
+        };
+
+        let search = match bookmark.source.filter(|_| other.has_generation_of(own)) {
+            None => Search::between(series, other, own),
+            Some(source) if bookmark.is_of_search() => {
+                Search::resumed(series, own, source.run, bookmark.index)
+            }
+            Some(_) => return self.after(bookmark),
+        };
+        self.reader.search = Some(search);
+        self
+    }
+
+    /// Whether it is looking for the next run of its series.
+    #[doc(hidden)]
+    pub fn is_searching(&self) -> bool {
+        self.reader.search.is_some()
+    }
+
+    /// A key and a bookmark with which another follower need not repeat a long search. `None` once it has read a part again.
+    #[doc(hidden)]
+    pub fn progress_of_search(&self) -> Option<(String, Bookmark)> {
+        match &self.reader.search {
+            Some(search) => search.progress(),
+            None => self.reader.found.clone(),
         }
-        Ok(())
     }
 
     /// Waits for the next part. `None` when the run has ended, and all parts were read. It is safe to drop this future.
@@ -168,7 +194,18 @@ impl<T: DeserializeOwned> Follower<T> {
     /// # Errors
     /// See [`FollowError`].
     pub async fn try_next(&mut self) -> Result<Option<Part<T>>, FollowError> {
+        self.try_next_within(Duration::MAX).await
+    }
+
+    /// Like [`try_next`](Self::try_next), but it leaves a longer search for the next run unfinished.
+    #[doc(hidden)]
+    pub async fn try_next_within(&mut self, time: Duration) -> Result<Option<Part<T>>, FollowError> {
+        let began = Instant::now();
+
         self.reader.fill().await?;
+        while self.is_searching() && began.elapsed() < time {
+            self.reader.fill().await?;
+        }
         self.buffered()
     }
 
@@ -185,7 +222,7 @@ impl<T: DeserializeOwned> Follower<T> {
     /// The next part, if it has been read already, or the last read has not reached the end. So a follower that is up to date reads nothing.
     #[doc(hidden)]
     pub async fn catch_up(&mut self) -> Result<Option<Part<T>>, FollowError> {
-        if self.reader.ready.is_empty() && self.reader.is_behind {
+        if self.reader.ready.is_empty() && self.reader.is_behind && !self.is_searching() {
             // The caller keeps the parts that it has, and the next read fails in its place.
             _ = self.reader.read().await;
         }
@@ -245,6 +282,12 @@ struct Reader {
     cursor: Cursor,
     /// The run of the cursor. After a loss, later runs are unknown even if it has read their keys.
     known_until: Rank,
+    /// It reads no row until this has ended. If that finds no other run, it continues with its own.
+    search: Option<Search>,
+    /// The result of a long search, until it reads a part.
+    found: Option<(String, Bookmark)>,
+    /// The current run of the series when it last searched for the run after its own.
+    searched_until: Option<Member>,
     ready: VecDeque<Part<String>>,
     /// How many rows the last read has brought.
     last_read: usize,
@@ -291,6 +334,9 @@ impl Reader {
                 crosses_runs: false,
                 first_restarts,
                 known_until: run.rank,
+                search: None,
+                found: None,
+                searched_until: None,
                 run,
                 cursor,
                 ready,
@@ -309,30 +355,34 @@ impl Reader {
     fn begin(&mut self, run: Followed) {
         self.cursor = Cursor::at(run.rows(self.stream), 0);
         self.known_until = run.rank;
+        self.searched_until = None;
         self.run = run;
     }
 
-    /// Begins again after a loss. That may also have taken the end of an earlier run, which has then written other parts.
-    async fn begin_again(&mut self, mut run: Followed) -> Result<(), Fault> {
-        if self.crosses_runs {
-            run = run.back_to(&self.core, self.known_until).await?;
-        }
+    /// Begins again with this run, or with an earlier one whose number the series has used again.
+    fn begin_again(&mut self, run: Followed, loss: Loss) {
+        let known = self.known_until;
+        let member = Member::of(&run.key).filter(|_| self.crosses_runs && run.rank.is_after(known));
+
+        self.search = member.map(|(series, member)| Search::before(series, member, known, loss));
         self.begin(run);
-        Ok(())
     }
 
     /// Whether the table may have lost commits since it began to follow.
-    fn has_seen_restart(&self) -> bool {
-        self.core.rows().restarts() != self.first_restarts
+    fn loss(&self) -> Loss {
+        if self.core.rows().restarts() == self.first_restarts { Loss::None } else { Loss::Possible }
     }
 
-    /// Reads until a part is ready, or it is known what to wait for.
+    /// Reads until a part is ready, it is known what to wait for, or a search needs another step.
     fn fill(&mut self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             while self.ready.is_empty() {
                 self.awaited = Awaited::Read;
-                if self.read().await? {
+                if !self.end_search().await? {
                     break;
+                }
+                if self.read().await? {
+                    continue;
                 }
 
                 let Followed { core, actor, .. } = &self.run;
@@ -348,7 +398,7 @@ impl Reader {
                     break;
                 }
                 // It may have written since the read above.
-                if self.read().await? || !self.go_to_next_run().await? {
+                if !self.read().await? && !self.go_to_next_run().await? {
                     break;
                 }
             }
@@ -356,13 +406,25 @@ impl Reader {
         })
     }
 
-    /// Reads the next rows. Returns whether there are any.
+    /// Takes one step of its search, if it has one. Returns whether that has ended.
+    async fn end_search(&mut self) -> Result<bool, Fault> {
+        let Some(search) = &mut self.search else { return Ok(true) };
+        let Some(found) = search.step(&self.core).await?.break_value() else { return Ok(false) };
+
+        self.found = search.result(found.as_ref().unwrap_or(&self.run));
+        self.search = None;
+        if let Some(run) = found {
+            self.begin(run);
+        }
+        Ok(true)
+    }
+
+    /// Reads the next rows. Returns whether there are any, or it has begun again.
     async fn read(&mut self) -> Result<bool, Fault> {
-        let updates = loop {
-            match self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await? {
-                Some(updates) => break updates,
-                None => self.begin_again(self.run.clone()).await?,
-            }
+        let Some(updates) = self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await?
+        else {
+            self.begin_again(self.run.clone(), Loss::Possible);
+            return Ok(true);
         };
 
         self.is_behind = updates.len() as u32 == page_after(self.last_read);
@@ -379,6 +441,7 @@ impl Reader {
                 done: update.done,
             });
             self.awaited = Awaited::RowOf(self.run.actor.run.clone());
+            self.found = None;
         }
         Ok(self.last_read > 0)
     }
@@ -391,12 +454,9 @@ impl Reader {
             self.run = found;
         } else if !self.crosses_runs || Member::of(&found.key).is_none() {
             return Ok(false);
-        } else if self.has_seen_restart() {
-            self.begin_again(found).await?;
         } else {
-            // A series that has begun anew may have the same keys.
-            let first = found.back_to_first_after(&self.core, self.known_until).await?;
-            self.begin(first);
+            // A series that has begun anew may have the same keys too.
+            self.begin_again(found, self.loss());
         }
         Ok(true)
     }
@@ -407,21 +467,40 @@ impl Reader {
             self.awaited = Awaited::Nothing;
             return Ok(false);
         };
+
+        let is_gone = self.status.is_none();
+        let may_be_lost = is_gone && self.loss() == Loss::Possible;
+        // With an old database, a series that begins anew has the same keys.
+        let may_have_gone_back = may_be_lost || (is_gone && !self.core.runtime.old_tables.is_empty());
+
         if let Some(next) = Followed::of(&self.core, member.next().key(series)).await? {
-            self.begin(next);
+            if may_have_gone_back {
+                self.begin_again(next, self.loss())
+            } else {
+                self.begin(next)
+            }
             return Ok(true);
         }
 
         // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
-        let is_gone = self.status.is_none();
-        let may_be_lost = is_gone && self.has_seen_restart();
         let may_be_redriven = !is_gone && self.status != Some(Status::Returned);
         let mut pause = if may_be_lost || may_be_redriven { AFTER_TROUBLE } else { BETWEEN_RUNS };
 
         match self.core.member_of(series).await? {
+            Some(named) if named == member.next() => pause = AFTER_TROUBLE,
             Some(named) if named.is_after(member) => {
-                if let Some(next) = Followed::oldest_after(&self.core, series, member, named).await? {
-                    self.begin(next);
+                let search = match may_have_gone_back && named.has_generation_of(member) {
+                    true => Search::before(series, named, self.known_until, self.loss()),
+                    false => Search::between(series, member, named),
+                };
+
+                let current = Followed::of(&self.core, named.key(series)).await?;
+                if current.is_some() || self.searched_until != Some(named) {
+                    self.search = Some(search);
+                    self.searched_until = Some(named);
+                    if let Some(current) = current {
+                        self.begin(current);
+                    }
                     return Ok(true);
                 }
                 pause = AFTER_TROUBLE;
@@ -430,7 +509,7 @@ impl Reader {
                 if member.is_after(named)
                     && let Some(current) = Followed::of(&self.core, named.key(series)).await?
                 {
-                    self.begin_again(current).await?;
+                    self.begin_again(current, Loss::Possible);
                     return Ok(true);
                 }
                 pause = AFTER_TROUBLE;

@@ -1,7 +1,10 @@
 //! A follower continues where another one has stopped.
 
 use std::{
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -113,7 +116,7 @@ async fn a_follower_of_a_series_does_not_go_back_when_its_run_is_purged() {
 }
 
 /// Streams a text in a new run of the series `ada`, and ends that run. Returns its key and the text.
-async fn talk(client: &Client<Tally>, id: usize) -> (String, String) {
+pub(super) async fn talk(client: &Client<Tally>, id: usize) -> (String, String) {
     let series = client.series("ada").or_start(0);
     let text = series.ask(&COMMANDS, &format!("say {id}"), Command::Say(2)).await.unwrap();
 
@@ -171,6 +174,94 @@ async fn the_followers_of_a_series_miss_no_run_whichever_others_are_purged() {
             assert_eq!(texts_of(follow(key).await.after(saved.unwrap())).await, kept, "{purged:06b}");
         }
     }
+}
+
+/// Adds 260 runs to the series, and purges all but those at these places. Returns the keys and the texts of the kept ones.
+pub(super) async fn talk_and_purge(client: &Client<Tally>, kept: &[usize]) -> Vec<(String, String)> {
+    let mut runs = Vec::new();
+    for place in 0..260 {
+        runs.push(talk(client, 1_000 + place).await);
+    }
+
+    sleep(2 * DAY).await;
+    for (_, (key, _)) in runs.iter().enumerate().filter(|(place, _)| !kept.contains(place)) {
+        client.purge(&client.run_id(key)).await.unwrap();
+    }
+    kept.iter().map(|place| runs[*place].clone()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_followers_of_a_series_miss_no_run_between_long_gaps() {
+    let harness = tally();
+    let client = &harness.client;
+    let follow = async |key: &str| client.follow(key, &WORDS, 0).await.unwrap().across_runs();
+
+    let (first, _) = talk(client, 0).await;
+    let saved = follow(&first).await.next().await.unwrap().unwrap().bookmark;
+    let (mut early, mut late) = (follow(&first).await, follow(&first).await);
+    for follower in [&mut early, &mut late] {
+        while follower.try_next().await.unwrap().is_some() {}
+    }
+
+    let (keys, texts): (Vec<_>, Vec<_>) = talk_and_purge(client, &[1, 101, 259]).await.into_iter().unzip();
+    assert_eq!(texts_of(early).await, texts);
+
+    client.purge(&client.run_id(&first)).await.unwrap();
+    assert_eq!(texts_of(late).await, texts);
+    assert_eq!(texts_of(follow(&keys[2]).await.after(saved)).await, texts);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_goes_back_to_no_known_run_before_a_long_gap() {
+    let harness = tally();
+    let client = &harness.client;
+    let follow = async |key: &str| client.follow(key, &WORDS, 0).await.unwrap().across_runs();
+
+    let known = talk_and_purge(client, &[0, 98, 99, 259]).await;
+    let (own, _) = &known[3];
+    let saved = follow(own).await.next().await.unwrap().unwrap().bookmark;
+    client.purge(&client.run_id(own)).await.unwrap();
+
+    let (_, next) = talk(client, 0).await;
+    let (newest, last) = talk(client, 1).await;
+    assert_eq!(texts_of(follow(&newest).await.after(saved)).await, [next, last]);
+}
+
+/// The runs of the first page of a search are missing. Then a restore brings them back.
+#[derive(Clone, Default)]
+struct Restored {
+    pages: Arc<AtomicU64>,
+}
+
+impl Layer for Restored {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
+        if keys.len() == 100 && self.pages.fetch_add(1, Relaxed) == 0 {
+            return Ok(vec![None; keys.len()]);
+        }
+        layer::read(beneath, keys).await
+    }
+
+    fn restarts(&self, _beneath: &Backend) -> u64 {
+        (self.pages.load(Relaxed) > 1).into()
+    }
+}
+
+impl Parts for Restored {
+    fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
+        layer::over_all(sound, |_| self.clone())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_begins_again_after_a_restore() {
+    let harness = Harness::<Tally>::new(&Restored::default(), &Schedule::default()).unwrap();
+    let client = &harness.client;
+
+    let (first, own) = talk(client, 0).await;
+    let (_, later): (Vec<_>, Vec<_>) = talk_and_purge(client, &[50, 259]).await.into_iter().unzip();
+
+    let follower = client.follow(&first, &WORDS, 0).await.unwrap().across_runs();
+    assert_eq!(texts_of(follower).await, [vec![own], later].concat());
 }
 
 #[tokio::test(start_paused = true)]

@@ -239,7 +239,7 @@ impl<L: Layer> Table for Layered<L> {
     }
 
     fn restarts(&self) -> u64 {
-        self.beneath.table.restarts()
+        self.layer.restarts(&self.beneath)
     }
 
     fn ahead_ms(&self) -> i64 {

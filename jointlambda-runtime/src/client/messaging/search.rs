@@ -1,0 +1,192 @@
+//! The search for the run of a series at which a follower continues.
+//!
+//! Any run may have expired or have been purged, so the search looks at every number. It does so page by page, and another
+//! follower can take it over.
+
+use std::ops::{ControlFlow, Range};
+
+use super::{
+    bookmark::Bookmark,
+    followed::{Followed, Rank},
+};
+use crate::{client::Core, error::Fault, id::RowKey, store::series::Member, time::Timestamp};
+
+/// How many runs one request looks for. Requests in parallel could use up a table's capacity.
+const PAGE: u32 = 100;
+
+/// Looks for the oldest run that is new to a follower.
+pub(super) struct Search {
+    series: String,
+    /// It looks at the runs before this one.
+    end: Member,
+    known: Rank,
+    loss: Loss,
+    /// The first number of the next page. `None` until it has looked for the known runs.
+    first: Option<u32>,
+    /// Whether it has needed more than one page.
+    is_long: bool,
+    /// The table's count of restarts before its first step.
+    restarts: Option<u64>,
+}
+
+/// Whether the table may have lost commits of the series.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Loss {
+    /// They may include the end of the run just before the oldest new one. So if that run is stored, it is the result.
+    Possible,
+    None,
+}
+
+/// It breaks with the run that it has found, or with `None` if the follower needs no run before the end.
+type Step = ControlFlow<Option<Followed>>;
+
+impl Search {
+    /// For a follower that knows the runs up to one, whose numbers the series may have used again.
+    pub(super) fn before(series: &str, end: Member, known: Rank, loss: Loss) -> Self {
+        Search { series: series.to_owned(), end, known, loss, first: None, is_long: false, restarts: None }
+    }
+
+    /// For a follower that knows no run.
+    fn of_all(series: &str, end: Member) -> Self {
+        Search::before(series, end, Rank { number: 0, started_at: 0 }, Loss::None).starting_at(0)
+    }
+
+    /// For a follower that needs nothing more of the member `passed`, and of earlier ones.
+    pub(super) fn between(series: &str, passed: Member, end: Member) -> Self {
+        if !passed.has_generation_of(end) {
+            return Search::of_all(series, end);
+        }
+
+        let known = Rank { number: passed.number(), started_at: Timestamp::MAX };
+        Search::before(series, end, known, Loss::None).starting_at(passed.next().number())
+    }
+
+    /// Takes over a search that has come to the number `first`.
+    pub(super) fn resumed(series: &str, end: Member, known: Rank, first: u32) -> Self {
+        let has_gone_back = end.number() < first;
+        if has_gone_back {
+            return Search::of_all(series, end);
+        }
+
+        Search::before(series, end, known, Loss::Possible).starting_at(first)
+    }
+
+    fn starting_at(self, first: u32) -> Self {
+        Search { first: Some(first), ..self }
+    }
+
+    /// How far it has come: the key of its end, and a bookmark.
+    pub(super) fn progress(&self) -> Option<(String, Bookmark)> {
+        Some((self.end.key(&self.series), Bookmark::of_search(self.first?, self.known)))
+    }
+
+    /// The same once it has ended with this run. `None` if it is cheap to repeat, or has found no new run.
+    pub(super) fn result(&self, run: &Followed) -> Option<(String, Bookmark)> {
+        let is_of_search = run.key == self.key(run.rank.number);
+        let is_worth_saving = self.is_long && is_of_search && run.rank.is_after(self.known);
+        is_worth_saving.then(|| (run.key.clone(), Bookmark::of_search(run.rank.number, self.known)))
+    }
+
+    /// Looks at one page. It is safe to drop this future.
+    pub(super) async fn step(&mut self, core: &Core) -> Result<Step, Fault> {
+        let restarts = *self.restarts.get_or_insert(core.rows().restarts());
+        let step = self.read_page(core).await?;
+        if core.rows().restarts() == restarts {
+            return Ok(step);
+        }
+
+        // A restore may have brought back runs that it has passed over.
+        *self = Search::before(&self.series, self.end, self.known, Loss::Possible);
+        Ok(Step::Continue(()))
+    }
+
+    async fn read_page(&mut self, core: &Core) -> Result<Step, Fault> {
+        let first = match self.first {
+            Some(first) => first,
+            None => self.first_in_doubt(core).await?,
+        };
+        self.first = Some(first);
+
+        let page = first..first.saturating_add(PAGE).min(self.end.number());
+        let stored = self.stored(core, page.clone()).await?;
+        let last_known = self.last_known(core, &stored).await?;
+        let first_new = self.first_after(core, &stored, last_known.as_ref()).await?;
+
+        if first_new.is_none() && page.end < self.end.number() {
+            // The pages overlap, so that one of them has both the oldest new run and the run before it.
+            self.first = Some(page.end - 1);
+            self.is_long = true;
+            return Ok(Step::Continue(()));
+        }
+
+        let boundary = first_new.as_ref().map_or(self.end.number(), |run| run.rank.number);
+        let cut_short =
+            last_known.filter(|run| self.loss == Loss::Possible && run.rank.number + 1 == boundary);
+        Ok(Step::Break(cut_short.or(first_new)))
+    }
+
+    /// A known run that is still stored shows that no earlier one is new. Without one, the series may have used any number again.
+    async fn first_in_doubt(&self, core: &Core) -> Result<u32, Fault> {
+        let end = self.known.number.saturating_add(1).min(self.end.number());
+        let stored = self.stored(core, end.saturating_sub(PAGE)..end).await?;
+
+        Ok(self.last_known(core, &stored).await?.map_or(0, |run| run.rank.number))
+    }
+
+    /// Those of the numbers for which any table has a row, or may have one.
+    async fn stored(&self, core: &Core, numbers: Range<u32>) -> Result<Vec<u32>, Fault> {
+        let row_of = |number| RowKey::run(&core.run_id(&self.key(number)));
+        let keys = Vec::from_iter(numbers.clone().map(row_of));
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let mut stored = Vec::new();
+        for table in core.runtime.old_rows().chain([core.rows()]) {
+            for (number, row) in numbers.clone().zip(table.get_each(&keys).await?) {
+                if row.map_or(true, |row| row.is_some_and(|row| row.body.is_some())) {
+                    stored.push(number);
+                }
+            }
+        }
+
+        stored.sort_unstable();
+        stored.dedup();
+        Ok(stored)
+    }
+
+    async fn last_known(&self, core: &Core, stored: &[u32]) -> Result<Option<Followed>, Fault> {
+        for &number in stored.iter().rev().filter(|number| **number <= self.known.number) {
+            if let Some(run) = self.run(core, number).await?.filter(|run| !run.rank.is_after(self.known)) {
+                return Ok(Some(run));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn first_after(
+        &self,
+        core: &Core,
+        stored: &[u32],
+        known: Option<&Followed>,
+    ) -> Result<Option<Followed>, Fault> {
+        for &number in stored.iter().filter(|number| known.is_none_or(|run| **number > run.rank.number)) {
+            if let Some(run) = self.run(core, number).await? {
+                return Ok(Some(run));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Damage to a run that the follower has passed does not stop it.
+    async fn run(&self, core: &Core, number: u32) -> Result<Option<Followed>, Fault> {
+        match Followed::of(core, self.key(number)).await {
+            Err(fault) if fault.is_damage() && number < self.known.number => Ok(None),
+            found => found,
+        }
+    }
+
+    fn key(&self, number: u32) -> String {
+        self.end.with_number(number).key(&self.series)
+    }
+}
