@@ -51,6 +51,8 @@ pub(super) struct Events {
     prefix: Option<String>,
     ids: Ids,
     is_for_browser: bool,
+    /// Whether the client continues from an index.
+    has_sent_index: bool,
     scope: Scope,
     failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
@@ -62,7 +64,7 @@ impl Events {
     pub(super) async fn of(
         served: &Served,
         target: &Target,
-        Follow { stream, after, ids, .. }: Follow,
+        Follow { stream, after, mut ids, .. }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
         let wrong =
@@ -71,6 +73,12 @@ impl Events {
         let prefix = target.is_series.then(|| format!("{}@", target.key));
         let follow = async |key: &str| served.client.follow_named(key, &stream, 0).await;
 
+        // A parser that a user has written may take every id for a number.
+        if ids == Ids::Both && !are_wanted(headers) {
+            ids = Ids::Indexes;
+        }
+
+        let mut has_sent_index = false;
         let follower = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
             None => follow(&served.key_of(target).await?).await?,
             Some(id) => {
@@ -81,6 +89,8 @@ impl Events {
                     _ => return Err(wrong()),
                 };
                 let bookmark = bookmark.parse::<Bookmark>().map_err(|_| wrong())?;
+
+                has_sent_index = bookmark.is_index();
 
                 let own = match follow(&key).await {
                     // A series outlasts its runs.
@@ -101,6 +111,7 @@ impl Events {
             prefix,
             ids,
             is_for_browser: is_from_browser(headers),
+            has_sent_index,
             scope,
             failing_since: None,
             is_idle: false,
@@ -110,6 +121,11 @@ impl Events {
 
     /// A whole response, with the first events that come.
     pub(super) async fn first(mut self, waiting: Waiting<'_>) -> Result<Response, Refusal> {
+        // The client may come from a release that refuses bookmarks. During a rollout, its next request may reach that again.
+        if self.ids == Ids::Both && self.has_sent_index {
+            self.ids = Ids::Indexes;
+        }
+
         // A search may come before the wait, and the function's timeout has little more room.
         let until = Instant::now() + LONGEST_WAIT;
         let stop = async { waiting.as_follower().at_most(until - Instant::now()).await };
@@ -201,13 +217,17 @@ impl Events {
 
     fn write(&self, part: &Part<Box<RawValue>>, events: &mut String) {
         let id = match self.ids {
-            Ids::Indexes => self.id(&part.key, part.index),
+            Ids::Both | Ids::Indexes => self.id(&part.key, part.index),
             Ids::Bookmarks => self.id(&part.key, part.bookmark),
         };
 
         // A chunk that is raw JSON may have line ends between its tokens.
         let data = serde_json::to_string(part).expect("it holds JSON").replace(['\r', '\n'], " ");
         _ = write!(events, "id: {id}\ndata: {data}\n\n");
+
+        if self.ids == Ids::Both {
+            events.push_str(&self.id_alone(&part.key, part.bookmark));
+        }
     }
 
     /// Sets the id with which the client comes back, and gives it no part.

@@ -161,12 +161,8 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
         let what = "The id of the last event that the client has. The header `Last-Event-ID` overrides it";
         let after = in_query("after", what, json!({ "type": "string", "pattern": pattern }));
 
-        let what = "Choose `bookmarks`. Only with those ids does the server notice that another part has taken the place of the client's last one";
-        let ids = in_query(
-            "ids",
-            what,
-            json!({ "type": "string", "enum": ["bookmarks", "indexes"], "default": "indexes" }),
-        );
+        let what = "Choose `bookmarks`. From an index the server cannot tell that another part has taken its place. By default an event has an index, and a bookmark follows as an id without data";
+        let ids = in_query("ids", what, json!({ "type": "string", "enum": ["bookmarks", "indexes"] }));
         items.push((format!("/streams/{stream}"), json!({ "parameters": [key, after, ids], "get": follow })));
     }
     items

@@ -54,7 +54,8 @@ pub(super) struct Follow {
 /// What the id of an event has of its part.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ids {
-    /// This is the default, because programs may read an id as a number.
+    /// Programs may read the id of a part as a number. So by default that is its index, and its bookmark follows as another id.
+    Both,
     Indexes,
     Bookmarks,
 }
@@ -62,7 +63,8 @@ pub(super) enum Ids {
 impl Ids {
     fn parse(parameter: Option<&str>) -> Result<Self, Refusal> {
         match parameter {
-            None | Some("indexes") => Ok(Ids::Indexes),
+            None => Ok(Ids::Both),
+            Some("indexes") => Ok(Ids::Indexes),
             Some("bookmarks") => Ok(Ids::Bookmarks),
             Some(_) => Err(Refusal::new(StatusCode::BAD_REQUEST, "`ids` takes `bookmarks` or `indexes`")),
         }

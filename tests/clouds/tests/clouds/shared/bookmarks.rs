@@ -11,8 +11,9 @@ use jointlambda_test_support::in_time;
 
 use super::{Cloud, Served, request};
 
+/// The ids that are bookmarks. Each follows the event of its part.
 fn ids_of(events: &str) -> Vec<&str> {
-    events.lines().filter_map(|line| line.strip_prefix("id: ")).collect()
+    events.lines().filter_map(|line| line.strip_prefix("id: ")).filter(|id| id.contains('-')).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -30,8 +31,9 @@ async fn a_stream_continues_after_its_own_part_and_begins_anew_after_another() {
     let scope = Scope::new(&["served"], &[Verb::Result], SystemTime::now() + Duration::from_hours(1));
     let token = scope.sign(&secret.parse().unwrap()).unwrap();
     let follow = async |key: &str, after: &str| {
-        let path = format!("v1/served/runs/{key}/streams/text?ids=bookmarks&after={after}");
-        let response = request(&address, "GET", &path, "").bearer_auth(&token).send().await.unwrap();
+        let path = format!("v1/served/runs/{key}/streams/text?after={after}");
+        let request = request(&address, "GET", &path, "").header("accept", "text/event-stream");
+        let response = request.bearer_auth(&token).send().await.unwrap();
         response.error_for_status().unwrap().text().await.unwrap()
     };
 

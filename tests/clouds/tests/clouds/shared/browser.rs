@@ -23,7 +23,7 @@ const headers = { authorization: "Bearer TOKEN", "content-type": "application/js
 await fetch("RUN", { method: "PUT", headers, body: "null" });
 
 let responses = 0;
-const source = new EventSource("RUN/streams/text?ids=bookmarks&token=TOKEN");
+const source = new EventSource("RUN/streams/text?token=TOKEN");
 source.onopen = () => responses++;
 source.onmessage = ({ data }) => {
   const part = JSON.parse(data);
