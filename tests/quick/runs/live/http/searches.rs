@@ -1,0 +1,175 @@
+//! The way to the next part of a series may be too long for one response.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicI32, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use jointlambda_deploy::http::{NoWaiting, Request};
+use jointlambda_runtime::{
+    backend::{Backend, Row, StoreError},
+    id::RowKey,
+    token::Verb,
+};
+use jointlambda_testing::harness::{Harness, Parts};
+use jointlambda_testkit::{
+    fault::Schedule,
+    layer::{self, Layer},
+};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::{Caller, events, ids_to_resume, text_of};
+use crate::runs::live::bookmarks::{talk, talk_and_purge};
+
+const PATH: &str = "series/ada/streams/words";
+
+/// Throttles the pages of a search, once it has allowed this many.
+#[derive(Clone, Default)]
+struct FewPages(Arc<AtomicI32>);
+
+impl Layer for FewPages {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
+        if keys.len() == 100 && self.0.fetch_sub(1, Relaxed) <= 0 {
+            return Err(StoreError::Throttled);
+        }
+        layer::read(beneath, keys).await
+    }
+}
+
+impl Parts for FewPages {
+    fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
+        layer::over_all(sound, |_| self.clone())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_throttled_search_keeps_its_progress() {
+    let pages = FewPages(Arc::new(i32::MAX.into()));
+    let caller = Caller::on(Harness::new(&pages, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let mut body = caller.follow(PATH, &[]).await;
+    let kept = talk_and_purge(client, &[259]).await;
+
+    for _ in 0..2 {
+        pages.0.store(1, Relaxed);
+        let last = ids_to_resume(&body).pop().expect("it says how far it has come");
+        body = caller.follow(PATH, &[("last-event-id", last)]).await;
+    }
+    assert_eq!(text_of(&body), kept[0].1);
+}
+
+/// Takes this long for each page of a search.
+#[derive(Clone)]
+struct SlowPages(Duration);
+
+impl Layer for SlowPages {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
+        if keys.len() > 50 {
+            sleep(self.0).await;
+        }
+        layer::read(beneath, keys).await
+    }
+}
+
+impl Parts for SlowPages {
+    fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
+        layer::over_all(sound, |_| self.clone())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_for_the_next_run_continues_in_the_next_response() {
+    let slow = SlowPages(Duration::from_secs(14));
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    let (own, _) = talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let saved = [events(&seen).pop().unwrap().0, ids_to_resume(&seen).pop().unwrap()];
+
+    let kept = talk_and_purge(client, &[255, 259]).await;
+    let expected = String::from_iter(kept.into_iter().map(|(_, text)| text));
+
+    for is_own_run_gone in [false, true] {
+        if is_own_run_gone {
+            client.purge(&client.run_id(&own)).await.unwrap();
+        }
+
+        for id in saved {
+            let mut last = id.to_owned();
+            let mut bodies = Vec::<String>::new();
+            while text_of(&bodies.concat()) != expected {
+                let body = caller.follow(&format!("{PATH}?after={last}"), &[]).await;
+                let id = body.lines().filter_map(|line| line.strip_prefix("id: ")).next_back();
+                last = id.expect("each response gets further").to_owned();
+                bodies.push(body);
+                assert!(bodies.len() < 10, "{bodies:#?}");
+            }
+            assert_eq!(events(&bodies[0]), [], "the first response ends during the search");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_room_crosses_a_long_gap_in_one_response() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let (last, _) = events(&seen).pop().unwrap();
+    let kept = talk_and_purge(client, &[255, 259]).await;
+
+    let token = caller.token(&[Verb::Result], Some("ada"));
+    let request = Request::get(format!("/v1/tally/{PATH}?token={token}&ids=indexes&after={last}"));
+    let response = caller.api.answer(request.extension(NoWaiting).body(String::new()).unwrap()).await;
+
+    let body = str::from_utf8(response.body()).unwrap();
+    assert_eq!(events(body)[0].1["key"], kept[0].0);
+    assert!(ids_to_resume(body).is_empty(), "{body}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_need_not_repeat_a_search_that_has_found_a_run_without_parts() {
+    let slow = SlowPages(Duration::from_secs(1));
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let saved = ids_to_resume(&seen).pop().unwrap();
+
+    talk_and_purge(client, &[259]).await;
+    let newest = client.series("ada").current().await.unwrap().unwrap();
+    caller.send(200, "quiet?input=0&wait=20s", json!({ "Add": 1 })).await;
+    client.purge(&client.run_id(&newest)).await.unwrap();
+
+    let quiet = caller.follow(PATH, &[("last-event-id", saved)]).await;
+    assert_eq!(events(&quiet), []);
+    let found = ids_to_resume(&quiet).pop().expect("it saves the result");
+
+    let said = caller.send(200, "loud?wait=20s", json!({ "Say": 2 })).await;
+    let began = Instant::now();
+    assert_eq!(text_of(&caller.follow(PATH, &[("last-event-id", found)]).await), said["reply"]);
+    assert!(began.elapsed() < slow.0, "it reads no page of the gap");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_that_is_ahead_of_its_series_begins_again() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let (first, _) = talk(client, 0).await;
+    talk(client, 1).await;
+
+    // It had come to the run 199 of 300, before a restore.
+    let generation = &first["ada@".len()..first.len() - ".0".len()];
+    let last = format!("{generation}.300:199-0-{:x}-0", u64::MAX);
+    let body = caller.follow(&format!("{PATH}?after={last}"), &[]).await;
+    assert_eq!(events(&body)[0].1["key"], first);
+}
