@@ -38,7 +38,7 @@ pub use self::{
         bookmark::{BadBookmark, Bookmark},
         follow::{FollowError, Follower, Part},
         send::SendError,
-        series::{ResetError, Series},
+        series::{ResetError, Series, series_of},
     },
     operations::{
         bulk::Bulk,

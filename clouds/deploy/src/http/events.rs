@@ -15,7 +15,9 @@ use http::{
     HeaderMap, HeaderValue, StatusCode,
     header::{ACCEPT, CONTENT_TYPE, PRAGMA},
 };
-use jointlambda_runtime::{Bookmark, Fault, FollowError, Follower, Part, Status, error::chain, token::Scope};
+use jointlambda_runtime::{
+    Bookmark, Fault, FollowError, Follower, Part, Status, client::series_of, error::chain, token::Scope,
+};
 use serde_json::{json, value::RawValue};
 use tokio::time::{Instant, sleep};
 
@@ -84,10 +86,14 @@ impl Events {
             Some(id) => {
                 let (key, bookmark) = match (&prefix, id.split_once(':')) {
                     (None, None) => (target.key.clone(), id),
-                    // Any other character could name a run of another series.
-                    (Some(prefix), Some((run, rest))) if is_suffix(run) => (format!("{prefix}{run}"), rest),
+                    (Some(prefix), Some((run, rest))) => (format!("{prefix}{run}"), rest),
                     _ => return Err(wrong()),
                 };
+                // The token is for this series, and the key of any other run may begin like its own.
+                if target.is_series && series_of(&key) != Some(&target.key) {
+                    return Err(wrong());
+                }
+
                 let bookmark = bookmark.parse::<Bookmark>().map_err(|_| wrong())?;
 
                 has_sent_index = bookmark.is_index();
@@ -262,10 +268,6 @@ fn is_from_browser(headers: &HeaderMap) -> bool {
 /// A refusal for a client that asks for events. It gives up for good on any status but 200, so a passing fault is a response without events.
 pub(super) fn refusal(refused: Response) -> Response {
     if refused.status() == StatusCode::SERVICE_UNAVAILABLE { response(TRY_AGAIN.into()) } else { refused }
-}
-
-fn is_suffix(run: &str) -> bool {
-    run.bytes().all(|byte| byte == b'.' || byte.is_ascii_hexdigit())
 }
 
 fn response(body: Bytes) -> Response {

@@ -53,6 +53,12 @@ struct AnySeries {
     input: Option<MakeInput>,
 }
 
+/// The key of the series that the run with this key belongs to.
+#[doc(hidden)]
+pub fn series_of(key: &str) -> Option<&str> {
+    Member::of(key).map(|(series, _)| series)
+}
+
 impl<W> Client<W> {
     /// The series with this key: at most one open run at a time, and a new one when a message finds none. So one key serves a
     /// customer for years. Its runs have keys such as `ada@5f3a9c01.7`, and a run with the key `ada` is not one of them.

@@ -16,7 +16,7 @@ use jointlambda_runtime::{
 };
 use jointlambda_testing::harness::{Harness, Parts};
 use jointlambda_testkit::fault::{Outages, Schedule, TableState};
-use jointlambda_trials::live::Tally;
+use jointlambda_trials::live::{COMMANDS, Command, Tally};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -367,6 +367,23 @@ async fn a_follower_gets_only_what_its_token_allows() {
         assert!(given == status && !body.contains("jlt_"), "{rest}: {given} {body}");
     }
     assert_eq!(caller.ask("", &format!("tally/series/ada/result?token={own}"), None).await.0, 400);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_for_a_series_reads_no_run_whose_key_only_begins_like_it() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let token = caller.token(&[Verb::Result], Some("bob"));
+
+    for rest in ["", "12", "abc.de", "2024.10", "0000000A.1", "0000000a.01", "eve@0000000a.1"] {
+        let key = format!("bob@{rest}");
+        client.start(&key, 0).await.unwrap();
+        client.ask(&key, &COMMANDS, "a", Command::Say(2)).await.unwrap();
+
+        let path = format!("tally/series/bob/streams/words?after={rest}:999");
+        let (status, body) = caller.ask(&token, &path, None).await;
+        assert_eq!(status, 400, "{key}: {body}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
