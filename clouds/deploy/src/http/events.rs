@@ -66,7 +66,7 @@ impl Events {
     pub(super) async fn of(
         served: &Served,
         target: &Target,
-        Follow { stream, after, mut ids, .. }: Follow,
+        Follow { stream, after, token, mut ids }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
         let wrong =
@@ -79,6 +79,9 @@ impl Events {
         if ids == Ids::Both && !are_wanted(headers) {
             ids = Ids::Indexes;
         }
+
+        // Such a parser may also fail on an event without data. Unlike `EventSource`, it can send its token in a header.
+        let is_for_browser = is_from_browser(headers) && (token.is_some() || ids == Ids::Bookmarks);
 
         let mut has_sent_index = false;
         let follower = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
@@ -116,7 +119,7 @@ impl Events {
             follower,
             prefix,
             ids,
-            is_for_browser: is_from_browser(headers),
+            is_for_browser,
             has_sent_index,
             scope,
             failing_since: None,
@@ -260,7 +263,7 @@ pub(super) fn are_wanted(headers: &HeaderMap) -> bool {
     headers.get(ACCEPT).is_some_and(|types| types.as_bytes().starts_with(b"text/event-stream"))
 }
 
-/// Whether the client is the `EventSource` of a browser. Unlike a plain `fetch`, that bypasses caches.
+/// Whether the client may be the `EventSource` of a browser. That always bypasses caches, and `fetch` only if it is told to.
 fn is_from_browser(headers: &HeaderMap) -> bool {
     are_wanted(headers) && headers.contains_key(PRAGMA)
 }

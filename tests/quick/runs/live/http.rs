@@ -200,17 +200,25 @@ async fn a_client_that_reconnects_by_itself_needs_no_option_to_notice_other_part
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_browser_gets_its_bookmarks_as_events() {
+async fn only_an_event_source_gets_its_bookmarks_as_events() {
     let caller = Caller::new();
     say(&caller.harness.client, 2).await;
 
-    let browser = caller.follow("runs/one/streams/words", &[("pragma", "no-cache")]).await;
+    let token = caller.token(&[Verb::Result], Some("one"));
+    let request = Request::get(format!("/v1/tally/runs/one/streams/words?token={token}"));
+    let request = request.header("accept", "text/event-stream").header("pragma", "no-cache");
+    let response = caller.api.answer(request.body(String::new()).unwrap()).await;
+    let browser = str::from_utf8(response.body()).unwrap();
+
     let other = caller.follow("runs/one/streams/words", &[]).await;
     for id in ids_to_resume(&other) {
         assert!(browser.contains(&format!("id: {id}\nevent: bookmark\ndata\n\n")), "{browser}");
         assert!(other.contains(&format!("id: {id}\n\n")), "{other}");
     }
     assert!(!ids_to_resume(&other).is_empty(), "{other}");
+
+    let uncached_fetch = caller.follow("runs/one/streams/words", &[("pragma", "no-cache")]).await;
+    assert_eq!(uncached_fetch, other);
 }
 
 #[tokio::test(start_paused = true)]
