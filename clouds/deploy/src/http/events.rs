@@ -69,11 +69,10 @@ impl Events {
         Follow { stream, after, token, mut ids }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
-        let wrong =
-            || Refusal::new(StatusCode::BAD_REQUEST, "`after` and `Last-Event-ID` take the id of an event");
-        let last = headers.get("last-event-id").map(|id| id.to_str().map_err(|_| wrong())).transpose()?;
-        let prefix = target.is_series.then(|| format!("{}@", target.key));
-        let follow = async |key: &str| served.client.follow_named(key, &stream, 0).await;
+        let last = headers.get("last-event-id").map(|id| id.to_str().map_err(|_| wrong_id())).transpose()?;
+        let last = last.or(after.as_deref()).filter(|id| !id.is_empty());
+        let place = last.map(|id| place_of(id, target)).transpose()?;
+        let has_sent_index = place.as_ref().is_some_and(|(_, bookmark)| bookmark.is_index());
 
         // A parser that a user has written may take every id for a number.
         if ids == Ids::Both && !are_wanted(headers) {
@@ -83,41 +82,21 @@ impl Events {
         // Such a parser may also fail on an event without data. Unlike `EventSource`, it can send its token in a header.
         let is_for_browser = is_from_browser(headers) && (token.is_some() || ids == Ids::Bookmarks);
 
-        let mut has_sent_index = false;
-        let follower = match last.or(after.as_deref()).filter(|id| !id.is_empty()) {
-            None => follow(&served.key_of(target).await?).await?,
-            Some(id) => {
-                let (key, bookmark) = match (&prefix, id.split_once(':')) {
-                    (None, None) => (target.key.clone(), id),
-                    (Some(prefix), Some((run, rest))) => (format!("{prefix}{run}"), rest),
-                    _ => return Err(wrong()),
-                };
-                // The token is for this series, and the key of any other run may begin like its own.
-                if target.is_series && series_of(&key) != Some(&target.key) {
-                    return Err(wrong());
-                }
-
-                let bookmark = bookmark.parse::<Bookmark>().map_err(|_| wrong())?;
-
-                has_sent_index = bookmark.is_index();
-
-                let own = match follow(&key).await {
-                    // A series outlasts its runs.
-                    Err(FollowError::NoSuchRun(_)) if target.is_series => None,
-                    Ok(_) if target.is_series && bookmark.is_of_search() => None,
-                    own => Some(own?),
-                };
-                match own {
-                    Some(own) => own.after(bookmark),
-                    None => follow(&served.key_of(target).await?).await?.after_other_run(&key, bookmark),
+        let client = &served.client;
+        let follower = match place {
+            None => client.follow_named(&served.key_of(target).await?, &stream, 0).await?,
+            Some((key, bookmark)) if target.is_series => {
+                match client.follow_series_after(&target.key, &stream, (&key, bookmark)).await {
+                    Err(FollowError::NoSuchRun(_)) => return Err(Refusal::empty_series()),
+                    follower => follower?,
                 }
             }
+            Some((key, bookmark)) => client.follow_named(&key, &stream, 0).await?.after(bookmark),
         };
 
-        let follower = if target.is_series { follower.across_runs() } else { follower };
         Ok(Events {
-            follower,
-            prefix,
+            follower: if target.is_series { follower.across_runs() } else { follower },
+            prefix: target.is_series.then(|| format!("{}@", target.key)),
             ids,
             is_for_browser,
             has_sent_index,
@@ -141,8 +120,8 @@ impl Events {
 
         let events = match self.next(stop).await {
             // The search may itself be what the table throttles.
-            Err(error) if may_pass(&error) && self.follower.is_searching() => {
-                return Ok(response(format!("{TRY_AGAIN}{}", self.progress_of_search()).into()));
+            Err(error) if may_pass(&error) && self.follower.progress().is_some() => {
+                return Ok(response(format!("{TRY_AGAIN}{}", self.progress()).into()));
             }
             events => events?,
         };
@@ -158,19 +137,18 @@ impl Events {
                 return None;
             }
 
-            let next = events.next_unless_failed().await?;
+            let next = events.next_of_open_response().await;
             Some((if next.is_empty() { ":\n\n".into() } else { next.into() }, events))
         });
         let first = stream::iter([Bytes::from_static(b"retry: 500\n\n")]);
         response(Bytes::new()).map(|_| first.chain(rest))
     }
 
-    /// The next events of an open response. `None` ends it.
-    async fn next_unless_failed(&mut self) -> Option<String> {
+    async fn next_of_open_response(&mut self) -> String {
         let error = match self.next(sleep(SILENCE)).await {
             Ok(events) => {
                 self.failing_since = None;
-                return Some(events);
+                return events;
             }
             Err(error) => error,
         };
@@ -183,9 +161,10 @@ impl Events {
         // This may be a failover. The follower knows which parts the client has, and an index would not tell the next one.
         if self.ids != Ids::Bookmarks && may_pass(&error) && since.elapsed() < LONGEST_OUTAGE {
             sleep(OUTAGE_PAUSE).await;
-            return Some(String::new());
+        } else {
+            self.has_ended = true;
         }
-        None
+        self.progress()
     }
 
     /// The events that are there, or else the first that come before `stop` ends.
@@ -201,13 +180,13 @@ impl Events {
                 part = self.follower.wait_and_next() => part?,
             };
         }
-        self.is_idle = part.is_none() && !self.follower.is_searching();
+        self.is_idle = part.is_none() && !self.follower.is_on_its_way();
         while let Some(one) = part {
             self.write(&one, &mut events);
             part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
         }
 
-        events += &self.progress_of_search();
+        events += &self.progress();
         if events.is_empty() && self.follower.has_ended() {
             // Without this event, `EventSource` would come back for ever.
             let status = self.follower.status().map(Status::name);
@@ -217,10 +196,10 @@ impl Events {
         Ok(events)
     }
 
-    /// An id without which the next response would repeat a search, so that a long one would never end.
-    fn progress_of_search(&self) -> String {
-        let is_wanted = self.ids != Ids::Indexes || self.follower.is_searching();
-        let progress = self.follower.progress_of_search().filter(|_| is_wanted);
+    /// An id without which the next response would pass the same runs again, and might never get beyond them.
+    fn progress(&self) -> String {
+        let is_wanted = self.ids != Ids::Indexes || self.follower.is_on_its_way();
+        let progress = self.follower.progress().filter(|_| is_wanted);
         progress.map(|(key, bookmark)| self.id_alone(&key, bookmark)).unwrap_or_default()
     }
 
@@ -252,6 +231,26 @@ impl Events {
             None => place.to_string(),
         }
     }
+}
+
+/// The key of the run and the bookmark that the id of an event names.
+fn place_of(id: &str, target: &Target) -> Result<(String, Bookmark), Refusal> {
+    let (key, bookmark) = match id.split_once(':') {
+        Some((run, rest)) if target.is_series => (format!("{}@{run}", target.key), rest),
+        None if !target.is_series => (target.key.clone(), id),
+        _ => return Err(wrong_id()),
+    };
+
+    // The token is for this series, and the key of any other run may begin like its own.
+    if target.is_series && series_of(&key) != Some(&target.key) {
+        return Err(wrong_id());
+    }
+
+    Ok((key, bookmark.parse().map_err(|_| wrong_id())?))
+}
+
+fn wrong_id() -> Refusal {
+    Refusal::new(StatusCode::BAD_REQUEST, "`after` and `Last-Event-ID` take the id of an event")
 }
 
 fn may_pass(error: &FollowError) -> bool {

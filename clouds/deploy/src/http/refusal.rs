@@ -41,6 +41,10 @@ impl Refusal {
         Refusal::try_again("the request may not have taken effect: send it again")
     }
 
+    pub(super) fn empty_series() -> Self {
+        Refusal::new(StatusCode::NOT_FOUND, "this series has no run: send it a message")
+    }
+
     /// Sending the request again cannot help.
     fn damaged() -> Self {
         Refusal::new(

@@ -117,8 +117,7 @@ impl Served {
         if !is_series {
             return Ok(key.clone());
         }
-        let missing = || Refusal::new(StatusCode::NOT_FOUND, "this series has no run: send it a message");
-        self.client.series(key).current().await?.ok_or_else(missing)
+        self.client.series(key).current().await?.ok_or_else(Refusal::empty_series)
     }
 
     fn run<'r>(&'r self, key: &'r str) -> Run<'r> {

@@ -10,6 +10,9 @@ use super::followed::Rank;
 /// Stands in for the writer in the bookmark of a search.
 const NO_WRITER: u64 = 0;
 
+/// Stands in for the writer in the bookmark of a run's start. Real writers are random.
+const UNKNOWN_WRITER: u64 = 1;
+
 /// Names a [part](super::follow::Part) of a stream: see [`Follower::after`](super::follow::Follower::after). Save it as text, or with serde.
 ///
 /// An index names only a place, and another part may take that place after a failover, a restore or a purge. A bookmark also says
@@ -51,9 +54,13 @@ impl Bookmark {
         Bookmark { index: number, source: Some(Source { writer: NO_WRITER, run: known }) }
     }
 
+    /// Names a part that the run does not have, so a follower reads that run from its start.
+    pub(super) fn before_all_of(run: Rank) -> Self {
+        Bookmark { index: 0, source: Some(Source { writer: UNKNOWN_WRITER, run }) }
+    }
+
     /// Whether it says how far a search has come.
-    #[doc(hidden)]
-    pub fn is_of_search(&self) -> bool {
+    pub(super) fn is_of_search(&self) -> bool {
         self.source.is_some_and(|source| source.writer == NO_WRITER)
     }
 }

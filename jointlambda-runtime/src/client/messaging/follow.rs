@@ -8,7 +8,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 use tokio::time::Instant;
 
-use self::reader::{Awaited, Reader};
+use self::reader::{Awaited, Reader, Start};
 use super::{bookmark::Bookmark, search::Search};
 use crate::{
     client::{Client, Status},
@@ -104,7 +104,29 @@ impl<W> Client<W> {
         stream: &str,
         from: u32,
     ) -> Result<Follower<T>, FollowError> {
-        Ok(Follower { reader: Reader::of(&self.core, key, stream, from).await?, of: PhantomData })
+        Ok(Follower {
+            reader: Reader::of(&self.core, key, stream, Start::Index(from)).await?,
+            of: PhantomData,
+        })
+    }
+
+    /// Follows a series after a bookmark that came with the key of one of its runs. Any of them may be gone.
+    #[doc(hidden)]
+    pub async fn follow_series_after<T: DeserializeOwned>(
+        &self,
+        series: &str,
+        stream: &str,
+        (key, bookmark): (&str, Bookmark),
+    ) -> Result<Follower<T>, FollowError> {
+        if !bookmark.is_of_search() {
+            match self.follow_named(key, stream, 0).await {
+                Err(FollowError::NoSuchRun(_)) => {}
+                own => return Ok(own?.across_runs().after(bookmark)),
+            }
+        }
+
+        let reader = Reader::of(&self.core, series, stream, Start::NewestRun).await?;
+        Ok(Follower { reader, of: PhantomData }.across_runs().after_other_run(key, bookmark))
     }
 }
 
@@ -132,10 +154,8 @@ impl<T: DeserializeOwned> Follower<T> {
     }
 
     /// Like [`after`](Self::after), for a bookmark that came with the key of another run of its series: one that is gone, or the
-    /// end of a [search](Self::progress_of_search).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn after_other_run(mut self, key: &str, bookmark: Bookmark) -> Self {
+    /// end of a search.
+    fn after_other_run(mut self, key: &str, bookmark: Bookmark) -> Self {
         let Some(((series, other), (_, own))) = Member::of(key).zip(Member::of(&self.reader.run.key)) else {
             return self;
         };
@@ -151,19 +171,16 @@ impl<T: DeserializeOwned> Follower<T> {
         self
     }
 
-    /// Whether it is looking for the next run of its series.
+    /// Whether it has more to read before it knows if a part is there.
     #[doc(hidden)]
-    pub fn is_searching(&self) -> bool {
-        self.reader.search.is_some()
+    pub fn is_on_its_way(&self) -> bool {
+        matches!(self.reader.awaited, Awaited::Read)
     }
 
-    /// A key and a bookmark with which another follower need not repeat a long search. `None` once it has read a part again.
+    /// A key and a bookmark with which another follower need not pass the same runs. `None` once it has read a part again.
     #[doc(hidden)]
-    pub fn progress_of_search(&self) -> Option<(String, Bookmark)> {
-        match &self.reader.search {
-            Some(search) => search.progress(),
-            None => self.reader.found.clone(),
-        }
+    pub fn progress(&self) -> Option<(String, Bookmark)> {
+        self.reader.search.as_ref().and_then(Search::progress).or_else(|| self.reader.reached.clone())
     }
 
     /// Waits for the next part. `None` when the run has ended, and all parts were read. It is safe to drop this future.
@@ -185,13 +202,13 @@ impl<T: DeserializeOwned> Follower<T> {
         self.try_next_within(Duration::MAX).await
     }
 
-    /// Like [`try_next`](Self::try_next), but it leaves a longer search for the next run unfinished.
+    /// Like [`try_next`](Self::try_next), but after this time it stops on its way through a series.
     #[doc(hidden)]
     pub async fn try_next_within(&mut self, time: Duration) -> Result<Option<Part<T>>, FollowError> {
         let began = Instant::now();
 
         self.reader.fill().await?;
-        while self.is_searching() && began.elapsed() < time {
+        while self.is_on_its_way() && began.elapsed() < time {
             self.reader.fill().await?;
         }
         self.buffered()
@@ -210,7 +227,7 @@ impl<T: DeserializeOwned> Follower<T> {
     /// The next part, if it has been read already, or the last read has not reached the end. So a follower that is up to date reads nothing.
     #[doc(hidden)]
     pub async fn catch_up(&mut self) -> Result<Option<Part<T>>, FollowError> {
-        if self.reader.ready.is_empty() && self.reader.is_behind && !self.is_searching() {
+        if self.reader.ready.is_empty() && self.reader.is_behind && self.reader.search.is_none() {
             // The caller keeps the parts that it has, and the next read fails in its place.
             _ = self.reader.read().await;
         }

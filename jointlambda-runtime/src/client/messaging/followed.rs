@@ -6,6 +6,7 @@ use crate::{
     runtime::actor::Actor,
     store::{series::Member, streams::StreamRows},
     time::Timestamp,
+    wire::envelope::Term,
 };
 
 #[derive(Clone)]
@@ -42,6 +43,23 @@ impl Followed {
         let number = Member::of(&key).map_or(0, |(_, member)| member.number());
         let started_at = core.rows().first_start(&run).await?;
         Ok(Some(Followed { key, core, actor: run.actor, rank: Rank { number, started_at } }))
+    }
+
+    /// The newest run of a series. If that is gone, the result stands in for it, so that the runs before and after it can be found.
+    pub(super) async fn newest_of(core: &Core, series: &str) -> Result<Option<Self>, Fault> {
+        if let Some(key) = core.newest_of(series).await?
+            && let Some(run) = Followed::of(core, key).await?
+        {
+            return Ok(Some(run));
+        }
+
+        let Some(member) = core.member_of(series).await? else { return Ok(None) };
+        let key = member.key(series);
+        // No run has this term, so there are no rows to read.
+        let actor = Actor::client_or_sweep(core.run_id(&key), Term::new(0, 0));
+        let rank = Rank { number: member.number(), started_at: core.rows().now() };
+
+        Ok(Some(Followed { key, core: core.clone(), actor, rank }))
     }
 
     pub(super) fn rows(&self, stream: &'static str) -> StreamRows<'_> {

@@ -23,8 +23,10 @@ pub(super) struct Search {
     loss: Loss,
     /// The first number of the next page. `None` until it has looked for the known runs.
     first: Option<u32>,
-    /// Whether it has needed more than one page.
-    is_long: bool,
+    /// Whether it has moved `first`. Until then it has no progress to hand over.
+    has_advanced: bool,
+    /// Whether `first` is from another follower's search, which a restore may have outdated since.
+    needs_check: bool,
     /// The table's count of restarts before its first step.
     restarts: Option<u64>,
 }
@@ -43,7 +45,16 @@ type Step = ControlFlow<Option<Followed>>;
 impl Search {
     /// For a follower that knows the runs up to one, whose numbers the series may have used again.
     pub(super) fn before(series: &str, end: Member, known: Rank, loss: Loss) -> Self {
-        Search { series: series.to_owned(), end, known, loss, first: None, is_long: false, restarts: None }
+        Search {
+            series: series.to_owned(),
+            end,
+            known,
+            loss,
+            first: None,
+            has_advanced: false,
+            needs_check: false,
+            restarts: None,
+        }
     }
 
     /// For a follower that knows no run.
@@ -68,7 +79,7 @@ impl Search {
             return Search::of_all(series, end);
         }
 
-        Search::before(series, end, known, Loss::Possible).starting_at(first)
+        Search { needs_check: true, ..Search::before(series, end, known, Loss::Possible).starting_at(first) }
     }
 
     fn starting_at(self, first: u32) -> Self {
@@ -77,14 +88,8 @@ impl Search {
 
     /// How far it has come: the key of its end, and a bookmark.
     pub(super) fn progress(&self) -> Option<(String, Bookmark)> {
-        Some((self.end.key(&self.series), Bookmark::of_search(self.first?, self.known)))
-    }
-
-    /// The same once it has ended with this run. `None` if it is cheap to repeat, or has found no new run.
-    pub(super) fn result(&self, run: &Followed) -> Option<(String, Bookmark)> {
-        let is_of_search = run.key == self.key(run.rank.number);
-        let is_worth_saving = self.is_long && is_of_search && run.rank.is_after(self.known);
-        is_worth_saving.then(|| (run.key.clone(), Bookmark::of_search(run.rank.number, self.known)))
+        let first = self.first.filter(|_| self.has_advanced)?;
+        Some((self.end.key(&self.series), Bookmark::of_search(first, self.known)))
     }
 
     /// Looks at one page. It is safe to drop this future.
@@ -101,11 +106,19 @@ impl Search {
     }
 
     async fn read_page(&mut self, core: &Core) -> Result<Step, Fault> {
+        if self.needs_check && self.has_passed_a_new_run(core).await? {
+            *self = Search { restarts: self.restarts, ..Search::of_all(&self.series, self.end) };
+        }
+        self.needs_check = false;
+
         let first = match self.first {
             Some(first) => first,
-            None => self.first_in_doubt(core).await?,
+            None => {
+                let first = self.first_in_doubt(core).await?;
+                self.advance_to(first);
+                first
+            }
         };
-        self.first = Some(first);
 
         let page = first..first.saturating_add(PAGE).min(self.end.number());
         let stored = self.stored(core, page.clone()).await?;
@@ -114,8 +127,7 @@ impl Search {
 
         if first_new.is_none() && page.end < self.end.number() {
             // The pages overlap, so that one of them has both the oldest new run and the run before it.
-            self.first = Some(page.end - 1);
-            self.is_long = true;
+            self.advance_to(page.end - 1);
             return Ok(Step::Continue(()));
         }
 
@@ -123,6 +135,17 @@ impl Search {
         let cut_short =
             last_known.filter(|run| self.loss == Loss::Possible && run.rank.number + 1 == boundary);
         Ok(Step::Break(cut_short.or(first_new)))
+    }
+
+    fn advance_to(&mut self, first: u32) {
+        self.first = Some(first);
+        self.has_advanced = true;
+    }
+
+    /// A series that has gone back uses its numbers again in their order, so the last one that was passed tells.
+    async fn has_passed_a_new_run(&self, core: &Core) -> Result<bool, Fault> {
+        let Some(passed) = self.first.and_then(|first| first.checked_sub(1)) else { return Ok(false) };
+        Ok(self.run(core, passed).await?.is_some_and(|run| run.rank.is_after(self.known)))
     }
 
     /// A known run that is still stored shows that no earlier one is new. Without one, the series may have used any number again.

@@ -29,6 +29,18 @@ const BETWEEN_RUNS: Duration = Duration::from_secs(600);
 /// The same if the series may continue under another key than the next one: after a failover or a purge, or with a redrive.
 const AFTER_TROUBLE: Duration = Duration::from_secs(5);
 
+/// After this many runs without a part, another follower should not have to pass them again.
+const FAR: u32 = 8;
+
+/// Where a reader begins.
+#[derive(Clone, Copy)]
+pub(super) enum Start {
+    /// Its key is that of a run.
+    Index(u32),
+    /// Its key is that of a series.
+    NewestRun,
+}
+
 /// A follower without its type. Its chunks are JSON.
 pub(super) struct Reader {
     core: Core,
@@ -42,8 +54,10 @@ pub(super) struct Reader {
     pub(super) known_until: Rank,
     /// It reads no row until this has ended. If that finds no other run, it continues with its own.
     pub(super) search: Option<Search>,
-    /// The result of a long search, until it reads a part.
-    pub(super) found: Option<(String, Bookmark)>,
+    /// At least how many runs it has passed since its last part.
+    passed: u32,
+    /// The last run that it has begun since then, if that is far away.
+    pub(super) reached: Option<(String, Bookmark)>,
     /// The current run of the series when it last searched for the run after its own.
     pub(super) searched_until: Option<Member>,
     pub(super) ready: VecDeque<Part<String>>,
@@ -58,7 +72,7 @@ pub(super) struct Reader {
 
 /// What would bring the next part.
 pub(super) enum Awaited {
-    /// Another read, because the last one has failed or was dropped.
+    /// Another read, because it is on its way to a later run, or the last read has failed or was dropped.
     Read,
     /// A row, or the end of this run.
     RowOf(RunId),
@@ -72,36 +86,36 @@ impl Reader {
         core: &'a Core,
         key: &'a str,
         stream: &'a str,
-        position: u32,
+        start: Start,
     ) -> BoxFuture<'a, Result<Self, FollowError>> {
         Box::pin(async move {
-            let known = || core.runtime.code.links.streams.iter().map(|known| known.name);
-            let stream = known().find(|known| *known == stream).ok_or_else(|| FollowError::NoSuchStream {
-                stream: stream.to_owned(),
-                known: known().map(str::to_owned).collect(),
-            })?;
+            let stream = declared(core, stream)?;
             let core = core.located().await?.into_owned();
             let first_restarts = core.rows().restarts();
-            let run = Followed::of(&core, key.to_owned()).await?;
+
+            let (run, position) = match start {
+                Start::Index(index) => (Followed::of(&core, key.to_owned()).await?, index),
+                Start::NewestRun => (Followed::newest_of(&core, key).await?, 0),
+            };
             let run = run.ok_or_else(|| FollowError::NoSuchRun(key.to_owned()))?;
-            let (ready, awaited) = (VecDeque::new(), Awaited::RowOf(run.actor.run.clone()));
-            let cursor = Cursor::at(run.rows(stream), position);
+
             Ok(Reader {
                 core,
                 stream,
                 crosses_runs: false,
                 first_restarts,
+                cursor: Cursor::at(run.rows(stream), position),
                 known_until: run.rank,
                 search: None,
-                found: None,
+                passed: 0,
+                reached: None,
                 searched_until: None,
-                run,
-                cursor,
-                ready,
+                ready: VecDeque::new(),
                 last_read: 0,
                 is_behind: false,
-                awaited,
+                awaited: Awaited::RowOf(run.actor.run.clone()),
                 status: None,
+                run,
             })
         })
     }
@@ -114,6 +128,7 @@ impl Reader {
         self.cursor = Cursor::at(run.rows(self.stream), 0);
         self.known_until = run.rank;
         self.searched_until = None;
+        self.passed = self.passed.saturating_add(1);
         self.run = run;
     }
 
@@ -131,7 +146,7 @@ impl Reader {
         if self.core.rows().restarts() == self.first_restarts { Loss::None } else { Loss::Possible }
     }
 
-    /// Reads until a part is ready, it is known what to wait for, or a search needs another step.
+    /// Reads until a part is ready, it is known what to wait for, or it has taken one step towards a later run.
     pub(super) fn fill(&mut self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             while self.ready.is_empty() {
@@ -139,6 +154,10 @@ impl Reader {
                 if !self.end_search().await? {
                     break;
                 }
+                if self.passed >= FAR && self.cursor.position() == 0 {
+                    self.reached = Some((self.run.key.clone(), Bookmark::before_all_of(self.known_until)));
+                }
+
                 if self.read().await? {
                     continue;
                 }
@@ -156,7 +175,8 @@ impl Reader {
                     break;
                 }
                 // It may have written since the read above.
-                if !self.read().await? && !self.go_to_next_run().await? {
+                if !self.read().await? {
+                    self.go_to_next_run().await?;
                     break;
                 }
             }
@@ -167,9 +187,11 @@ impl Reader {
     /// Takes one step of its search, if it has one. Returns whether that has ended.
     async fn end_search(&mut self) -> Result<bool, Fault> {
         let Some(search) = &mut self.search else { return Ok(true) };
-        let Some(found) = search.step(&self.core).await?.break_value() else { return Ok(false) };
+        let Some(found) = search.step(&self.core).await?.break_value() else {
+            self.passed = FAR;
+            return Ok(false);
+        };
 
-        self.found = search.result(found.as_ref().unwrap_or(&self.run));
         self.search = None;
         if let Some(run) = found {
             self.begin(run);
@@ -199,7 +221,8 @@ impl Reader {
                 done: update.done,
             });
             self.awaited = Awaited::RowOf(self.run.actor.run.clone());
-            self.found = None;
+            self.passed = 0;
+            self.reached = None;
         }
         Ok(self.last_read > 0)
     }
@@ -219,11 +242,11 @@ impl Reader {
         Ok(true)
     }
 
-    /// Returns whether the series has another run.
-    async fn go_to_next_run(&mut self) -> Result<bool, Fault> {
+    /// Begins the next run of the series or the search for it. If there is none, it notes what to wait for.
+    async fn go_to_next_run(&mut self) -> Result<(), Fault> {
         let Some((series, member)) = Member::of(&self.run.key).filter(|_| self.crosses_runs) else {
             self.awaited = Awaited::Nothing;
-            return Ok(false);
+            return Ok(());
         };
 
         let is_gone = self.status.is_none();
@@ -237,7 +260,7 @@ impl Reader {
             } else {
                 self.begin(next)
             }
-            return Ok(true);
+            return Ok(());
         }
 
         // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
@@ -259,7 +282,7 @@ impl Reader {
                     if let Some(current) = current {
                         self.begin(current);
                     }
-                    return Ok(true);
+                    return Ok(());
                 }
                 pause = AFTER_TROUBLE;
             }
@@ -268,7 +291,7 @@ impl Reader {
                     && let Some(current) = Followed::of(&self.core, named.key(series)).await?
                 {
                     self.begin_again(current, Loss::Possible);
-                    return Ok(true);
+                    return Ok(());
                 }
                 pause = AFTER_TROUBLE;
             }
@@ -277,7 +300,7 @@ impl Reader {
 
         let next = self.core.run_id(&member.next().key(series));
         self.awaited = Awaited::Start(next, Instant::now() + pause);
-        Ok(false)
+        Ok(())
     }
 
     pub(super) fn wait(&self) -> BoxFuture<'_, ()> {
@@ -295,4 +318,13 @@ impl Reader {
             }
         })
     }
+}
+
+fn declared(core: &Core, stream: &str) -> Result<&'static str, FollowError> {
+    let known = || core.runtime.code.links.streams.iter().map(|known| known.name);
+
+    known().find(|known| *known == stream).ok_or_else(|| FollowError::NoSuchStream {
+        stream: stream.to_owned(),
+        known: known().map(str::to_owned).collect(),
+    })
 }

@@ -3,11 +3,13 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicI32, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicI32, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use axum::body::{Body, to_bytes};
+use jointlambda::Client;
 use jointlambda_deploy::http::{NoWaiting, Request};
 use jointlambda_runtime::{
     backend::{Backend, Row, StoreError},
@@ -19,11 +21,15 @@ use jointlambda_testkit::{
     fault::Schedule,
     layer::{self, Layer},
 };
+use jointlambda_trials::live::{COMMANDS, Command, Tally};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{Caller, events, ids_to_resume, text_of};
-use crate::runs::live::bookmarks::{talk, talk_and_purge};
+use crate::runs::live::{
+    DAY,
+    bookmarks::{talk, talk_and_purge},
+};
 
 const PATH: &str = "series/ada/streams/words";
 
@@ -62,6 +68,84 @@ async fn a_throttled_search_keeps_its_progress() {
         body = caller.follow(PATH, &[("last-event-id", last)]).await;
     }
     assert_eq!(text_of(&body), kept[0].1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_throttled_search_keeps_its_progress_in_an_open_response() {
+    let pages = FewPages(Arc::new(i32::MAX.into()));
+    let caller = Caller::on(Harness::new(&pages, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let saved = ids_to_resume(&seen).pop().unwrap();
+    let kept = talk_and_purge(client, &[259]).await;
+
+    for ids in ["bookmarks", "indexes"] {
+        let token = caller.token(&[Verb::Result], Some("ada"));
+        let request = Request::get(format!("/v1/tally/{PATH}?ids={ids}&token={token}&after={saved}"));
+
+        pages.0.store(1, Relaxed);
+        let response = caller.api.answer_open(request.body(Body::empty()).unwrap(), ()).await;
+        let body = to_bytes(Body::new(response.into_body()), usize::MAX).await.unwrap();
+        let last = ids_to_resume(str::from_utf8(&body).unwrap()).pop().expect("it says how far it has come");
+
+        pages.0.store(1, Relaxed);
+        assert_eq!(text_of(&caller.follow(PATH, &[("last-event-id", last)]).await), kept[0].1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_that_has_gained_nothing_gives_no_id() {
+    let pages = FewPages(Arc::new(i32::MAX.into()));
+    let caller = Caller::on(Harness::new(&pages, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let (index, _) = events(&seen).pop().unwrap();
+    talk_and_purge(client, &[259]).await;
+
+    pages.0.store(0, Relaxed);
+    let body = caller.follow(PATH, &[("last-event-id", index)]).await;
+    assert!(!body.contains("id: "), "{body}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_continues_although_the_newest_runs_are_gone() {
+    let pages = FewPages(Arc::new(i32::MAX.into()));
+    let caller = Caller::on(Harness::new(&pages, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    let (own, _) = talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let (index, _) = events(&seen).pop().unwrap();
+    let bookmark = ids_to_resume(&seen).pop().unwrap();
+    let [(kept, text)] = &talk_and_purge(client, &[150]).await[..] else { unreachable!() };
+
+    pages.0.store(1, Relaxed);
+    let cut = caller.follow(PATH, &[("last-event-id", bookmark)]).await;
+    let searched = ids_to_resume(&cut).pop().unwrap();
+
+    pages.0.store(i32::MAX, Relaxed);
+    client.purge(&client.run_id(&own)).await.unwrap();
+    for id in [searched, bookmark, index] {
+        assert_eq!(&text_of(&caller.follow(PATH, &[("last-event-id", id)]).await), text, "{id}");
+    }
+
+    // Now no run is left, and the client waits for the next one.
+    client.purge(&client.run_id(kept)).await.unwrap();
+    let quiet = caller.follow(PATH, &[("last-event-id", searched)]).await;
+    assert_eq!(events(&quiet), []);
+    let last = ids_to_resume(&quiet).pop().unwrap();
+
+    let resumed_by = [("last-event-id", last)];
+    let (body, (_, text)) = tokio::join!(caller.follow(PATH, &resumed_by), async {
+        sleep(Duration::from_secs(5)).await;
+        talk(client, 1).await
+    });
+    assert_eq!(events(&body)[0].1["index"], 0);
+    assert_eq!(text_of(&caller.follow(PATH, &resumed_by).await), text);
 }
 
 /// Takes this long for each page of a search.
@@ -172,4 +256,93 @@ async fn a_search_that_is_ahead_of_its_series_begins_again() {
     let last = format!("{generation}.300:199-0-{:x}-0", u64::MAX);
     let body = caller.follow(&format!("{PATH}?after={last}"), &[]).await;
     assert_eq!(events(&body)[0].1["key"], first);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_begins_again_if_the_series_has_used_its_numbers_again() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let (first, _) = talk(client, 0).await;
+    for id in 1..5 {
+        talk(client, id).await;
+    }
+
+    // Before a restore, it had found no run before the number 3.
+    let generation = &first["ada@".len()..first.len() - ".0".len()];
+    let last = format!("{generation}.300:3-0-{:x}-0", u64::MAX);
+    let body = caller.follow(&format!("{PATH}?after={last}"), &[]).await;
+    assert_eq!(events(&body)[0].1["key"], first);
+}
+
+/// Makes each read slow, once it is switched on.
+#[derive(Clone, Default)]
+struct SlowReads(Arc<AtomicBool>);
+
+impl Layer for SlowReads {
+    async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
+        if self.0.load(Relaxed) {
+            sleep(Duration::from_millis(200)).await;
+        }
+        layer::read(beneath, keys).await
+    }
+}
+
+impl Parts for SlowReads {
+    fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
+        layer::over_all(sound, |_| self.clone())
+    }
+}
+
+/// Adds runs to the series that write nothing to the stream. Returns their keys.
+async fn stay_silent(client: &Client<Tally>, runs: usize) -> Vec<String> {
+    let series = client.series("ada").or_start(0);
+    let mut keys = Vec::new();
+
+    for id in 0..runs {
+        let key = series.send(&COMMANDS, &format!("silent {id}"), Command::End).await.unwrap();
+        client.result(&client.run_id(&key)).await.unwrap();
+        keys.push(key);
+    }
+    keys
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_runs_without_parts_take_several_responses_that_end_in_time() {
+    let slow = SlowReads::default();
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let saved = [events(&seen).pop().unwrap().0, ids_to_resume(&seen).pop().unwrap()];
+
+    let silent = stay_silent(client, 90).await;
+    let (_, text) = talk(client, 1).await;
+
+    for has_gaps in [false, true] {
+        if has_gaps {
+            slow.0.store(false, Relaxed);
+            sleep(2 * DAY).await;
+            for key in silent.iter().step_by(3) {
+                client.purge(&client.run_id(key)).await.unwrap();
+            }
+        }
+        slow.0.store(true, Relaxed);
+
+        for id in saved {
+            let mut last = id.to_owned();
+            let mut bodies = Vec::<String>::new();
+            while text_of(&bodies.concat()) != text {
+                let began = Instant::now();
+                let body = caller.follow(PATH, &[("last-event-id", &last)]).await;
+                assert!(began.elapsed() < Duration::from_secs(28), "{:?}", began.elapsed());
+
+                let id = body.lines().filter_map(|line| line.strip_prefix("id: ")).next_back();
+                last = id.expect("each response gets further").to_owned();
+                bodies.push(body);
+                assert!(bodies.len() < 10, "{bodies:#?}");
+            }
+            assert_eq!(events(&bodies[0]), [], "the first response ends among the silent runs");
+        }
+    }
 }
