@@ -19,7 +19,7 @@ use jointlambda_runtime::{
     Bookmark, Fault, FollowError, Follower, Part, Status, client::series_of, error::chain, token::Scope,
 };
 use serde_json::{json, value::RawValue};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Refusal, Response, Served, plain,
@@ -35,9 +35,6 @@ const LONGEST_OUTAGE: Duration = Duration::from_secs(120);
 
 /// The pause between its reads meanwhile.
 const OUTAGE_PAUSE: Duration = Duration::from_secs(1);
-
-/// For how long a response searches for the next run of a series, even if it may not wait.
-const LEAST_SEARCH: Duration = Duration::from_secs(4);
 
 /// No part is added to events of this size.
 const BATCH_BYTES: usize = 256 * 1024;
@@ -79,8 +76,9 @@ impl Events {
             ids = Ids::Indexes;
         }
 
-        // Such a parser may also fail on an event without data. Unlike `EventSource`, it can send its token in a header.
-        let is_for_browser = is_from_browser(headers) && (token.is_some() || ids == Ids::Bookmarks);
+        // Such a parser may also fail on an event without data. `EventSource` always bypasses caches, and has its token in the URL.
+        let is_event_source = headers.contains_key(PRAGMA) && token.is_some();
+        let is_for_browser = are_wanted(headers) && (is_event_source || ids == Ids::Bookmarks);
 
         let client = &served.client;
         let follower = match place {
@@ -171,9 +169,10 @@ impl Events {
     async fn next(&mut self, stop: impl Future<Output = ()>) -> Result<String, FollowError> {
         let (mut events, mut part) = (String::new(), None);
         if !self.is_idle {
-            part = self.follower.try_next_within(LEAST_SEARCH).await?;
+            // The way through a series may be long. That is no waiting, so it needs no room.
+            part = timeout(LONGEST_WAIT, self.follower.try_next()).await.unwrap_or(Ok(None))?;
         }
-        if part.is_none() && !self.follower.has_ended() {
+        if part.is_none() && !self.follower.has_ended() && !self.follower.is_on_its_way() {
             part = tokio::select! {
                 biased;
                 () = stop => None,
@@ -260,11 +259,6 @@ fn may_pass(error: &FollowError) -> bool {
 /// Whether a client asks for events, as `EventSource` does.
 pub(super) fn are_wanted(headers: &HeaderMap) -> bool {
     headers.get(ACCEPT).is_some_and(|types| types.as_bytes().starts_with(b"text/event-stream"))
-}
-
-/// Whether the client may be the `EventSource` of a browser. That always bypasses caches, and `fetch` only if it is told to.
-fn is_from_browser(headers: &HeaderMap) -> bool {
-    are_wanted(headers) && headers.contains_key(PRAGMA)
 }
 
 /// A refusal for a client that asks for events. It gives up for good on any status but 200, so a passing fault is a response without events.

@@ -59,6 +59,10 @@ impl Bookmark {
         Bookmark { index: 0, source: Some(Source { writer: UNKNOWN_WRITER, run }) }
     }
 
+    pub(super) fn is_before_all(&self) -> bool {
+        self.source.is_some_and(|source| source.writer == UNKNOWN_WRITER)
+    }
+
     /// Whether it says how far a search has come.
     pub(super) fn is_of_search(&self) -> bool {
         self.source.is_some_and(|source| source.writer == NO_WRITER)

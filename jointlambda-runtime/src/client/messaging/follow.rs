@@ -2,11 +2,10 @@
 
 mod reader;
 
-use std::{fmt, marker::PhantomData, time::Duration};
+use std::{fmt, marker::PhantomData};
 
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
-use tokio::time::Instant;
 
 use self::reader::{Awaited, Reader, Start};
 use super::{bookmark::Bookmark, search::Search};
@@ -165,13 +164,14 @@ impl<T: DeserializeOwned> Follower<T> {
             Some(source) if bookmark.is_of_search() => {
                 Search::resumed(series, own, source.run, bookmark.index)
             }
+            Some(_) if other == own && bookmark.is_before_all() => return self,
             Some(_) => return self.after(bookmark),
         };
         self.reader.search = Some(search);
         self
     }
 
-    /// Whether it has more to read before it knows if a part is there.
+    /// Whether its last read has failed or was dropped, so that it does not know if a part is there.
     #[doc(hidden)]
     pub fn is_on_its_way(&self) -> bool {
         matches!(self.reader.awaited, Awaited::Read)
@@ -194,23 +194,12 @@ impl<T: DeserializeOwned> Follower<T> {
         }
     }
 
-    /// The next part, if it is there.
+    /// The next part, if it is there. It is safe to drop this future.
     ///
     /// # Errors
     /// See [`FollowError`].
     pub async fn try_next(&mut self) -> Result<Option<Part<T>>, FollowError> {
-        self.try_next_within(Duration::MAX).await
-    }
-
-    /// Like [`try_next`](Self::try_next), but after this time it stops on its way through a series.
-    #[doc(hidden)]
-    pub async fn try_next_within(&mut self, time: Duration) -> Result<Option<Part<T>>, FollowError> {
-        let began = Instant::now();
-
         self.reader.fill().await?;
-        while self.is_on_its_way() && began.elapsed() < time {
-            self.reader.fill().await?;
-        }
         self.buffered()
     }
 

@@ -142,9 +142,9 @@ impl Search {
         self.has_advanced = true;
     }
 
-    /// A series that has gone back uses its numbers again in their order, so the last one that was passed tells.
+    /// A series that has gone back uses its numbers again in their order, so the last one that was looked at tells.
     async fn has_passed_a_new_run(&self, core: &Core) -> Result<bool, Fault> {
-        let Some(passed) = self.first.and_then(|first| first.checked_sub(1)) else { return Ok(false) };
+        let Some(passed) = self.first.filter(|first| *first > 0) else { return Ok(false) };
         Ok(self.run(core, passed).await?.is_some_and(|run| run.rank.is_after(self.known)))
     }
 

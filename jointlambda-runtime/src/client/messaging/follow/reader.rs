@@ -1,6 +1,6 @@
 //! Reads the rows of a stream for a follower, and decides which run of a series comes next.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, ops::ControlFlow, time::Duration};
 
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
@@ -72,7 +72,7 @@ pub(super) struct Reader {
 
 /// What would bring the next part.
 pub(super) enum Awaited {
-    /// Another read, because it is on its way to a later run, or the last read has failed or was dropped.
+    /// Another read, because the last one has failed or was dropped.
     Read,
     /// A row, or the end of this run.
     RowOf(RunId),
@@ -146,14 +146,12 @@ impl Reader {
         if self.core.rows().restarts() == self.first_restarts { Loss::None } else { Loss::Possible }
     }
 
-    /// Reads until a part is ready, it is known what to wait for, or it has taken one step towards a later run.
+    /// Reads until a part is ready, or it is known what to wait for.
     pub(super) fn fill(&mut self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             while self.ready.is_empty() {
                 self.awaited = Awaited::Read;
-                if !self.end_search().await? {
-                    break;
-                }
+                self.end_search().await?;
                 if self.passed >= FAR && self.cursor.position() == 0 {
                     self.reached = Some((self.run.key.clone(), Bookmark::before_all_of(self.known_until)));
                 }
@@ -175,8 +173,7 @@ impl Reader {
                     break;
                 }
                 // It may have written since the read above.
-                if !self.read().await? {
-                    self.go_to_next_run().await?;
+                if !self.read().await? && !self.go_to_next_run().await? {
                     break;
                 }
             }
@@ -184,19 +181,19 @@ impl Reader {
         })
     }
 
-    /// Takes one step of its search, if it has one. Returns whether that has ended.
-    async fn end_search(&mut self) -> Result<bool, Fault> {
-        let Some(search) = &mut self.search else { return Ok(true) };
-        let Some(found) = search.step(&self.core).await?.break_value() else {
-            self.passed = FAR;
-            return Ok(false);
-        };
+    async fn end_search(&mut self) -> Result<(), Fault> {
+        while let Some(search) = &mut self.search {
+            let ControlFlow::Break(found) = search.step(&self.core).await? else {
+                self.passed = FAR;
+                continue;
+            };
 
-        self.search = None;
-        if let Some(run) = found {
-            self.begin(run);
+            self.search = None;
+            if let Some(run) = found {
+                self.begin(run);
+            }
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Reads the next rows. Returns whether there are any, or it has begun again.
@@ -242,11 +239,11 @@ impl Reader {
         Ok(true)
     }
 
-    /// Begins the next run of the series or the search for it. If there is none, it notes what to wait for.
-    async fn go_to_next_run(&mut self) -> Result<(), Fault> {
+    /// Returns whether the series has another run.
+    async fn go_to_next_run(&mut self) -> Result<bool, Fault> {
         let Some((series, member)) = Member::of(&self.run.key).filter(|_| self.crosses_runs) else {
             self.awaited = Awaited::Nothing;
-            return Ok(());
+            return Ok(false);
         };
 
         let is_gone = self.status.is_none();
@@ -260,7 +257,7 @@ impl Reader {
             } else {
                 self.begin(next)
             }
-            return Ok(());
+            return Ok(true);
         }
 
         // The next run may be purged, or the series may have begun anew. If a failover has lost this run, an earlier one is current.
@@ -282,7 +279,7 @@ impl Reader {
                     if let Some(current) = current {
                         self.begin(current);
                     }
-                    return Ok(());
+                    return Ok(true);
                 }
                 pause = AFTER_TROUBLE;
             }
@@ -291,7 +288,7 @@ impl Reader {
                     && let Some(current) = Followed::of(&self.core, named.key(series)).await?
                 {
                     self.begin_again(current, Loss::Possible);
-                    return Ok(());
+                    return Ok(true);
                 }
                 pause = AFTER_TROUBLE;
             }
@@ -300,7 +297,7 @@ impl Reader {
 
         let next = self.core.run_id(&member.next().key(series));
         self.awaited = Awaited::Start(next, Instant::now() + pause);
-        Ok(())
+        Ok(false)
     }
 
     pub(super) fn wait(&self) -> BoxFuture<'_, ()> {

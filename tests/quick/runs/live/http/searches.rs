@@ -140,6 +140,10 @@ async fn a_client_continues_although_the_newest_runs_are_gone() {
     let last = ids_to_resume(&quiet).pop().unwrap();
 
     let resumed_by = [("last-event-id", last)];
+    pages.0.store(1, Relaxed);
+    caller.follow(PATH, &resumed_by).await;
+    assert_eq!(pages.0.swap(i32::MAX, Relaxed), 1, "it does not search again");
+
     let (body, (_, text)) = tokio::join!(caller.follow(PATH, &resumed_by), async {
         sleep(Duration::from_secs(5)).await;
         talk(client, 1).await
@@ -274,6 +278,25 @@ async fn a_search_begins_again_if_the_series_has_used_its_numbers_again() {
     assert_eq!(events(&body)[0].1["key"], first);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_search_notices_that_its_last_known_run_was_started_again() {
+    let caller = Caller::new();
+    let client = &caller.harness.client;
+    let mut keys = Vec::new();
+    for id in 0..5 {
+        keys.push(talk(client, id).await.0);
+        sleep(Duration::from_secs(1)).await;
+    }
+
+    // The client knows a run 3 that is as old as the run 2. A restore may have cut that one short.
+    let older = caller.follow(&format!("runs/{}/streams/words", keys[2]), &[]).await;
+    let time = ids_to_resume(&older)[0].split('-').nth(2).unwrap();
+    let generation = &keys[0]["ada@".len()..keys[0].len() - ".0".len()];
+
+    let body = caller.follow(&format!("{PATH}?after={generation}.300:3-0-{time}-3"), &[]).await;
+    assert_eq!(events(&body)[0].1["key"], keys[0]);
+}
+
 /// Makes each read slow, once it is switched on.
 #[derive(Clone, Default)]
 struct SlowReads(Arc<AtomicBool>);
@@ -345,4 +368,24 @@ async fn many_runs_without_parts_take_several_responses_that_end_in_time() {
             assert_eq!(events(&bodies[0]), [], "the first response ends among the silent runs");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_room_still_reads_for_as_long_as_a_response_may_take() {
+    let slow = SlowReads::default();
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let (last, _) = events(&seen).pop().unwrap();
+
+    stay_silent(client, 20).await;
+    let (_, text) = talk(client, 1).await;
+    slow.0.store(true, Relaxed);
+
+    let token = caller.token(&[Verb::Result], Some("ada"));
+    let request = Request::get(format!("/v1/tally/{PATH}?token={token}&after={last}"));
+    let response = caller.api.answer(request.extension(NoWaiting).body(String::new()).unwrap()).await;
+    assert_eq!(text_of(str::from_utf8(response.body()).unwrap()), text);
 }
