@@ -16,7 +16,8 @@ use http::{
     header::{ACCEPT, CONTENT_TYPE, PRAGMA},
 };
 use jointlambda_runtime::{
-    Bookmark, Fault, FollowError, Follower, Part, Status, client::series_of, error::chain, token::Scope,
+    Bookmark, Fault, FollowError, Follower, Part, Status, backend::StoreError, client::series_of,
+    error::chain, token::Scope,
 };
 use serde_json::{json, value::RawValue};
 use tokio::time::{Instant, sleep, timeout};
@@ -35,6 +36,9 @@ const LONGEST_OUTAGE: Duration = Duration::from_secs(120);
 
 /// The pause between its reads meanwhile.
 const OUTAGE_PAUSE: Duration = Duration::from_secs(1);
+
+/// A read that takes this long is worth an id, even for a client that wants only indexes.
+const LONG_READ: Duration = Duration::from_secs(4);
 
 /// No part is added to events of this size.
 const BATCH_BYTES: usize = 256 * 1024;
@@ -56,6 +60,7 @@ pub(super) struct Events {
     failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
     is_idle: bool,
+    was_read_long: bool,
     has_ended: bool,
 }
 
@@ -101,6 +106,7 @@ impl Events {
             scope,
             failing_since: None,
             is_idle: false,
+            was_read_long: false,
             has_ended: false,
         })
     }
@@ -168,9 +174,8 @@ impl Events {
     /// The events that are there, or else the first that come before `stop` ends.
     async fn next(&mut self, stop: impl Future<Output = ()>) -> Result<String, FollowError> {
         let (mut events, mut part) = (String::new(), None);
-        if !self.is_idle {
-            // The way through a series may be long. That is no waiting, so it needs no room.
-            part = timeout(LONGEST_WAIT, self.follower.try_next()).await.unwrap_or(Ok(None))?;
+        if !self.is_idle || self.follower.is_on_its_way() {
+            part = self.read().await?;
         }
         if part.is_none() && !self.follower.has_ended() && !self.follower.is_on_its_way() {
             part = tokio::select! {
@@ -179,7 +184,7 @@ impl Events {
                 part = self.follower.wait_and_next() => part?,
             };
         }
-        self.is_idle = part.is_none() && !self.follower.is_on_its_way();
+        self.is_idle = part.is_none();
         while let Some(one) = part {
             self.write(&one, &mut events);
             part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
@@ -195,9 +200,26 @@ impl Events {
         Ok(events)
     }
 
+    /// The next part, if it is found in time. The way through a series may be long, but that is no waiting, and needs no room.
+    async fn read(&mut self) -> Result<Option<Part<Box<RawValue>>>, FollowError> {
+        let began = Instant::now();
+        let before = self.follower.progress();
+
+        let read = timeout(LONGEST_WAIT, self.follower.try_next()).await;
+        self.was_read_long = began.elapsed() >= LONG_READ;
+
+        match read {
+            Ok(part) => part,
+            Err(_) if self.follower.progress() != before => Ok(None),
+            Err(_) => {
+                Err(Fault::Store(StoreError::Unknown("a read of a stream has timed out".into())).into())
+            }
+        }
+    }
+
     /// An id without which the next response would pass the same runs again, and might never get beyond them.
     fn progress(&self) -> String {
-        let is_wanted = self.ids != Ids::Indexes || self.follower.is_on_its_way();
+        let is_wanted = self.ids != Ids::Indexes || self.follower.is_on_its_way() || self.was_read_long;
         let progress = self.follower.progress().filter(|_| is_wanted);
         progress.map(|(key, bookmark)| self.id_alone(&key, bookmark)).unwrap_or_default()
     }

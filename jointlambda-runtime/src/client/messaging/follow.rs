@@ -174,13 +174,13 @@ impl<T: DeserializeOwned> Follower<T> {
     /// Whether its last read has failed or was dropped, so that it does not know if a part is there.
     #[doc(hidden)]
     pub fn is_on_its_way(&self) -> bool {
-        matches!(self.reader.awaited, Awaited::Read)
+        self.reader.is_on_its_way()
     }
 
     /// A key and a bookmark with which another follower need not pass the same runs. `None` once it has read a part again.
     #[doc(hidden)]
     pub fn progress(&self) -> Option<(String, Bookmark)> {
-        self.reader.search.as_ref().and_then(Search::progress).or_else(|| self.reader.reached.clone())
+        self.reader.progress()
     }
 
     /// Waits for the next part. `None` when the run has ended, and all parts were read. It is safe to drop this future.

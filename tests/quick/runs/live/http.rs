@@ -303,6 +303,11 @@ impl Parts for WithOutages {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_response_whose_events_have_indexes_outlasts_a_short_outage() {
+    follow_through_outages(TableState::Down).await;
+    follow_through_outages(TableState::Hangs).await;
+}
+
+async fn follow_through_outages(state: TableState) {
     for (ids, minutes, outlasts) in
         [("", 1, true), ("&ids=indexes", 1, true), ("", 10, false), ("&ids=bookmarks", 1, false)]
     {
@@ -315,7 +320,7 @@ async fn only_a_response_whose_events_have_indexes_outlasts_a_short_outage() {
         let request = Request::get(format!("/v1/tally/runs/one/streams/words?token={token}{ids}"));
         let response = caller.api.answer_open(request.body(Body::empty()).unwrap(), ()).await;
 
-        outages.set_table(0, TableState::Down);
+        outages.set_table(0, state);
         let (body, text) = tokio::join!(to_bytes(Body::new(response.into_body()), usize::MAX), async {
             sleep(Duration::from_mins(minutes)).await;
             outages.set_table(0, TableState::Fine);
@@ -323,7 +328,11 @@ async fn only_a_response_whose_events_have_indexes_outlasts_a_short_outage() {
         });
 
         let expected = if outlasts { text } else { String::new() };
-        assert_eq!(text_of(str::from_utf8(&body.unwrap()).unwrap()), expected, "{ids}, {minutes} min");
+        assert_eq!(
+            text_of(str::from_utf8(&body.unwrap()).unwrap()),
+            expected,
+            "{state:?}, {ids}, {minutes} min"
+        );
     }
 }
 

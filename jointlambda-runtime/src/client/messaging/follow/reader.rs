@@ -56,8 +56,8 @@ pub(super) struct Reader {
     pub(super) search: Option<Search>,
     /// At least how many runs it has passed since its last part.
     passed: u32,
-    /// The last run that it has begun since then, if that is far away.
-    pub(super) reached: Option<(String, Bookmark)>,
+    /// The last run that it has begun since then.
+    reached: Option<(String, Bookmark)>,
     /// The current run of the series when it last searched for the run after its own.
     pub(super) searched_until: Option<Member>,
     pub(super) ready: VecDeque<Part<String>>,
@@ -124,6 +124,16 @@ impl Reader {
         self.run.rows(self.stream)
     }
 
+    pub(super) fn is_on_its_way(&self) -> bool {
+        matches!(self.awaited, Awaited::Read)
+    }
+
+    /// A short way that has ended is cheap to repeat, and so does not count.
+    pub(super) fn progress(&self) -> Option<(String, Bookmark)> {
+        let reached = self.reached.as_ref().filter(|_| self.passed >= FAR || self.is_on_its_way());
+        self.search.as_ref().and_then(Search::progress).or_else(|| reached.cloned())
+    }
+
     fn begin(&mut self, run: Followed) {
         self.cursor = Cursor::at(run.rows(self.stream), 0);
         self.known_until = run.rank;
@@ -152,7 +162,7 @@ impl Reader {
             while self.ready.is_empty() {
                 self.awaited = Awaited::Read;
                 self.end_search().await?;
-                if self.passed >= FAR && self.cursor.position() == 0 {
+                if self.crosses_runs && self.passed > 0 && self.cursor.position() == 0 {
                     self.reached = Some((self.run.key.clone(), Bookmark::before_all_of(self.known_until)));
                 }
 

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicI32, Ordering::Relaxed},
+        atomic::{AtomicI32, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -297,15 +297,13 @@ async fn a_search_notices_that_its_last_known_run_was_started_again() {
     assert_eq!(events(&body)[0].1["key"], keys[0]);
 }
 
-/// Makes each read slow, once it is switched on.
+/// Delays each read by this many milliseconds.
 #[derive(Clone, Default)]
-struct SlowReads(Arc<AtomicBool>);
+struct SlowReads(Arc<AtomicU64>);
 
 impl Layer for SlowReads {
     async fn read(&self, beneath: &Backend, keys: &[RowKey]) -> layer::Result<Vec<Option<Row>>> {
-        if self.0.load(Relaxed) {
-            sleep(Duration::from_millis(200)).await;
-        }
+        sleep(Duration::from_millis(self.0.load(Relaxed))).await;
         layer::read(beneath, keys).await
     }
 }
@@ -344,13 +342,13 @@ async fn many_runs_without_parts_take_several_responses_that_end_in_time() {
 
     for has_gaps in [false, true] {
         if has_gaps {
-            slow.0.store(false, Relaxed);
+            slow.0.store(0, Relaxed);
             sleep(2 * DAY).await;
             for key in silent.iter().step_by(3) {
                 client.purge(&client.run_id(key)).await.unwrap();
             }
         }
-        slow.0.store(true, Relaxed);
+        slow.0.store(200, Relaxed);
 
         for id in saved {
             let mut last = id.to_owned();
@@ -382,10 +380,33 @@ async fn a_server_without_room_still_reads_for_as_long_as_a_response_may_take() 
 
     stay_silent(client, 20).await;
     let (_, text) = talk(client, 1).await;
-    slow.0.store(true, Relaxed);
+    slow.0.store(200, Relaxed);
 
     let token = caller.token(&[Verb::Result], Some("ada"));
     let request = Request::get(format!("/v1/tally/{PATH}?token={token}&after={last}"));
     let response = caller.api.answer(request.extension(NoWaiting).body(String::new()).unwrap()).await;
     assert_eq!(text_of(str::from_utf8(response.body()).unwrap()), text);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_of_indexes_need_not_repeat_a_slow_way() {
+    // The first response gets to the end of the series. The second passes only a few runs.
+    for delay_ms in [200, 1_500] {
+        let slow = SlowReads::default();
+        let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+        let client = &caller.harness.client;
+
+        talk(client, 0).await;
+        let seen = caller.follow(PATH, &[]).await;
+        let (last, _) = events(&seen).pop().unwrap();
+
+        stay_silent(client, 20).await;
+        slow.0.store(delay_ms, Relaxed);
+        let body = caller.follow(PATH, &[("last-event-id", last)]).await;
+        let reached = ids_to_resume(&body).pop().unwrap_or_else(|| panic!("{delay_ms} ms: {body}"));
+
+        slow.0.store(0, Relaxed);
+        let (_, text) = talk(client, 1).await;
+        assert_eq!(text_of(&caller.follow(PATH, &[("last-event-id", reached)]).await), text);
+    }
 }
