@@ -20,7 +20,7 @@ use jointlambda_runtime::{
     error::chain, token::Scope,
 };
 use serde_json::{json, value::RawValue};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
     Refusal, Response, Served, plain,
@@ -57,6 +57,7 @@ pub(super) struct Events {
     /// Whether the client continues from an index.
     has_sent_index: bool,
     scope: Scope,
+    began: Instant,
     failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
     is_idle: bool,
@@ -71,6 +72,8 @@ impl Events {
         Follow { stream, after, token, mut ids }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
+        let began = Instant::now();
+
         let last = headers.get("last-event-id").map(|id| id.to_str().map_err(|_| wrong_id())).transpose()?;
         let last = last.or(after.as_deref()).filter(|id| !id.is_empty());
         let place = last.map(|id| place_of(id, target)).transpose()?;
@@ -104,6 +107,7 @@ impl Events {
             is_for_browser,
             has_sent_index,
             scope,
+            began,
             failing_since: None,
             is_idle: false,
             was_read_long: false,
@@ -118,11 +122,11 @@ impl Events {
             self.ids = Ids::Indexes;
         }
 
-        // A search may come before the wait, and the function's timeout has little more room.
-        let until = Instant::now() + LONGEST_WAIT;
+        // This includes all reads, because the function's timeout has little more room.
+        let until = self.began + LONGEST_WAIT;
         let stop = async { waiting.as_follower().at_most(until - Instant::now()).await };
 
-        let events = match self.next(stop).await {
+        let events = match self.next(until, stop).await {
             // The search may itself be what the table throttles.
             Err(error) if may_pass(&error) && self.follower.progress().is_some() => {
                 return Ok(response(format!("{TRY_AGAIN}{}", self.progress()).into()));
@@ -149,7 +153,7 @@ impl Events {
     }
 
     async fn next_of_open_response(&mut self) -> String {
-        let error = match self.next(sleep(SILENCE)).await {
+        let error = match self.next(Instant::now() + LONGEST_WAIT, sleep(SILENCE)).await {
             Ok(events) => {
                 self.failing_since = None;
                 return events;
@@ -171,11 +175,13 @@ impl Events {
         self.progress()
     }
 
-    /// The events that are there, or else the first that come before `stop` ends.
-    async fn next(&mut self, stop: impl Future<Output = ()>) -> Result<String, FollowError> {
+    /// The events that it can read in time, or else the first that come before `stop` ends.
+    async fn next(&mut self, until: Instant, stop: impl Future<Output = ()>) -> Result<String, FollowError> {
         let (mut events, mut part) = (String::new(), None);
+
+        self.was_read_long = false;
         if !self.is_idle || self.follower.is_on_its_way() {
-            part = self.read().await?;
+            part = self.read(until).await?;
         }
         if part.is_none() && !self.follower.has_ended() && !self.follower.is_on_its_way() {
             part = tokio::select! {
@@ -185,9 +191,13 @@ impl Events {
             };
         }
         self.is_idle = part.is_none();
+
         while let Some(one) = part {
             self.write(&one, &mut events);
-            part = if events.len() < BATCH_BYTES { self.follower.catch_up().await? } else { None };
+            if events.len() >= BATCH_BYTES {
+                break;
+            }
+            part = timeout_at(until, self.follower.catch_up()).await.unwrap_or(Ok(None))?;
         }
 
         events += &self.progress();
@@ -201,11 +211,11 @@ impl Events {
     }
 
     /// The next part, if it is found in time. The way through a series may be long, but that is no waiting, and needs no room.
-    async fn read(&mut self) -> Result<Option<Part<Box<RawValue>>>, FollowError> {
+    async fn read(&mut self, until: Instant) -> Result<Option<Part<Box<RawValue>>>, FollowError> {
         let began = Instant::now();
         let before = self.follower.progress();
 
-        let read = timeout(LONGEST_WAIT, self.follower.try_next()).await;
+        let read = timeout_at(until, self.follower.try_next()).await;
         self.was_read_long = began.elapsed() >= LONG_READ;
 
         match read {

@@ -28,7 +28,7 @@ use tokio::time::{Instant, sleep};
 use super::{Caller, events, ids_to_resume, text_of};
 use crate::runs::live::{
     DAY,
-    bookmarks::{talk, talk_and_purge},
+    bookmarks::{say, talk, talk_and_purge},
 };
 
 const PATH: &str = "series/ada/streams/words";
@@ -408,5 +408,24 @@ async fn a_client_of_indexes_need_not_repeat_a_slow_way() {
         slow.0.store(0, Relaxed);
         let (_, text) = talk(client, 1).await;
         assert_eq!(text_of(&caller.follow(PATH, &[("last-event-id", reached)]).await), text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_backlog_takes_several_responses_that_end_in_time() {
+    let slow = SlowReads::default();
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let text = say(&caller.harness.client, 300).await;
+    slow.0.store(5_000, Relaxed);
+
+    let mut bodies = String::new();
+    while text_of(&bodies) != text {
+        let last = ids_to_resume(&bodies).pop().unwrap_or_default();
+        let began = Instant::now();
+        let body = caller.follow("runs/one/streams/words", &[("last-event-id", last)]).await;
+
+        assert!(began.elapsed() < Duration::from_secs(28), "{:?}", began.elapsed());
+        assert_ne!(events(&body), [], "each response gets further");
+        bodies += &body;
     }
 }
