@@ -5,6 +5,7 @@
 //! could use up each other's attempts. If it is the first to end, its *end* has its whole text. The first *end* counts.
 
 mod cursor;
+mod ending;
 
 use std::{mem, time::Duration};
 
@@ -13,7 +14,8 @@ use futures_util::future::{BoxFuture, try_join_all};
 use jointlambda_providers::Storage;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::cursor::Cursor;
+use self::ending::Ending;
+pub(crate) use self::{cursor::Cursor, ending::Pieces};
 use super::{log::Log, parts::RunPart};
 use crate::{
     backoff::CONCURRENCY,
@@ -59,12 +61,6 @@ enum Event {
     End { request: Digest, replaces: bool, first: Bytes, more: u32 },
 }
 
-#[derive(Serialize, Deserialize)]
-struct Ending {
-    chunks: Vec<String>,
-    value: Bytes,
-}
-
 /// A row as followers see it. Its chunks are JSON.
 pub(crate) struct Update {
     pub(crate) index: u32,
@@ -97,10 +93,11 @@ impl<'r> StreamRows<'r> {
     pub(crate) async fn updates(
         self,
         cursor: &mut Cursor,
+        pieces: &mut Pieces,
         last_time: usize,
     ) -> Result<Option<Vec<Update>>, Fault> {
         while let Some(page) = cursor.page(self, last_time).await? {
-            match self.pass_page(cursor, page).await {
+            match self.pass_page(cursor, pieces, page).await {
                 // A failover may have lost the further rows of an *end*.
                 Err(_) if cursor.needs_check(self) => {}
                 updates => return updates.map(Some),
@@ -109,7 +106,12 @@ impl<'r> StreamRows<'r> {
         Ok(None)
     }
 
-    async fn pass_page(self, cursor: &mut Cursor, page: Vec<Entry>) -> Result<Vec<Update>, Fault> {
+    async fn pass_page(
+        self,
+        cursor: &mut Cursor,
+        pieces: &mut Pieces,
+        page: Vec<Entry>,
+    ) -> Result<Vec<Update>, Fault> {
         // The caller's cursor stays if a read fails, or this future is dropped.
         let mut passed = *cursor;
         let mut updates = Vec::new();
@@ -119,7 +121,7 @@ impl<'r> StreamRows<'r> {
                 Event::Begin { replaces, .. } => (replaces, Vec::new(), false),
                 Event::Chunks(chunks) => (false, chunks, false),
                 Event::End { replaces, first, more, .. } => {
-                    (replaces, self.ending(writer, replaces, first, more).await?.chunks, true)
+                    (replaces, self.ending((writer, replaces), first, more, pieces).await?.chunks, true)
                 }
             };
 
@@ -140,27 +142,6 @@ impl<'r> StreamRows<'r> {
 
     fn restarts(self) -> u64 {
         self.runtime.home_rows().restarts()
-    }
-
-    fn piece(self, writer: u64, replaces: bool, number: usize) -> RowKey {
-        let row = format_args!("w{writer:x}.{}.{number}", u8::from(replaces));
-        RowKey::topic(&self.actor.origin(), self.name, row)
-    }
-
-    async fn ending(self, writer: u64, replaces: bool, first: Bytes, more: u32) -> Result<Ending, Fault> {
-        let (mut whole, more) = (first.to_vec(), more as usize);
-        for from in (0..more).step_by(PAGE as usize) {
-            let numbers = from..more.min(from + PAGE as usize);
-            let keys: Vec<_> = numbers.map(|number| self.piece(writer, replaces, number)).collect();
-            for row in self.runtime.home_rows().get_many(&keys).await? {
-                let missing = || StoreError::Corrupt("the end of a stream lacks a row".to_owned());
-                whole.extend(codec::unpack_row::<Bytes>(
-                    &row.and_then(|row| row.body).ok_or_else(missing)?,
-                    "a piece",
-                )?);
-            }
-        }
-        codec::unpack(&whole, "the end of a stream")
     }
 }
 
@@ -278,7 +259,9 @@ impl StreamWriter {
         match (event, self.standing) {
             _ if call != self.call => {}
             (Event::End { request, replaces, first, more }, _) if request == self.request => {
-                return Ok(Some(self.rows().ending(writer, replaces, first, more).await?.value));
+                let ending =
+                    self.rows().ending((writer, replaces), first, more, &mut Pieces::default()).await?;
+                return Ok(Some(ending.value));
             }
             (_, Standing::Superseded) => {}
             (Event::Begin { request, run_started_at, .. }, _)

@@ -213,14 +213,14 @@ impl Events {
     /// The next part, if it is found in time. The way through a series may be long, but that is no waiting, and needs no room.
     async fn read(&mut self, until: Instant) -> Result<Option<Part<Box<RawValue>>>, FollowError> {
         let began = Instant::now();
-        let before = self.follower.progress();
+        let before = (self.follower.progress(), self.follower.pieces_read());
 
         let read = timeout_at(until, self.follower.try_next()).await;
         self.was_read_long = began.elapsed() >= LONG_READ;
 
         match read {
             Ok(part) => part,
-            Err(_) if self.follower.progress() != before => Ok(None),
+            Err(_) if (self.follower.progress(), self.follower.pieces_read()) != before => Ok(None),
             Err(_) => {
                 Err(Fault::Store(StoreError::Unknown("a read of a stream has timed out".into())).into())
             }

@@ -183,6 +183,12 @@ impl<T: DeserializeOwned> Follower<T> {
         self.reader.progress()
     }
 
+    /// How many rows of a large part it has read, while it lacks others.
+    #[doc(hidden)]
+    pub fn pieces_read(&self) -> usize {
+        self.reader.pieces.count()
+    }
+
     /// Waits for the next part. `None` when the run has ended, and all parts were read. It is safe to drop this future.
     ///
     /// # Errors

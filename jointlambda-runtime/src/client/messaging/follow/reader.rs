@@ -19,7 +19,7 @@ use crate::{
     id::RunId,
     store::{
         series::Member,
-        streams::{Cursor, StreamRows, page_after},
+        streams::{Cursor, Pieces, StreamRows, page_after},
     },
 };
 
@@ -50,6 +50,7 @@ pub(super) struct Reader {
     first_restarts: u64,
     pub(super) run: Followed,
     pub(super) cursor: Cursor,
+    pub(super) pieces: Pieces,
     /// The run of the cursor. After a loss, later runs are unknown even if it has read their keys.
     pub(super) known_until: Rank,
     /// It reads no row until this has ended. If that finds no other run, it continues with its own.
@@ -105,6 +106,7 @@ impl Reader {
                 crosses_runs: false,
                 first_restarts,
                 cursor: Cursor::at(run.rows(stream), position),
+                pieces: Pieces::default(),
                 known_until: run.rank,
                 search: None,
                 passed: 0,
@@ -208,8 +210,8 @@ impl Reader {
 
     /// Reads the next rows. Returns whether there are any, or it has begun again.
     pub(super) async fn read(&mut self) -> Result<bool, Fault> {
-        let Some(updates) = self.run.rows(self.stream).updates(&mut self.cursor, self.last_read).await?
-        else {
+        let rows = self.run.rows(self.stream);
+        let Some(updates) = rows.updates(&mut self.cursor, &mut self.pieces, self.last_read).await? else {
             self.begin_again(self.run.clone(), Loss::Possible);
             return Ok(true);
         };

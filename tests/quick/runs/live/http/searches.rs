@@ -152,7 +152,7 @@ async fn a_client_continues_although_the_newest_runs_are_gone() {
     assert_eq!(text_of(&caller.follow(PATH, &resumed_by).await), text);
 }
 
-/// Takes this long for each page of a search.
+/// Takes this long for each large request, such as a page of a search.
 #[derive(Clone)]
 struct SlowPages(Duration);
 
@@ -427,5 +427,31 @@ async fn a_slow_backlog_takes_several_responses_that_end_in_time() {
         assert!(began.elapsed() < Duration::from_secs(28), "{:?}", began.elapsed());
         assert_ne!(events(&body), [], "each response gets further");
         bodies += &body;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_response_gets_a_large_part_from_a_slow_table() {
+    let slow = SlowPages(Duration::from_secs(10));
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    // The last part has 16 MB of chunks and value, which take five slow requests.
+    let run = client.start("one", 0).await.unwrap();
+    client.ask("one", &COMMANDS, "a", Command::Shout(200)).await.unwrap();
+    client.send("one", &COMMANDS, "b", Command::End).await.unwrap();
+    client.result(&run).await.unwrap();
+
+    for ids in ["bookmarks", "indexes"] {
+        let token = caller.token(&[Verb::Result], Some("one"));
+        let request = Request::get(format!("/v1/tally/runs/one/streams/words?ids={ids}&token={token}"));
+
+        let response = caller.api.answer_open(request.body(Body::empty()).unwrap(), ()).await;
+        assert_eq!(response.status(), 200);
+        let body = to_bytes(Body::new(response.into_body()), usize::MAX).await.unwrap();
+
+        let body = str::from_utf8(&body).unwrap();
+        let (_, last) = events(body).pop().unwrap_or_else(|| panic!("{ids}: {body}"));
+        assert_eq!(last["done"], true, "{ids}");
     }
 }
