@@ -57,7 +57,7 @@ pub(super) struct Reader {
     pub(super) search: Option<Search>,
     /// At least how many runs it has passed since its last part.
     passed: u32,
-    /// The last run that it has begun since then.
+    /// The last run that it has begun since then, or the end of a search that has found none.
     reached: Option<(String, Bookmark)>,
     /// The current run of the series when it last searched for the run after its own.
     pub(super) searched_until: Option<Member>,
@@ -164,7 +164,10 @@ impl Reader {
             while self.ready.is_empty() {
                 self.awaited = Awaited::Read;
                 self.end_search().await?;
-                if self.crosses_runs && self.passed > 0 && self.cursor.position() == 0 {
+
+                let is_at_new_run =
+                    self.passed > 0 && self.cursor.position() == 0 && self.searched_until.is_none();
+                if self.crosses_runs && is_at_new_run {
                     self.reached = Some((self.run.key.clone(), Bookmark::before_all_of(self.known_until)));
                 }
 
@@ -200,9 +203,14 @@ impl Reader {
                 continue;
             };
 
+            let progress = search.progress();
             self.search = None;
-            if let Some(run) = found {
-                self.begin(run);
+
+            match found {
+                Some(run) => self.begin(run),
+                // The run at its end is gone too, so the reader is still at the one before the gap.
+                None if self.searched_until.is_some() && progress.is_some() => self.reached = progress,
+                None => {}
             }
         }
         Ok(())

@@ -152,6 +152,31 @@ async fn a_client_continues_although_the_newest_runs_are_gone() {
     assert_eq!(text_of(&caller.follow(PATH, &resumed_by).await), text);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_client_need_not_repeat_a_search_that_has_found_nothing() {
+    let pages = FewPages(Arc::new(i32::MAX.into()));
+    let caller = Caller::on(Harness::new(&pages, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let saved = ids_to_resume(&seen).pop().unwrap();
+
+    // Only the client's own run is left.
+    let [(newest, _)] = &talk_and_purge(client, &[259]).await[..] else { unreachable!() };
+    client.purge(&client.run_id(newest)).await.unwrap();
+
+    let quiet = caller.follow(PATH, &[("last-event-id", saved)]).await;
+    let resumed_by = [("last-event-id", ids_to_resume(&quiet).pop().expect("it saves the result"))];
+
+    pages.0.store(1, Relaxed);
+    assert_eq!(events(&caller.follow(PATH, &resumed_by).await), []);
+    assert_eq!(pages.0.swap(i32::MAX, Relaxed), 1, "it does not search again");
+
+    let (_, text) = talk(client, 1).await;
+    assert_eq!(text_of(&caller.follow(PATH, &resumed_by).await), text);
+}
+
 /// Takes this long for each large request, such as a page of a search.
 #[derive(Clone)]
 struct SlowPages(Duration);
