@@ -88,17 +88,8 @@ impl Events {
         let is_event_source = headers.contains_key(PRAGMA) && token.is_some();
         let is_for_browser = are_wanted(headers) && (is_event_source || ids == Ids::Bookmarks);
 
-        let client = &served.client;
-        let follower = match place {
-            None => client.follow_named(&served.key_of(target).await?, &stream, 0).await?,
-            Some((key, bookmark)) if target.is_series => {
-                match client.follow_series_after(&target.key, &stream, (&key, bookmark)).await {
-                    Err(FollowError::NoSuchRun(_)) => return Err(Refusal::empty_series()),
-                    follower => follower?,
-                }
-            }
-            Some((key, bookmark)) => client.follow_named(&key, &stream, 0).await?.after(bookmark),
-        };
+        let found = timeout_at(began + LONGEST_WAIT, follower_at(served, target, &stream, place)).await;
+        let follower = found.map_err(|_| timed_out())??;
 
         Ok(Events {
             follower: if target.is_series { follower.across_runs() } else { follower },
@@ -221,9 +212,7 @@ impl Events {
         match read {
             Ok(part) => part,
             Err(_) if (self.follower.progress(), self.follower.pieces_read()) != before => Ok(None),
-            Err(_) => {
-                Err(Fault::Store(StoreError::Unknown("a read of a stream has timed out".into())).into())
-            }
+            Err(_) => Err(timed_out()),
         }
     }
 
@@ -264,6 +253,26 @@ impl Events {
     }
 }
 
+async fn follower_at(
+    served: &Served,
+    target: &Target,
+    stream: &str,
+    place: Option<(String, Bookmark)>,
+) -> Result<Follower<Box<RawValue>>, Refusal> {
+    let client = &served.client;
+
+    match place {
+        None => Ok(client.follow_named(&served.key_of(target).await?, stream, 0).await?),
+        Some((key, bookmark)) if target.is_series => {
+            match client.follow_series_after(&target.key, stream, (&key, bookmark)).await {
+                Err(FollowError::NoSuchRun(_)) => Err(Refusal::empty_series()),
+                follower => Ok(follower?),
+            }
+        }
+        Some((key, bookmark)) => Ok(client.follow_named(&key, stream, 0).await?.after(bookmark)),
+    }
+}
+
 /// The key of the run and the bookmark that the id of an event names.
 fn place_of(id: &str, target: &Target) -> Result<(String, Bookmark), Refusal> {
     let (key, bookmark) = match id.split_once(':') {
@@ -282,6 +291,10 @@ fn place_of(id: &str, target: &Target) -> Result<(String, Bookmark), Refusal> {
 
 fn wrong_id() -> Refusal {
     Refusal::new(StatusCode::BAD_REQUEST, "`after` and `Last-Event-ID` take the id of an event")
+}
+
+fn timed_out() -> FollowError {
+    Fault::Store(StoreError::Unknown("a read of a stream has timed out".into())).into()
 }
 
 fn may_pass(error: &FollowError) -> bool {

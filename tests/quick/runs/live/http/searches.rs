@@ -456,6 +456,25 @@ async fn a_slow_backlog_takes_several_responses_that_end_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_response_ends_in_time_while_it_looks_for_its_first_run() {
+    let slow = SlowReads::default();
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    let (own, _) = talk(client, 0).await;
+    let seen = caller.follow(PATH, &[]).await;
+    let resumed_by = [("last-event-id", ids_to_resume(&seen).pop().unwrap())];
+
+    talk_and_purge(client, &[3]).await;
+    client.purge(&client.run_id(&own)).await.unwrap();
+    slow.0.store(9_000, Relaxed);
+
+    let began = Instant::now();
+    assert_eq!(events(&caller.follow(PATH, &resumed_by).await), []);
+    assert!(began.elapsed() < Duration::from_secs(28), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_open_response_gets_a_large_part_from_a_slow_table() {
     let slow = SlowPages(Duration::from_secs(10));
     let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
