@@ -286,10 +286,10 @@ impl Api {
             return served.act(&target, action, request, (&scope, waiting)).await.map(Answer::Whole);
         };
         let headers = request.into_parts().0.headers;
-        let events = Events::of(served, &target, follow, (&headers, scope)).await?;
+        let events = Events::of(served, &target, follow, (&headers, scope));
         match bodies {
-            Bodies::Open if waiting.is_allowed => Ok(Answer::Open(Box::new(events))),
-            _ => events.first(waiting).await.map(Answer::Whole),
+            Bodies::Open if waiting.is_allowed => Ok(Answer::Open(Box::new(events.await?))),
+            _ => events::whole(events, waiting).await.map(Answer::Whole),
         }
     }
 

@@ -57,7 +57,7 @@ pub(super) struct Events {
     /// Whether the client continues from an index.
     has_sent_index: bool,
     scope: Scope,
-    began: Instant,
+    stays_open: bool,
     failing_since: Option<Instant>,
     /// Whether the last read has found nothing. Then a comment costs no read.
     is_idle: bool,
@@ -72,8 +72,6 @@ impl Events {
         Follow { stream, after, token, mut ids }: Follow,
         (headers, scope): (&HeaderMap, Scope),
     ) -> Result<Self, Refusal> {
-        let began = Instant::now();
-
         let last = headers.get("last-event-id").map(|id| id.to_str().map_err(|_| wrong_id())).transpose()?;
         let last = last.or(after.as_deref()).filter(|id| !id.is_empty());
         let place = last.map(|id| place_of(id, target)).transpose()?;
@@ -88,8 +86,7 @@ impl Events {
         let is_event_source = headers.contains_key(PRAGMA) && token.is_some();
         let is_for_browser = are_wanted(headers) && (is_event_source || ids == Ids::Bookmarks);
 
-        let found = timeout_at(began + LONGEST_WAIT, follower_at(served, target, &stream, place)).await;
-        let follower = found.map_err(|_| timed_out())??;
+        let follower = follower_at(served, target, &stream, place).await?;
 
         Ok(Events {
             follower: if target.is_series { follower.across_runs() } else { follower },
@@ -98,7 +95,7 @@ impl Events {
             is_for_browser,
             has_sent_index,
             scope,
-            began,
+            stays_open: false,
             failing_since: None,
             is_idle: false,
             was_read_long: false,
@@ -106,15 +103,12 @@ impl Events {
         })
     }
 
-    /// A whole response, with the first events that come.
-    pub(super) async fn first(mut self, waiting: Waiting<'_>) -> Result<Response, Refusal> {
+    async fn first(mut self, until: Instant, waiting: Waiting<'_>) -> Result<Response, Refusal> {
         // The client may come from a release that refuses bookmarks. During a rollout, its next request may reach that again.
         if self.ids == Ids::Both && self.has_sent_index {
             self.ids = Ids::Indexes;
         }
 
-        // This includes all reads, because the function's timeout has little more room.
-        let until = self.began + LONGEST_WAIT;
         let stop = async { waiting.as_follower().at_most(until - Instant::now()).await };
 
         let events = match self.next(until, stop).await {
@@ -130,7 +124,9 @@ impl Events {
     }
 
     /// The body of a response that stays open. It ends with its token, or if a store fails for too long. The client then comes back.
-    pub(super) fn all(self) -> http::Response<impl Stream<Item = Bytes> + Send + 'static> {
+    pub(super) fn all(mut self) -> http::Response<impl Stream<Item = Bytes> + Send + 'static> {
+        self.stays_open = true;
+
         let rest = stream::unfold(self, async |mut events| {
             if events.has_ended || events.scope.has_expired(SystemTime::now()) {
                 return None;
@@ -204,14 +200,17 @@ impl Events {
     /// The next part, if it is found in time. The way through a series may be long, but that is no waiting, and needs no room.
     async fn read(&mut self, until: Instant) -> Result<Option<Part<Box<RawValue>>>, FollowError> {
         let began = Instant::now();
-        let before = (self.follower.progress(), self.follower.pieces_read());
+        let before = self.follower.progress();
+        let pieces_before = self.follower.pieces_read();
 
         let read = timeout_at(until, self.follower.try_next()).await;
         self.was_read_long = began.elapsed() >= LONG_READ;
 
         match read {
             Ok(part) => part,
-            Err(_) if (self.follower.progress(), self.follower.pieces_read()) != before => Ok(None),
+            Err(_) if self.follower.progress() != before => Ok(None),
+            // No id hands these over to another response.
+            Err(_) if self.stays_open && self.follower.pieces_read() != pieces_before => Ok(None),
             Err(_) => Err(timed_out()),
         }
     }
@@ -251,6 +250,18 @@ impl Events {
             None => place.to_string(),
         }
     }
+}
+
+/// A whole response, with the first events that come.
+pub(super) async fn whole(
+    events: impl Future<Output = Result<Events, Refusal>>,
+    waiting: Waiting<'_>,
+) -> Result<Response, Refusal> {
+    // This includes all reads, because the function's timeout has little more room.
+    let until = Instant::now() + LONGEST_WAIT;
+
+    let events = timeout_at(until, events).await.map_err(|_| timed_out())??;
+    events.first(until, waiting).await
 }
 
 async fn follower_at(

@@ -456,26 +456,30 @@ async fn a_slow_backlog_takes_several_responses_that_end_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_response_ends_in_time_while_it_looks_for_its_first_run() {
+async fn only_an_open_response_may_take_long_to_find_its_first_run() {
     let slow = SlowReads::default();
     let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
     let client = &caller.harness.client;
 
     let (own, _) = talk(client, 0).await;
     let seen = caller.follow(PATH, &[]).await;
-    let resumed_by = [("last-event-id", ids_to_resume(&seen).pop().unwrap())];
+    let saved = ids_to_resume(&seen).pop().unwrap();
 
     talk_and_purge(client, &[3]).await;
     client.purge(&client.run_id(&own)).await.unwrap();
     slow.0.store(9_000, Relaxed);
 
     let began = Instant::now();
-    assert_eq!(events(&caller.follow(PATH, &resumed_by).await), []);
+    assert_eq!(events(&caller.follow(PATH, &[("last-event-id", saved)]).await), []);
     assert!(began.elapsed() < Duration::from_secs(28), "{:?}", began.elapsed());
+
+    let token = caller.token(&[Verb::Result], Some("ada"));
+    let request = Request::get(format!("/v1/tally/{PATH}?token={token}&after={saved}"));
+    assert_eq!(caller.api.answer_open(request.body(Body::empty()).unwrap(), ()).await.status(), 200);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_open_response_gets_a_large_part_from_a_slow_table() {
+async fn only_an_open_response_gets_a_large_part_from_a_slow_table() {
     let slow = SlowPages(Duration::from_secs(10));
     let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
     let client = &caller.harness.client;
@@ -498,4 +502,8 @@ async fn an_open_response_gets_a_large_part_from_a_slow_table() {
         let (_, last) = events(body).pop().unwrap_or_else(|| panic!("{ids}: {body}"));
         assert_eq!(last["done"], true, "{ids}");
     }
+
+    // The next response would begin again, so this must not look like a quiet stream.
+    let token = caller.token(&[Verb::Result], None);
+    assert_eq!(caller.ask(&token, "tally/runs/one/streams/words", None).await.0, 503);
 }
