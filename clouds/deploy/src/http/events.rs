@@ -206,11 +206,14 @@ impl Events {
         let read = timeout_at(until, self.follower.try_next()).await;
         self.was_read_long = began.elapsed() >= LONG_READ;
 
+        // No id hands the pieces of a large part over to another response.
+        let is_in_large_part = self.follower.pieces_read() != pieces_before;
+        let has_advanced =
+            if is_in_large_part { self.stays_open } else { self.follower.progress() != before };
+
         match read {
             Ok(part) => part,
-            Err(_) if self.follower.progress() != before => Ok(None),
-            // No id hands these over to another response.
-            Err(_) if self.stays_open && self.follower.pieces_read() != pieces_before => Ok(None),
+            Err(_) if has_advanced => Ok(None),
             Err(_) => Err(timed_out()),
         }
     }

@@ -1,4 +1,4 @@
-//! The way to the next part of a series may be too long for one response.
+//! The way to the next part may be too long for one response.
 
 use std::{
     sync::{
@@ -506,4 +506,21 @@ async fn only_an_open_response_gets_a_large_part_from_a_slow_table() {
     // The next response would begin again, so this must not look like a quiet stream.
     let token = caller.token(&[Verb::Result], None);
     assert_eq!(caller.ask(&token, "tally/runs/one/streams/words", None).await.0, 503);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_part_that_does_not_arrive_is_an_outage_in_a_series_too() {
+    let slow = SlowPages(Duration::from_secs(10));
+    let caller = Caller::on(Harness::new(&slow, &Schedule::default()).unwrap());
+    let client = &caller.harness.client;
+
+    talk(client, 0).await;
+    let mut body = caller.follow(PATH, &[]).await;
+    caller.send(200, "loud?input=0&wait=20s", json!({ "Shout": 200 })).await;
+
+    for _ in 0..2 {
+        let last = ids_to_resume(&body).pop().unwrap();
+        body = caller.follow(PATH, &[("last-event-id", last)]).await;
+        assert!(body.contains("retry: 1000"), "{body}");
+    }
 }
