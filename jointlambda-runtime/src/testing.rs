@@ -12,7 +12,7 @@ pub use crate::{
     client::messaging::ask::replies_of,
     id::remembered::RememberedDigests,
     lang::cleanup::direct::with_cleanup,
-    lang::direct::{Address, run as direct_run},
+    lang::direct::{Address, Starter, run as direct_run},
     lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
     lang::real_io::with_io,
     lang::rig::{ChildMock, Mock, Rig, use_rig},

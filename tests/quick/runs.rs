@@ -4,6 +4,7 @@ mod addressed;
 mod bursts;
 mod children;
 mod client_in_function;
+mod detached_keys;
 mod detached_starts;
 mod events;
 mod filters;

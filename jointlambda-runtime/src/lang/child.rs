@@ -15,7 +15,7 @@ use crate::{
     codec::{self, shape::Shapes},
     definition::{NodeIndex, VarIndex},
     error::{Failed, Fault},
-    lang::direct::{self, Address},
+    lang::direct::{self, Address, Starter},
     lang::{
         answers::shape_of,
         lock::Form,
@@ -125,7 +125,9 @@ impl<W: Workflow> ChildRun<W> {
     /// Starts the run with this idempotency key, as a client would, and does not wait for its end. It has its own
     /// deadline, and outlives the run that starts it. If the key names a run with another input, the starting run fails.
     ///
-    /// The direct call runs it on a thread of its own, and ignores the key.
+    /// The key is free again once that run has expired.
+    ///
+    /// Outside of the test kit, the direct call runs it on a thread of its own, and ignores the key.
     pub fn detach(mut self, key: impl DetachedKey) -> Detach<W> {
         Detach { name: self.name, input: self.take(), key: key.into_key() }
     }
@@ -146,7 +148,8 @@ impl<W: Workflow> Future for ChildRun<W> {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<W::Output> {
         let running = self.running.take().unwrap_or_else(|| {
             let (depth, key) = (direct::depth_of_child(self.name), self.key.take());
-            let address = claim(self.name, key).unwrap_or_else(|why| panic!("{why}"));
+            let address = claim(self.name, key, Starter::Parent(direct::address()))
+                .unwrap_or_else(|why| panic!("{why}"));
             direct::run(depth, address, called::<W>(self.name, self.take()))
         });
         self.running.insert(running).as_mut().poll(context)
@@ -161,7 +164,7 @@ impl<W: Workflow> IntoFuture for Detach<W> {
         let Detach { name, input, key } = self;
         Box::pin(async move {
             // If the key names a run, that one counts.
-            let Ok(address) = claim(name, key.clone()) else { return };
+            let Ok(address) = claim(name, key.clone(), Starter::Detach) else { return };
             let run: Detached = Box::new(move || {
                 direct::run(0, address, Box::pin(async move { drop(called::<W>(name, input).await) }))
             });
@@ -172,15 +175,17 @@ impl<W: Workflow> IntoFuture for Detach<W> {
 
 /// The address of a run that begins in a test.
 #[cfg(feature = "testing")]
-fn claim(name: &'static str, key: Option<String>) -> Result<Option<Address>, String> {
+fn claim(name: &'static str, key: Option<String>, starter: Starter) -> Result<Option<Address>, String> {
     let Some(rig) = super::rig::rig() else { return Ok(None) };
     let key = key.unwrap_or_else(|| format!("child-{:032x}", crate::random::rng().u128(..)));
     crate::id::check_key(&key).map_err(|error| error.to_string())?;
-    if rig.begin(&(name, key.clone())) { Ok(Some((name, key))) } else { Err(key_is_taken(name, &key)) }
+
+    let address = (name, key);
+    if rig.begin(&address, starter) { Ok(Some(address)) } else { Err(key_is_taken(name, &address.1)) }
 }
 
 #[cfg(not(feature = "testing"))]
-fn claim(_: &'static str, _: Option<String>) -> Result<Option<Address>, String> {
+fn claim(_: &'static str, _: Option<String>, _: Starter) -> Result<Option<Address>, String> {
     Ok(None)
 }
 

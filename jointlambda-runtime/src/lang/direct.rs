@@ -12,6 +12,15 @@ tokio::task_local! {
 /// The workflow and the key of a run.
 pub type Address = (&'static str, String);
 
+/// What starts a run.
+#[cfg_attr(not(feature = "testing"), expect(dead_code, reason = "only the test kit reads it"))]
+pub enum Starter {
+    /// A parent, with its address if it has one.
+    Parent(Option<Address>),
+    /// A `detach`.
+    Detach,
+}
+
 struct DirectRun {
     /// How many ancestors it has. A detached run has none.
     depth: u32,

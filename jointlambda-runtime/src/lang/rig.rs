@@ -19,7 +19,12 @@ use crate::{
     codec,
     error::Fault,
     error::message_of,
-    lang::{direct::Address, hooks::Subscription, real_io::Hold, send::NotSent},
+    lang::{
+        direct::{Address, Starter},
+        hooks::Subscription,
+        real_io::Hold,
+        send::NotSent,
+    },
     wire::context::Context,
     wire::envelope::{Continuation, Failure, Value},
     wire::ticket::Ticket,
@@ -82,7 +87,7 @@ pub trait Rig {
     fn mocked_send(&self, topic: &str, key: &str, message: &Bytes) -> Option<Result<(), NotSent>>;
 
     /// A run of the direct call begins. Returns whether its address is free.
-    fn begin(&self, run: &Address) -> bool;
+    fn begin(&self, run: &Address, starter: Starter) -> bool;
 
     /// A run of the direct call has ended.
     fn end(&self, run: &Address);

@@ -421,8 +421,7 @@ impl Runtime {
     /// How long after the deadline of a run its rows may still be needed, in milliseconds: by a function that
     /// still runs, and by the sweep that fails the run.
     pub(crate) fn afterwards(&self) -> u64 {
-        let longest = self.definition.functions.iter().map(FunctionDef::delivery_ms).max();
-        longest.unwrap_or(0).saturating_add(self.pause(0)).saturating_add(CLOCKS_DIFFER.as_millis() as u64)
+        self.options.afterwards(self.definition)
     }
 
     /// The term of a run that begins now and ends before its rows, which are kept until `kept_until`, expire.

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use super::pace::Pace;
+use jointlambda_providers::deployed::kept_after_deadline;
+
+use super::{CLOCKS_DIFFER, millis, pace::Pace};
 use crate::{
-    definition::{Definition, fusion_plan::Fusion},
+    definition::{Definition, FunctionDef, fusion_plan::Fusion},
     lang::machine::Code,
     lang::{machine::Workflow, untyped::AnyWorkflow},
     wire::keys::Keys,
@@ -109,6 +111,20 @@ impl Options {
         let extension =
             if code.links.holds_series { deadline.saturating_sub(self.retention) } else { Duration::ZERO };
         deadline.saturating_add(extension).min(super::LONGEST)
+    }
+
+    /// How long after its start a run without a parent expires.
+    #[doc(hidden)]
+    pub fn lifetime_of(&self, workflow: AnyWorkflow) -> Duration {
+        let afterwards = Duration::from_millis(self.afterwards(workflow.definition));
+        let kept = afterwards.saturating_add(kept_after_deadline(self.retention));
+        self.last_deadline_of(workflow).saturating_add(kept)
+    }
+
+    /// See [`Runtime::afterwards`](super::Runtime::afterwards).
+    pub(super) fn afterwards(&self, definition: &Definition) -> u64 {
+        let longest = definition.functions.iter().map(FunctionDef::delivery_ms).max();
+        longest.unwrap_or(0).saturating_add(millis(self.check_after)).saturating_add(millis(CLOCKS_DIFFER))
     }
 
     /// Sets [`keys`](Self::keys).

@@ -25,46 +25,73 @@ pub(crate) struct Inboxes {
     root: Address,
     /// In the order of their arrival.
     letters: Vec<Letter>,
-    /// The runs that have begun, and whether each is still open.
-    runs: BTreeMap<Address, bool>,
-    closed: BTreeSet<(Address, String)>,
+    /// The runs that have begun.
+    runs: BTreeMap<Address, Run>,
+}
+
+#[derive(Default)]
+struct Run {
+    has_ended: bool,
+    closed_topics: BTreeSet<String>,
+    /// Since the start of the test's run. `None` for that one, and for its children.
+    expires_at: Option<Duration>,
+    /// Earlier messages were for an earlier run with its key.
+    reads_from: Duration,
+}
+
+impl Run {
+    fn has_expired(&self, now: Duration) -> bool {
+        self.has_ended && self.expires_at.is_some_and(|at| at <= now)
+    }
 }
 
 impl Inboxes {
     pub(crate) fn new(root: Address, letters: Vec<Letter>) -> Self {
-        Inboxes { runs: [(root.clone(), true)].into(), root, letters, closed: BTreeSet::new() }
+        Inboxes { runs: [(root.clone(), Run::default())].into(), root, letters }
     }
 
     /// Returns whether the address was free.
-    pub(crate) fn begin(&mut self, run: &Address) -> bool {
-        !self.runs.contains_key(run) && self.runs.insert(run.clone(), true).is_none()
+    pub(crate) fn begin(&mut self, run: &Address, now: Duration, expires_at: Option<Duration>) -> bool {
+        let earlier = self.runs.get(run);
+        if earlier.is_some_and(|earlier| !earlier.has_expired(now)) {
+            return false;
+        }
+
+        let reads_from = self.expiry_of(run).unwrap_or_default();
+        self.runs.insert(run.clone(), Run { expires_at, reads_from, ..Run::default() });
+        true
+    }
+
+    pub(crate) fn expiry_of(&self, run: &Address) -> Option<Duration> {
+        self.runs.get(run)?.expires_at
     }
 
     pub(crate) fn end(&mut self, run: &Address) {
-        self.runs.insert(run.clone(), false);
+        self.runs.entry(run.clone()).or_default().has_ended = true;
     }
 
     pub(crate) fn close(&mut self, run: &Address, topic: &str) {
-        self.closed.insert((run.clone(), topic.to_owned()));
+        self.runs.entry(run.clone()).or_default().closed_topics.insert(topic.to_owned());
     }
 
     pub(crate) fn get(&self, run: &Address, topic: &str, position: usize) -> Option<&Letter> {
         let is_for_run = |letter: &&Letter| {
             letter.key == run.1 && letter.workflow.map_or(*run != self.root, |workflow| workflow == run.0)
         };
-        self.letters.iter().filter(is_for_run).filter(|letter| letter.topic == topic).nth(position)
+        let reads_from = self.runs.get(run).map_or(Duration::ZERO, |run| run.reads_from);
+
+        let letters = self.letters.iter().skip_while(|letter| letter.after < reads_from);
+        letters.filter(is_for_run).filter(|letter| letter.topic == topic).nth(position)
     }
 
     /// Adds a message that arrives `now`. `is_read` says whether the workflow opens the topic.
     pub(crate) fn deliver(&mut self, run: &Address, letter: Letter, is_read: bool) -> Result<(), NotSent> {
-        match self.runs.get(run) {
+        match self.runs.get(run).filter(|run| !run.has_expired(letter.after)) {
             None => Err(NotSent::NoSuchRun),
             Some(_) if !is_read => Err(NotSent::NoSuchTopic),
-            Some(false) => Err(NotSent::Ended),
-            Some(true) if self.closed.contains(&(run.clone(), letter.topic.to_owned())) => {
-                Err(NotSent::Closed)
-            }
-            Some(true) => {
+            Some(run) if run.has_ended => Err(NotSent::Ended),
+            Some(run) if run.closed_topics.contains(letter.topic) => Err(NotSent::Closed),
+            Some(_) => {
                 self.letters
                     .insert(self.letters.partition_point(|earlier| earlier.after <= letter.after), letter);
                 Ok(())

@@ -71,7 +71,7 @@ use std::{
 };
 
 use jointlambda_runtime::{
-    Fusion, Travel, client::RunError, machine::Workflow, untyped::AnyWorkflow, wait::Span,
+    Fusion, Travel, client::RunError, machine::Workflow, runtime::Options, untyped::AnyWorkflow, wait::Span,
 };
 use jointlambda_testkit::fault::Schedule;
 
@@ -241,6 +241,10 @@ impl Conditions {
     pub fn same_calls(self) -> Self {
         let start = self.start.unwrap_or(UNIX_EPOCH + Duration::from_millis(harness::EPOCH_MS));
         Conditions { compares_calls: true, start: Some(start), ..self }
+    }
+
+    fn options(&self) -> Options {
+        self.deadline.into_iter().fold(Options::default(), Options::deadline)
     }
 
     /// Allows a `pure` function to return different results, for example because it draws random numbers. With

@@ -17,7 +17,8 @@ use jointlambda_runtime::{
     current::call,
     definition::FunctionDef,
     private::Known,
-    testing::{Address, ChildMock, Context, Mock, Rig, Subscription, use_rig, with_io},
+    runtime::Options,
+    testing::{Address, ChildMock, Context, Mock, Rig, Starter, Subscription, use_rig, with_io},
     untyped::AnyWorkflow,
 };
 use tokio::{
@@ -45,6 +46,8 @@ static IO: LazyLock<Runtime> = LazyLock::new(|| {
 pub(crate) struct Around {
     /// The workflow and its descendants.
     family: Vec<AnyWorkflow>,
+    /// Those of the workflow. Its descendants have the defaults.
+    options: Options,
     mocks: Mocks,
     inboxes: RefCell<Inboxes>,
     delivered: Arc<Notify>,
@@ -73,6 +76,7 @@ impl Around {
         conditions.mocks.check(&family);
         let around = Rc::new(Around {
             family,
+            options: conditions.options(),
             inboxes: RefCell::new(Inboxes::new(conditions.address(workflow), conditions.letters(workflow))),
             delivered: Arc::default(),
             root: conditions.address(workflow),
@@ -99,6 +103,16 @@ impl Around {
             imported.map_or_else(|| name_in(def.name) == name_in(path), |imported| imported == path)
         };
         functions.find(is_it).map(|(def, _)| def)
+    }
+
+    fn workflow_of(&self, run: &Address) -> Option<AnyWorkflow> {
+        self.family.iter().copied().find(|workflow| workflow.definition.name == run.0)
+    }
+
+    /// How long a store would keep a detached run.
+    fn lifetime_of(&self, run: &Address) -> Option<Duration> {
+        let options = if run.0 == self.root.0 { &self.options } else { &Options::default() };
+        Some(options.lifetime_of(self.workflow_of(run)?))
     }
 
     fn record(&self, def: &'static FunctionDef, args: &Bytes) {
@@ -186,8 +200,15 @@ impl Rig for Around {
         self.mocks.recipients.get(topic).map(|mock| mock(key, message))
     }
 
-    fn begin(&self, run: &Address) -> bool {
-        self.inboxes.borrow_mut().begin(run)
+    fn begin(&self, run: &Address, starter: Starter) -> bool {
+        let mut inboxes = self.inboxes.borrow_mut();
+        let now = self.elapsed();
+
+        let expires_at = match starter {
+            Starter::Parent(parent) => parent.and_then(|parent| inboxes.expiry_of(&parent)),
+            Starter::Detach => self.lifetime_of(run).map(|lifetime| now.saturating_add(lifetime)),
+        };
+        inboxes.begin(run, now, expires_at)
     }
 
     fn end(&self, run: &Address) {
@@ -205,8 +226,7 @@ impl Rig for Around {
     }
 
     fn deliver(&self, run: &Address, topic: &'static str, encoded: Bytes) -> Result<(), NotSent> {
-        let recipient = self.family.iter().find(|workflow| workflow.definition.name == run.0);
-        let is_read = recipient.is_some_and(|workflow| workflow.topics().any(|own| own == topic));
+        let is_read = self.workflow_of(run).is_some_and(|workflow| workflow.topics().any(|own| own == topic));
         let letter =
             Letter { after: self.elapsed(), workflow: Some(run.0), key: run.1.clone(), topic, encoded };
         self.inboxes.borrow_mut().deliver(run, letter, is_read).inspect(|()| self.delivered.notify_waiters())

@@ -326,9 +326,9 @@ impl<'c> Trials<'c> {
         let harness = match &self.releases {
             // The rollback is the first version with the next one in its lock file, so its clients can read all runs.
             Some([.., first]) => {
-                Harness::of_any(first.workflow(), &trial, schedule, first.options(self.options()))?
+                Harness::of_any(first.workflow(), &trial, schedule, first.options(self.conditions.options()))?
             }
-            None => Harness::of_any(self.workflow, &trial, schedule, self.options())?,
+            None => Harness::of_any(self.workflow, &trial, schedule, self.conditions.options())?,
         };
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
@@ -435,10 +435,6 @@ impl<'c> Trials<'c> {
         }
         Ok((ended, keys))
     }
-
-    fn options(&self) -> Options {
-        self.conditions.deadline.into_iter().fold(Options::default(), Options::deadline)
-    }
 }
 
 pub(crate) fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T, RunError> {
@@ -513,7 +509,7 @@ impl Parts for Trial<'_> {
     }
 
     fn longest(&self) -> Duration {
-        self.of.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
+        self.of.conditions.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
     }
 }
 
