@@ -1,11 +1,11 @@
 //! Compiles many programs together, and leaves out those with errors until the rest compiles. Then runs the
 //! rest.
 
-use std::{collections::BTreeMap, path::PathBuf, process::Command, time::Duration};
+use std::{collections::BTreeMap, mem::discriminant, path::PathBuf, process::Command, time::Duration};
 
 use crate::{
     grammar::{Returns, Written, module},
-    rustc::{Emit, Refusal, compile, file, run},
+    rustc::{Emit, NOT_ENDED, Refusal, compile, file, run},
 };
 
 /// The result of a program.
@@ -27,6 +27,12 @@ impl Fate {
     /// Whether this result shows a fault in jointlambda.
     pub(crate) fn is_wrong(&self) -> bool {
         matches!(self, Fate::RefusedByRustc(_) | Fate::Differs(_))
+    }
+
+    /// Whether both may show the same fault. A loop that has lost its `break` hangs as plain Rust too.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let hangs = |fate: &Self| matches!(fate, Fate::Differs(how) if how.starts_with(NOT_ENDED));
+        discriminant(self) == discriminant(other) && hangs(self) == hangs(other)
     }
 }
 

@@ -10,6 +10,9 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+/// How the trouble of a program begins if it has timed out.
+pub(crate) const NOT_ENDED: &str = "it has not ended";
+
 /// An error of the compiler.
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
@@ -47,7 +50,7 @@ pub(crate) fn run(mut command: Command, name: &str, longest: Duration) -> Said {
             None if begun.elapsed() > longest => {
                 _ = child.kill();
                 _ = child.wait();
-                break Some(format!("it has not ended after {} s", longest.as_secs()));
+                break Some(format!("{NOT_ENDED} after {} s", longest.as_secs()));
             }
             None => thread::sleep(Duration::from_millis(20)),
         }

@@ -1,7 +1,5 @@
 //! Makes a wrong program smaller, as long as it still shows the same kind of fault.
 
-use std::mem::discriminant;
-
 use quote::ToTokens;
 use syn::{
     Block, Expr, Item, Stmt, parse_quote,
@@ -37,7 +35,7 @@ pub(crate) fn told(written: &Written, fate: &Fate) -> String {
             let sources: Vec<_> =
                 names.iter().map(|name| &**name).zip(some.iter().map(|body| &***body)).map(source).collect();
             let fates = judge_all(&format!("smaller_{name}"), &sources, emit);
-            let at = fates.iter().position(|other| discriminant(other) == discriminant(&fate))?;
+            let at = fates.iter().position(|other| other.is_like(&fate))?;
             Some((some[at].clone(), fates[at].clone()))
         });
         let Some(found) = found else { break };
