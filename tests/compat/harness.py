@@ -35,7 +35,8 @@ Json = Any
 CHECKOUT = Path(__file__).resolve().parents[2]
 TARGET = CHECKOUT / os.environ.get("CARGO_TARGET_DIR", "target")
 PATIENCE = 300  # seconds
-LEFT_OUT = "JOINTLAMBDA_", "PG", "TOUR_", "FREEZER_", "FREEZEBOX_", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
+OF_PROGRAMS = "TOUR_", "FREEZER_", "FREEZEBOX_", "ICEBOX_"
+LEFT_OUT = *OF_PROGRAMS, "JOINTLAMBDA_", "PG", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(LEFT_OUT)}
 ENV |= {"JOINTLAMBDA_KEYS": "0" * 64, "NO_COLOR": "1", "AWS_EC2_METADATA_DISABLED": "true"}  # a made-up secret
 OF_THE_HOUR = "activity", "has_no_worker"  # these keys depend on when the check runs
@@ -76,6 +77,18 @@ def call_for_json(*command: object, parse: Callable[[bytes], Json] = json.loads,
 
 def parse_lines(output: bytes) -> list[Json]:
     return [json.loads(line) for line in output.splitlines()]
+
+
+def named_outputs(place: str, *command: object, **more: Any) -> Iterator[tuple[str, Json]]:
+    """Yields the outputs that a program prints with their names, even if the program then fails or hangs."""
+    try:
+        done = call(*command, **more)
+    except subprocess.TimeoutExpired as late:
+        done = subprocess.CompletedProcess([], 1, late.stdout or b"", b"it timed out")
+
+    yield from parse_lines(done.stdout)
+    if done.returncode:
+        raise RuntimeError(f"{place}: {' '.join(map(str, command))} failed: {done.stderr.decode(errors='replace')[-3000:]}")
 
 
 @contextlib.contextmanager

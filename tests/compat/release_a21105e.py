@@ -8,7 +8,6 @@ import json
 import lzma
 import re
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -66,15 +65,7 @@ class Place:
         harness.note(f"{self.name}/{name}", got, *without)
 
     def api(self, action: str) -> Iterator[tuple[str, Json]]:
-        """Yields the outputs of `freezebox-api` with their names, even if it then fails or hangs."""
-        try:
-            done = call(self.temp / "freezebox-api", action, *[self.folder] * self.is_disk, **self.options)
-        except subprocess.TimeoutExpired as late:
-            done = subprocess.CompletedProcess([], 1, late.stdout or b"", b"it timed out")
-
-        yield from harness.parse_lines(done.stdout)
-        if done.returncode:
-            raise RuntimeError(f"{self.name}: freezebox-api {action} failed: {done.stderr.decode(errors='replace')[-3000:]}")
+        return harness.named_outputs(self.name, self.temp / "freezebox-api", action, *[self.folder] * self.is_disk, **self.options)
 
     @contextlib.contextmanager
     def workers(self) -> Iterator[None]:

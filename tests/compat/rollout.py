@@ -1,4 +1,4 @@
-"""A rollout from a21105e to this checkout, and a rollback: workers and clients of both serve the same runs.
+"""A rollout from the last release to this checkout, and a rollback: workers and clients of both serve the same runs.
 
 It builds the release from the history of git, and uses the checkout's binaries of `./test --build rollout`.
 The last line has the counts.
@@ -21,7 +21,7 @@ import release_a21105e
 from harness import PATIENCE, Json, Postgres, call_for_json, running, together, until
 from release_a99bd8b import Place
 
-RELEASE = "a21105e"
+RELEASE = "419de30"
 PROGRAMS: dict[Path, Sequence[str]] = {
     release_a99bd8b.PROGRAM: ["freezer", "freezer-server", "freezer-first", "freezer-first-server"],
     release_a21105e.PROGRAM: ["freezebox", "freezebox-server"],
@@ -157,7 +157,7 @@ class Handover:
 
     def hand_over(self, key: str, leaving: str, coming: str) -> None:
         """Replaces the workers of one release with those of the other. The keys of its runs begin with `key`."""
-        # Only one run of a store can pause in its cleanup. `check a21105e` hands that over in the other direction.
+        # Only one run of a store can pause in its cleanup. The check of a21105e hands that over in the other direction.
         pauses_cleanup = coming == OLD
 
         with self.workers(leaving, "before"):
@@ -353,7 +353,7 @@ class Handover:
 
 
 def fail_fast(temp: Path, server: Postgres) -> dict[str, bool]:
-    """Runs a `try_join_all` of 129 branches on the workers of each phase. Those of the release wait for all, and fail no run."""
+    """Runs a `try_join_all` of 129 branches on the workers of each phase."""
     settings = temp / "tidy.toml"
     settings.write_text(f"clouds.HOME.database = {json.dumps(server.create('tidy'))}")
     cases: list[tuple[list[int | None], Json]] = [
