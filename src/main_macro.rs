@@ -1,6 +1,9 @@
 //! The command of a workflow.
 
-use jointlambda_cli::{Program, show::Show};
+use jointlambda_cli::{
+    Program,
+    show::{Show, summary::Summarise},
+};
 use jointlambda_runtime::Workflow;
 #[cfg(feature = "server")]
 use jointlambda_runtime::untyped::AnyWorkflow;
@@ -17,7 +20,7 @@ pub trait Command {
     type Program;
 
     /// Makes the command.
-    fn program(show: Show<Self::Outcome>) -> Self::Program;
+    fn program(show: Show<Self::Outcome>, summarise: Summarise<Self::Outcome>) -> Self::Program;
 }
 
 #[diagnostic::do_not_recommend]
@@ -25,8 +28,8 @@ impl<W: Workflow> Command for W {
     type Outcome = W::Output;
     type Program = Program<W>;
 
-    fn program(show: Show<W::Output>) -> Program<W> {
-        program(show)
+    fn program(show: Show<W::Output>, summarise: Summarise<W::Output>) -> Program<W> {
+        program(show).summary(summarise)
     }
 }
 
@@ -36,11 +39,16 @@ impl<W: Workflow> Command for W {
 macro_rules! __program {
     ($of:ty) => {{
         #[allow(unused_imports)]
-        use $crate::private::cli::show::{ShowError as _, ShowText as _, ShowValue as _};
+        use $crate::private::cli::show::{
+            ShowError as _, ShowText as _, ShowValue as _,
+            summary::{SummariseNothing as _, SummariseResult as _, SummariseValue as _},
+        };
         let probe = $crate::private::Probe::<<$of as $crate::private::Command>::Outcome>::new();
         #[allow(clippy::needless_borrow)]
         let show = (&&&probe).show();
-        <$of as $crate::private::Command>::program(show)
+        #[allow(clippy::needless_borrow)]
+        let summarise = (&&&probe).summarise();
+        <$of as $crate::private::Command>::program(show, summarise)
     }};
 }
 
@@ -55,7 +63,10 @@ macro_rules! __command_of_app {
 
             // Inline, so that only a binary with `main!` compiles it.
             #[inline]
-            fn program(_: $crate::private::cli::show::Show<()>) -> Self::Program {
+            fn program(
+                _: $crate::private::cli::show::Show<()>,
+                _: $crate::private::cli::show::summary::Summarise<()>,
+            ) -> Self::Program {
                 $crate::private::cli::AppProgram::new(::core::stringify!($name))$(.with($crate::__program!($workflow)))+
             }
         }

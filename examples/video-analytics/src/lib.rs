@@ -1,7 +1,7 @@
 //! Recognises the shapes in a video clip. One cloud decodes and searches parts of the clip in parallel, and
 //! another cloud classifies the objects. This workflow needs no download; the one in `models` labels any video.
 
-use std::ops::Range;
+use std::{collections::BTreeMap, fmt, ops::Range};
 
 use jointlambda::prelude::*;
 
@@ -134,6 +134,24 @@ pub struct Features {
 pub struct Report {
     /// The shapes in each chunk.
     pub chunks: Vec<View>,
+}
+
+/// A line for each label, with the times at which it is seen. `run` prints this summary on a terminal.
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut times = BTreeMap::<&str, Vec<String>>::new();
+        for view in &self.chunks {
+            let start = format!("{:.1} s", view.part.start_ms as f64 / 1_000.0);
+            for seen in &view.seen {
+                times.entry(&seen.label).or_default().push(start.clone());
+            }
+        }
+
+        let width = times.keys().map(|label| label.len()).max().unwrap_or(0);
+        times
+            .iter()
+            .try_for_each(|(label, at)| writeln!(formatter, "{label:width$}  seen at {}", at.join(", ")))
+    }
 }
 
 /// The shapes in a chunk.

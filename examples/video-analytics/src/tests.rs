@@ -41,6 +41,14 @@ fn labels(view: &View) -> Vec<&str> {
 }
 
 #[tokio::test]
+async fn the_summary_has_a_line_for_each_shape_with_its_times() {
+    let summary = video_analytics(shipped(8)).await.unwrap().to_string();
+
+    assert_eq!(summary.lines().count(), sorted(truth().into_iter().flatten()).len());
+    assert!(summary.contains("triangle  seen at 2.0 s, 5.0 s\n"), "{summary}");
+}
+
+#[tokio::test]
 async fn each_second_of_the_clip_is_seen_as_it_is() {
     let report = video_analytics(shipped(8)).await.unwrap();
     assert_eq!(report.chunks.iter().map(labels).collect::<Vec<_>>(), truth());

@@ -67,6 +67,7 @@ fn untyped(workflow: AnyWorkflow, sibling: &Cli) -> Cli {
         flags: None,
         parse: |_, _| Err(only_as_a_child()),
         show: Box::new(|output, _| show(output)),
+        summarise: None,
         plain: Box::new(|_| Box::pin(async { Err(only_as_a_child()) })),
     }
 }

@@ -40,18 +40,32 @@ impl Detail {
         Detail { level, flag }
     }
 
-    /// A result, from its indented JSON, with an empty line after it.
-    pub(super) fn result(self, json: &str, canvas: Canvas) -> String {
-        let rows = json.lines().map(|line| line.len().div_ceil(canvas.width.max(1))).sum::<usize>();
-        if self.level != Level::Screen || rows <= RESULT_LINES {
+    /// A result, from its indented JSON, with an empty line after it. If the JSON is too long for a terminal, the
+    /// terminal gets the result's summary, or else the start of the JSON.
+    pub(super) fn result(
+        self,
+        json: &str,
+        summary: impl FnOnce() -> Option<String>,
+        canvas: Canvas,
+    ) -> String {
+        if self.level != Level::Screen || fits(json, canvas) {
             return format!("{json}\n\n");
         }
+
+        let note = format!("(shortened: `--{}` or a pipe gives the whole result)", self.flag);
+
+        // A summary is the user's text. Unlike JSON, it could hold codes that the terminal would obey.
+        let is_plain = |text: &str| !text.trim().is_empty() && !text.chars().any(jointlambda_text::is_unseen);
+        if let Some(summary) = summary().filter(|text| fits(text, canvas) && is_plain(text)) {
+            return format!("{}\n{note}\n\n", summary.trim_end());
+        }
+
         let line = json.lines().map(str::trim_start).collect::<Vec<_>>().join(" ");
         let short = jointlambda_text::cut(&line, SHORT_LINES * canvas.width);
         if short == line {
             return format!("{line}\n\n");
         }
-        format!("{short}\n(shortened: `--{}` or a pipe gives the whole result)\n\n", self.flag)
+        format!("{short}\n{note}\n\n")
     }
 
     /// What a run used, and its estimated cost.
@@ -68,13 +82,43 @@ impl Detail {
     }
 }
 
+/// Whether a text takes at most [`RESULT_LINES`] lines of the terminal.
+fn fits(text: &str, canvas: Canvas) -> bool {
+    let rows = text.lines().map(|line| line.len().div_ceil(canvas.width.max(1)).max(1));
+    rows.sum::<usize>() <= RESULT_LINES
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn result(level: Level, value: serde_json::Value) -> (String, String) {
+        result_with(None, level, value)
+    }
+
+    fn result_with(summary: Option<&str>, level: Level, value: serde_json::Value) -> (String, String) {
         let json = serde_json::to_string_pretty(&value).unwrap();
-        (Detail { level, flag: "full" }.result(&json, Canvas { width: 20, colour: false }), json + "\n\n")
+        let canvas = Canvas { width: 20, colour: false };
+        (Detail { level, flag: "full" }.result(&json, || summary.map(String::from), canvas), json + "\n\n")
+    }
+
+    #[test]
+    fn a_terminal_gets_the_summary_of_a_long_result() {
+        let (text, _) = result_with(Some("100 numbers\n"), Level::Screen, (0..100).collect());
+        assert!(text.starts_with("100 numbers\n(shortened: `--full`"), "{text}");
+    }
+
+    #[test]
+    fn a_summary_is_left_out_if_it_is_empty_or_long_or_has_control_codes() {
+        let (without, _) = result(Level::Screen, (0..100).collect());
+
+        for summary in [" \n", &"x".repeat(200), &"x\n\n".repeat(5), "\u{1b}[2J"] {
+            assert_eq!(
+                result_with(Some(summary), Level::Screen, (0..100).collect()).0,
+                without,
+                "{summary:?}"
+            );
+        }
     }
 
     #[test]
@@ -91,7 +135,7 @@ mod tests {
     #[test]
     fn a_short_result_and_any_result_on_a_pipe_are_unchanged() {
         for (level, items) in [(Level::Screen, 3), (Level::Pipe, 100), (Level::Full, 100)] {
-            let (text, whole) = result(level, (0..items).collect());
+            let (text, whole) = result_with(Some("numbers"), level, (0..items).collect());
             assert_eq!(text, whole);
         }
     }

@@ -117,11 +117,13 @@ struct Cli {
     /// Parses the JSON of an input, given the workflow's parameters.
     parse: fn(&[u8], Parameters) -> Result<AnyInput, Trouble>,
     show: Box<ShowOutput>,
+    summarise: Option<Box<SummariseOutput>>,
     /// Calls the workflow function directly, and shows what it returns.
     plain: Box<CallDirectly>,
 }
 
 type ShowOutput = dyn Fn(&AnyOutput, Layout) -> Result<Shown, Trouble> + Send + Sync;
+type SummariseOutput = dyn Fn(&AnyOutput) -> Option<String> + Send + Sync;
 type CallDirectly = dyn Fn(AnyInput) -> LocalBoxFuture<'static, Result<Shown, Trouble>> + Send + Sync;
 
 /// The program's own flags, as functions of the flags' type.
@@ -133,6 +135,11 @@ struct Flags {
 impl Cli {
     fn definition(&self) -> &'static Definition {
         self.workflow.definition
+    }
+
+    /// The summary of a run's result, if the result's type has a `Display`.
+    fn summary_of(&self, output: &AnyOutput) -> Option<String> {
+        self.summarise.as_ref()?(output)
     }
 
     /// The start of a command line for this workflow, for a hint.

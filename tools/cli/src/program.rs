@@ -11,7 +11,7 @@ use crate::{
     Cli, Flags, Platforms,
     exit::Trouble,
     input,
-    show::{Layout, Show},
+    show::{Layout, Show, summary::Summarise},
 };
 
 /// The command of the workflow `W`.
@@ -36,12 +36,20 @@ impl<W: Workflow> Program<W> {
             show: Box::new(move |output, layout| {
                 show(&output.decode().map_err(|fault| Trouble::of(&fault))?, layout).map_err(not_json)
             }),
+            summarise: None,
             plain: Box::new(move |input| {
                 let called = W::plain(input.downcast().expect("`parse` and `flags` make this type"));
                 Box::pin(async move { show(&called.await, Layout::Pretty).map_err(not_json) })
             }),
         };
         Program { cli, workflow: PhantomData }
+    }
+
+    /// Sets how `run` summarises a result that is too long for a terminal.
+    #[must_use]
+    pub fn summary(mut self, summarise: Summarise<W::Output>) -> Self {
+        self.cli.summarise = Some(Box::new(move |output| summarise(&output.decode().ok()?)));
+        self
     }
 
     /// Makes `run --database` start workers in its own process.

@@ -58,9 +58,14 @@ impl Ended {
     }
 
     /// The value that the run returned, as the start of a report.
-    pub(super) fn value(&self, canvas: Canvas, detail: Detail) -> String {
+    pub(super) fn value(
+        &self,
+        summary: impl FnOnce() -> Option<String>,
+        canvas: Canvas,
+        detail: Detail,
+    ) -> String {
         match self {
-            Ended::Value(json) => detail.result(json, canvas),
+            Ended::Value(json) => detail.result(json, summary, canvas),
             _ => String::new(),
         }
     }
@@ -171,8 +176,13 @@ impl Report {
     }
 
     /// The report as text: the result, the timeline, the cost.
-    pub(super) fn text(&self, canvas: Canvas, detail: Detail) -> String {
-        let mut text = self.ended.value(canvas, detail);
+    pub(super) fn text(
+        &self,
+        summary: impl FnOnce() -> Option<String>,
+        canvas: Canvas,
+        detail: Detail,
+    ) -> String {
+        let mut text = self.ended.value(summary, canvas, detail);
         text.push_str(&match &self.skipped {
             Some(report) => operate::table(report, self.ended.error()),
             None => {
@@ -219,8 +229,11 @@ mod tests {
         let calls = samples::report(&Status::Returned, Some(1_005), &[call]);
         assert_eq!(fused(&sample::ALL, &calls, |_| true), BTreeMap::new());
         let fused = fused(&sample::ALL, &calls, |name| name == leader);
-        let text = Report { fused, ..report(Ended::Cancelled) }
-            .text(Canvas { width: 100, colour: false }, Detail::of_stdout(false, "full"));
+        let text = Report { fused, ..report(Ended::Cancelled) }.text(
+            || None,
+            Canvas { width: 100, colour: false },
+            Detail::of_stdout(false, "full"),
+        );
         assert!(text.contains(&format!("{function} ran in the process of {leader}\n")), "{text}");
     }
 

@@ -39,7 +39,7 @@ use jointlambda_runtime::{
     definition::Definition,
     id::RunId,
     random,
-    untyped::{AnyInput, AnyWorkflow},
+    untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
 
 /// The least number of threads for functions and clouds.
@@ -298,8 +298,9 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
     drop(live);
 
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
+    let mut output = None;
     let ended = match ended {
-        Ok(outcome) => match (cli.show)(&outcome, layout)? {
+        Ok(outcome) => match (cli.show)(output.insert(outcome), layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },
         },
@@ -348,7 +349,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         timeline,
         usage,
     };
-    finish(args, &key, report, cli)
+    finish(args, &key, report, output.as_ref(), cli)
 }
 
 fn is_no_such_run(error: &EmbeddedError) -> bool {
@@ -409,8 +410,9 @@ async fn deployed(
     let goes_on = if args.deployed.database.is_some() { "resume it" } else { "the run continues, follow it" };
     interrupt::on_interrupt(move || say(format!("interrupted; {goes_on}: {again}")));
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
+    let mut output = None;
     let ended = match client.any_result(&run).await {
-        Ok(outcome) => match (cli.show)(&outcome, layout)? {
+        Ok(outcome) => match (cli.show)(output.insert(outcome), layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },
         },
@@ -439,7 +441,8 @@ async fn deployed(
         json?
     } else {
         let canvas = Canvas::of_stdout();
-        ended.value(canvas, detail(args, cli)) + &trace::text(&report, None, definition, canvas, list::now())
+        let result = ended.value(|| cli.summary_of(output.as_ref()?), canvas, detail(args, cli));
+        result + &trace::text(&report, None, definition, canvas, list::now())
     };
     print(&text)?;
     match ended.trouble(command_for("redrive", args, cli, key)) {
@@ -498,13 +501,19 @@ fn on_ctrl_c(args: &RunArgs, cli: &Cli, key: &str, before_exit: impl FnOnce() + 
     });
 }
 
-fn finish(args: &RunArgs, key: &str, report: Report, cli: &Cli) -> Result<ExitCode, Trouble> {
+fn finish(
+    args: &RunArgs,
+    key: &str,
+    report: Report,
+    output: Option<&AnyOutput>,
+    cli: &Cli,
+) -> Result<ExitCode, Trouble> {
     let code = report.ended.exit_code();
     let trouble = report.ended.trouble(command_for("redrive", args, cli, key));
     if args.json {
         print(&report.json()?)?;
     } else {
-        print(&report.text(Canvas::of_stdout(), detail(args, cli)))?;
+        print(&report.text(|| cli.summary_of(output?), Canvas::of_stdout(), detail(args, cli)))?;
     }
     match trouble {
         Some(trouble) => Err(trouble),

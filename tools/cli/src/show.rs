@@ -3,6 +3,7 @@
 //! `main!` knows the type of the outcome, and selects a trait by method resolution: one for errors with a
 //! text, one for other errors, one for other values.
 
+pub mod summary;
 mod tree;
 
 use std::{any::Any, fmt};
