@@ -14,13 +14,11 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  # Everything is built once here, so what helps later builds and debuggers would only take room.
+  # Everything is built once here, so what helps later builds would only take room.
   CARGO_INCREMENTAL: 0
-  CARGO_PROFILE_DEV_DEBUG: 0
-  CARGO_PROFILE_TEST_DEBUG: 0
 
 jobs:
-  # Format, lints, all suites of tests, and the documentation.
+  # The fixed list of suites, and one slow suite in turn. nightly.yml runs all of them.
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -30,27 +28,22 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - run: rustup toolchain install
-      - uses: hashicorp/setup-terraform@v3
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: taiki-e/install-action@v2
         with:
-          terraform_wrapper: false
+          tool: cargo-nextest@0.9.143
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
-  # The builds of users, which `.ci/run` makes only in turn. Each crate is packed, too.
-  users:
+  package:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-          fetch-depth: 0
       - run: rustup toolchain install
-      - uses: Swatinem/rust-cache@v2
-      - run: ./test features lambda new rollout
-        env:
-          CI: "true"
-      - run: ./x package
+      - run: cargo xtask package
 
   # The oldest Rust that the manifests name. While it is the pinned one, this finds nothing that `test` does not.
   oldest-rust:

@@ -1,5 +1,5 @@
 """Tests the pages about runs in a browser: `scenarios.py FOLDER`, where FOLDER has the helper binaries of the suites
-`quick` and `postgres`, those of the guide and the example `chat`, as `target/debug` does.
+`crates` and `postgres`, those of the guide and the example `chat`, as `target/heavy` does.
 
 Each scenario is a function, and its docstring says what it checks. The screenshots go to the folder `pictures` beside
 the Python that runs this.
@@ -27,9 +27,9 @@ LINKS = tempfile.TemporaryDirectory()
 
 
 def linked(program):
-    """`quick-programs` is several programs. The name of a link to it chooses one."""
+    """`integration-programs` is several programs. The name of a link to it chooses one."""
     link = Path(LINKS.name) / program
-    link.symlink_to(BINARIES / "quick-programs")
+    link.symlink_to(BINARIES / "integration-programs")
     return str(link)
 
 

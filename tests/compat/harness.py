@@ -1,9 +1,9 @@
 """What the checks of all releases share: binaries, processes, HTTP, PostgreSQL, and the comparison with `expected.jsonl`.
 
-    check RELEASE            compare; the last line has the counts, and the exit code is 1 on a difference
-    check RELEASE --freeze   write RELEASE/stores and RELEASE/expected.jsonl from this checkout, for a new release
+    release_RELEASE.py            compares; the last line has the counts, and the exit code is 1 on a difference
+    release_RELEASE.py --freeze   writes RELEASE/stores and RELEASE/expected.jsonl from this checkout, for a new release
 
-It uses the binaries of `./test --build compat`, and honours CARGO_TARGET_DIR. POSTGRES_BIN is the folder of initdb.
+A check uses the binaries that `cargo xtask test compat` builds, and honours CARGO_TARGET_DIR. POSTGRES_BIN is the folder of initdb.
 """
 
 from __future__ import annotations
@@ -34,6 +34,8 @@ Json = Any
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 TARGET = CHECKOUT / os.environ.get("CARGO_TARGET_DIR", "target")
+PROFILE = "heavy"
+BUILT = TARGET / PROFILE
 PATIENCE = 300  # seconds
 OF_PROGRAMS = "TOUR_", "FREEZER_", "FREEZEBOX_", "ICEBOX_"
 LEFT_OUT = *OF_PROGRAMS, "JOINTLAMBDA_", "PG", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
@@ -176,11 +178,11 @@ def scrape_metrics(port: int) -> dict[str, Json]:
 
 
 def copy_binaries(names: Sequence[str], into: Path, suite: str = "compat") -> None:
-    """Copies the binaries that `./test` has built, so that another build cannot replace them during a check."""
+    """Copies the binaries that cargo has built, so that another build cannot replace them during a check."""
     for name in names:
-        binary = TARGET / "debug" / name
+        binary = BUILT / name
         if not binary.is_file():
-            raise RuntimeError(f"{binary} is missing: run `./test {suite}`, which builds it")
+            raise RuntimeError(f"{binary} is missing: run `cargo xtask test {suite}`, which builds it")
         shutil.copy(binary, into)
 
 

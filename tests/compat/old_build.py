@@ -12,7 +12,7 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from harness import CHECKOUT, ENV, TARGET, must
+from harness import BUILT, CHECKOUT, ENV, PROFILE, TARGET, must
 
 # `jointlambda-test-features` gives each dependency the features that it has in the checkout's build.
 MANIFEST = """[package]
@@ -48,12 +48,12 @@ def build(release: str, programs: dict[Path, Sequence[str]], into: Path) -> None
     (workspace / "Cargo.toml").write_text(f'[workspace]\nmembers = {members}\nresolver = "3"\n\n{third_party_profiles()}')
     shutil.copy(source / "Cargo.lock", workspace)
 
-    command = "cargo", "build", "--quiet", "--profile", "test", "--bins", "--target-dir", TARGET
+    command = "cargo", "build", "--quiet", "--profile", PROFILE, "--bins", "--target-dir", TARGET
     must(*command, "--manifest-path", workspace / "Cargo.toml", cwd=CHECKOUT, env=ENV | {"CARGO_INCREMENTAL": "0"}, timeout=None)
 
     for binaries in programs.values():
         for name in binaries:
-            shutil.copy(TARGET / "debug" / f"{name}-{release}", into / name)
+            shutil.copy(BUILT / f"{name}-{release}", into / name)
 
 
 def write_package(release: str, program: Path, binaries: Sequence[str], workspace: Path) -> str:

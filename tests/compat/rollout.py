@@ -1,6 +1,6 @@
 """A rollout from the last release to this checkout, and a rollback: workers and clients of both serve the same runs.
 
-It builds the release from the history of git, and uses the checkout's binaries of `./test --build rollout`.
+It builds the release from the history of git, and uses the checkout's binaries, which `cargo xtask test rollout` builds first.
 The last line has the counts.
 """
 
@@ -392,9 +392,8 @@ def main() -> None:
             (temp / release).mkdir()
         for binaries in PROGRAMS.values():
             harness.copy_binaries(binaries, temp / NEW, "rollout")
+        print(f"building the release {RELEASE}, which takes some minutes", flush=True)
         old_build.build(RELEASE, PROGRAMS, temp / OLD)
-        if sys.argv[1:] == ["--build"]:
-            return
 
         # A quorum needs two clouds, and `freezebox` declares one.
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]

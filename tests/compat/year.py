@@ -18,7 +18,23 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import old_build
-from harness import CHECKOUT, ENV, TARGET, Json, Postgres, call, call_for_json, free_port, must, request, running, together, until
+from harness import (
+    BUILT,
+    CHECKOUT,
+    ENV,
+    PROFILE,
+    TARGET,
+    Json,
+    Postgres,
+    call,
+    call_for_json,
+    free_port,
+    must,
+    request,
+    running,
+    together,
+    until,
+)
 
 ACCOUNTS = 200
 DAYS = range(0, 400, 20)
@@ -93,17 +109,17 @@ class Package:
         (self.folder / "src/lib.rs").write_text(source)
 
         self.build("--bin=year")
-        call(TARGET / "debug/year", "lock")
+        call(BUILT / "year", "lock")
         lock = self.folder / "account.lock"
         lock.write_text(lock.read_text().replace('hang = "?"', 'hang = "after audit"'))
         self.build("--bins")
-        must(TARGET / "debug/year", "lock", "--check")
+        must(BUILT / "year", "lock", "--check")
 
     def current_hash(self, workflow: str) -> str:
         return str(re.findall(r"current = (.*)", (self.folder / f"{workflow}.lock").read_text())[0])
 
     def build(self, which: str) -> None:
-        command = "cargo", "build", "--quiet", "--profile", "test", which, "--target-dir", TARGET
+        command = "cargo", "build", "--quiet", "--profile", PROFILE, which, "--target-dir", TARGET
         must(*command, "--manifest-path", self.folder / "Cargo.toml", cwd=CHECKOUT, timeout=None)
 
 
@@ -167,8 +183,8 @@ class Bank:
             self.server.sql("bank", f"delete from jl.rows where expires_at between 1 and {NOW_MS}")
 
         token = "token", "--allow", "start,send", "--expires", "1d"
-        self.token = must(TARGET / "debug/year", *token, env=self.env, cwd=self.package.folder).decode().strip()
-        command = TARGET / "debug/year-server", "--listen", f"127.0.0.1:{self.port}"
+        self.token = must(BUILT / "year", *token, env=self.env, cwd=self.package.folder).decode().strip()
+        command = BUILT / "year-server", "--listen", f"127.0.0.1:{self.port}"
         with running(command, env=self.env, cwd=self.package.folder) as is_alive:
             until("the workers", lambda: is_alive() and request(self.port, "GET", "/health"))
             yield
@@ -203,7 +219,7 @@ class Bank:
             raise RuntimeError(f"a held series cannot be redriven: {done}")
 
     def ask(self, *words: str) -> Json:
-        return call_for_json(TARGET / "debug/year", *words, "--json", "--target", "server", env=self.env, cwd=self.package.folder)
+        return call_for_json(BUILT / "year", *words, "--json", "--target", "server", env=self.env, cwd=self.package.folder)
 
     def pay(self, day: int) -> None:
         for account in range(ACCOUNTS):

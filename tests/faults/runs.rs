@@ -1,4 +1,4 @@
-//! Features of runs through long times, outages and damage. The quick suite has their short tests.
+//! Features of runs through long times, outages and damage. `tests/integration` has their short tests.
 
 mod busy_limits;
 mod damage;

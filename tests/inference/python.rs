@@ -1,4 +1,4 @@
-//! Question answering with its last step in Python. `./test` sets the interpreter and the path of the module.
+//! Question answering with its last step in Python. `cargo xtask` sets the interpreter and the path of the module.
 
 use std::{
     fs,

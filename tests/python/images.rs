@@ -1,4 +1,4 @@
-//! Builds the Dockerfile that `cargo jointlambda build` writes, with buildah, and makes a call in that image. `./test images`
+//! Builds the Dockerfile that `cargo jointlambda build` writes, with buildah, and makes a call in that image. `cargo xtask test images`
 //! prepares the base.
 
 use std::{

@@ -4,9 +4,11 @@
 const FLAGS: [&str; 6] = ["--cfg", "trybuild", "--verbose", "-A", "dead_code", "--diagnostic-width=140"];
 
 fn main() {
-    // The mistakes are compiled incrementally, as cargo compiles the code of users.
-    println!("cargo::rustc-env=RUSTC_WORKSPACE_WRAPPER={}/incremental", env!("CARGO_MANIFEST_DIR"));
-    println!("cargo::rustc-env=CARGO_ENCODED_RUSTFLAGS={}", FLAGS.join("\x1f"));
+    // trybuild turns incremental compilation off. Then rustc drops some repeated errors, so the cases would show fewer
+    // errors than users see.
+    let incremental =
+        format!("-Cincremental={}/incremental", std::env::var("OUT_DIR").expect("cargo sets it"));
+    println!("cargo::rustc-env=CARGO_ENCODED_RUSTFLAGS={}\x1f{incremental}", FLAGS.join("\x1f"));
     println!("cargo::rustc-env=CARGO_PROFILE_DEV_DEBUG=false");
     println!("cargo::rerun-if-changed=build.rs");
 }

@@ -27,8 +27,8 @@ const SEVERAL: &[(&str, usize, &str)] = &[
 
 #[test]
 fn mistakes_are_refused_with_a_message_of_their_own() {
-    let wrapper = env::var("RUSTC_WORKSPACE_WRAPPER").unwrap_or_default();
-    assert!(wrapper.ends_with("/incremental"), "the cases are compiled incrementally: see `build.rs`");
+    let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
+    assert!(flags.contains("-Cincremental"), "the cases are compiled incrementally: see `build.rs`");
     // If no case has to compile, trybuild checks all of them at once.
     let cases = trybuild::TestCases::new();
     FOLDERS.iter().for_each(|folder| cases.compile_fail(format!("{folder}/*.rs")));

@@ -92,7 +92,14 @@ const LITERALS: &str = r##"
 /// The content of all workflows and shapes in the tests and examples.
 pub(super) fn seeds() -> Vec<TokenStream> {
     let mut seeds = Vec::new();
-    for folder in ["../tests/faults", "../tests/quick", "../tests/shapes", "../tests/ui", "../examples"] {
+    for folder in [
+        "../tests/core",
+        "../tests/faults",
+        "../tests/integration",
+        "../tests/shapes",
+        "../tests/ui",
+        "../examples",
+    ] {
         find_in_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut seeds);
     }
     seeds

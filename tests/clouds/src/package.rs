@@ -8,7 +8,7 @@ use std::{
 };
 
 /// How to build a missing program.
-const HOW: &str = "run `./test clouds`";
+const HOW: &str = "run `cargo xtask test clouds`";
 
 /// A binary that cargo has compiled into the same folder as this process, or above it.
 pub fn binary(name: &str) -> PathBuf {

@@ -98,7 +98,7 @@ fn explain(history: History, promise: Promise) -> String {
     let what = broken(&short).map(|violation| violation.what).unwrap_or_default();
     format!(
         "{promise:?} is broken: {what}\n{short}This repeats it: JOINTLAMBDA_HISTORIES={seed}..{} cargo test \
-         --config tests/heavy.toml -p jointlambda-fault-tests --test service",
+         --profile heavy -p jointlambda-fault-tests --test service",
         seed + 1
     )
 }

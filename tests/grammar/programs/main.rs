@@ -2,11 +2,11 @@
 //! plain functions, then its distributed run must give the same result, or jointlambda must refuse it with a
 //! message of its own.
 //!
-//! `PROGRAMS=50000 ./test programs` writes more than the usual 1,000 programs, and `JOINTLAMBDA_SEED=…`
+//! `PROGRAMS=50000 cargo xtask test programs` writes more than the usual 1,000 programs, and `JOINTLAMBDA_SEED=…`
 //! others. `FORMS=5` writes shorter ones, so that the table of suspects can separate the causes. Each program
 //! that differs is written to its own file at once. The first `TOLD=3` are made smaller at the end.
 //!
-//! `CRATES=…/target/debug/deps` tests the macros of another version with known faults. This package's library
+//! `CRATES=…/target/heavy/deps` tests the macros of another version with known faults. This package's library
 //! must have been built there.
 
 mod advice;

@@ -1,4 +1,4 @@
-//! Emulators of AWS: third-party programs on loopback, which `tests/clouds/install` installs.
+//! Emulators of AWS: third-party programs on loopback, which `cargo xtask` installs.
 
 use std::{
     env,
@@ -11,9 +11,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::{PATIENCE, eventually_blocking, free_address};
-
-const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+use crate::{PATIENCE, WORKSPACE, eventually_blocking, free_address, target_folder};
 
 /// A running emulator. Dropping the value ends it.
 pub struct Emulator {
@@ -63,7 +61,7 @@ impl Emulator {
         command.env("TMPDIR", folder.path());
         command.current_dir(&folder).stdin(Stdio::null());
         command.stdout(log.try_clone().expect("a file can be opened twice")).stderr(log);
-        let process = command.spawn().expect("tests/clouds/install has installed the emulator");
+        let process = command.spawn().expect("`cargo xtask install clouds` has installed the emulator");
         let mut emulator = Emulator { url: format!("http://{address}"), address, process, folder };
         eventually_blocking("the emulator to respond", || {
             assert!(matches!(emulator.process.try_wait(), Ok(None)), "the emulator has ended");
@@ -86,8 +84,7 @@ impl Drop for Emulator {
 }
 
 fn installed() -> PathBuf {
-    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    Path::new(WORKSPACE).join(target).join("cloud")
+    target_folder().join("cloud")
 }
 
 fn responds(address: SocketAddr) -> io::Result<()> {

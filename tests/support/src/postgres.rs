@@ -2,6 +2,7 @@
 
 use std::{
     env, fs,
+    hash::{DefaultHasher, Hash as _, Hasher as _},
     net::{Ipv4Addr, SocketAddr},
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
@@ -13,11 +14,11 @@ use std::{
     thread,
 };
 
-use tempfile::TempDir;
+use tempfile::{NamedTempFile, TempDir};
 use tokio::runtime::Builder;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
-use crate::{eventually_blocking, free_address, program::Program, proxy::Proxy};
+use crate::{eventually_blocking, free_address, program::Program, proxy::Proxy, target_folder};
 
 /// Whether commits wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,20 +193,9 @@ impl Server {
         Server { folder, port: free_address().port(), settings, process: None }
     }
 
-    /// Creates the data directory. `initdb` computes for a second, so it runs once and its files are copied.
+    /// Creates the data directory.
     fn create_data(&self) {
-        static ARCHIVE: LazyLock<Vec<u8>> = LazyLock::new(|| {
-            let template = Server::empty::<&str>(Disk::IsQuick, &[]);
-            template.run(
-                "initdb",
-                &["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", "data"],
-            );
-            template.run("tar", &["-cf", "-", "data"])
-        });
-        let archive = self.folder.path().join("data.tar");
-        fs::write(&archive, &*ARCHIVE).expect("it can be written");
-        let input = fs::File::open(&archive).expect("it was just written");
-        fs::remove_file(archive).expect("it is ours");
+        let input = fs::File::open(empty_cluster()).expect("the archive was made");
         let unpacked = self.command("tar").args(["-xf", "-"]).stdin(input).status();
         assert!(unpacked.is_ok_and(|status| status.success()), "failed to unpack the data directory");
     }
@@ -298,6 +288,32 @@ fn query(url: &str, sql: &str) -> Result<String, tokio_postgres::Error> {
     Ok(rows.collect::<Vec<_>>().join("\n").trim_end().to_owned())
 }
 
+/// The path of an archive with a new data directory. `initdb` computes for a second, and each test may be a process
+/// of its own, so all processes share one archive for each installation of PostgreSQL.
+fn empty_cluster() -> PathBuf {
+    const OPTIONS: [&str; 10] =
+        ["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync", "-D", "data"];
+
+    let initdb = found("initdb");
+    let mut installation = DefaultHasher::new();
+    (&initdb, fs::metadata(&initdb).and_then(|file| file.modified()).ok(), OPTIONS).hash(&mut installation);
+
+    let folder = target_folder().join("tmp");
+    let archive = folder.join(format!("postgres-{:016x}.tar", installation.finish()));
+    if !archive.exists() {
+        let template = Server::empty::<&str>(Disk::IsQuick, &[]);
+        template.run("initdb", &OPTIONS);
+
+        // Another process may do the same, so the archive gets its name only when it is complete.
+        fs::create_dir_all(&folder).expect("the target folder can be written");
+        let partial = NamedTempFile::new_in(&folder).expect("the target folder can be written");
+        fs::write(&partial, template.run("tar", &["-cf", "-", "data"]))
+            .expect("there is room for the archive");
+        partial.persist(&archive).expect("the archive can be renamed");
+    }
+    archive
+}
+
 /// The user and group for the server, because PostgreSQL refuses to run as root.
 pub(crate) fn owner() -> Option<(u32, u32)> {
     static OWNER: LazyLock<Option<(u32, u32)>> = LazyLock::new(|| {
@@ -319,10 +335,10 @@ fn found(tool: &str) -> PathBuf {
         env::var_os("POSTGRES_BIN").map_or_else(|| installed(Path::new("/")), |bin| vec![bin.into()]);
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     let found = folders.into_iter().map(|folder| folder.join(tool)).find(|path| path.is_file());
-    found.unwrap_or_else(|| panic!("`{tool}` of PostgreSQL is not there: run tests/install"))
+    found.unwrap_or_else(|| panic!("`{tool}` of PostgreSQL is not there: run `cargo xtask install postgres`"))
 }
 
-/// The folders where packages put PostgreSQL's programs, with the newest version first. `install` looks in
+/// The folders where packages put PostgreSQL's programs, with the newest version first. `cargo xtask` looks in
 /// the same ones.
 pub fn installed(root: &Path) -> Vec<PathBuf> {
     let mut versions = Vec::new();

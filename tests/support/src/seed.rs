@@ -2,7 +2,7 @@
 
 use std::{env, sync::LazyLock};
 
-/// The seed of all random choices: `JOINTLAMBDA_SEED`, which `./test` derives from the commit, or 0.
+/// The seed of all random choices: `JOINTLAMBDA_SEED`, which `cargo xtask test` derives from the commit, or 0.
 pub fn seed() -> u64 {
     static SEED: LazyLock<u64> = LazyLock::new(|| number("JOINTLAMBDA_SEED").unwrap_or(0));
     *SEED

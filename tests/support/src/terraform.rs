@@ -9,15 +9,10 @@ use std::{
     thread,
 };
 
-use crate::emulator::Emulator;
+use crate::{emulator::Emulator, target_folder};
 
-/// Terraform looks for mirrors in subfolders of these. Images install them there, and `tests/install` uses the last one.
-const AROUND_MIRRORS: [&str; 4] = [
-    "/usr/share/terraform",
-    "/usr/local/share/terraform",
-    "/opt",
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/terraform"),
-];
+/// Images of machines install mirrors in subfolders of these. `cargo xtask` installs its own into the target folder.
+const AROUND_MIRRORS: [&str; 3] = ["/usr/share/terraform", "/usr/local/share/terraform", "/opt"];
 
 /// A provider, and the beginning of its version.
 pub type Provider<'a> = (&'a str, &'a str);
@@ -76,7 +71,7 @@ impl Terraform {
             .envs(self.variables());
         command.envs([("AWS_ACCESS_KEY_ID", "test"), ("AWS_SECRET_ACCESS_KEY", "test")]);
         command.env_remove("AWS_PROFILE").env_remove("AWS_SESSION_TOKEN");
-        command.output().expect("terraform is installed: run tests/install")
+        command.output().expect("terraform is installed: run `cargo xtask install terraform`")
     }
 
     /// Runs a command, which must succeed. Returns its output.
@@ -92,7 +87,8 @@ impl Terraform {
 fn installation((provider, version): Provider<'_>) -> String {
     let entries =
         |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    let around = AROUND_MIRRORS.iter().flat_map(|folder| entries(Path::new(folder)));
+    let around = AROUND_MIRRORS.map(PathBuf::from).into_iter().chain([target_folder().join("terraform")]);
+    let around = around.flat_map(|folder| entries(&folder));
     for mirror in env::var_os("TERRAFORM_MIRROR").map(PathBuf::from).into_iter().chain(around) {
         let is_wanted =
             |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(version));
@@ -105,7 +101,9 @@ fn installation((provider, version): Provider<'_>) -> String {
             entries(&found).next().map(|binary| format!("dev_overrides {{ {provider:?} = {binary:?} }}"));
         return format!("{}\nfilesystem_mirror {{ path = {mirror:?} }}", overrides.unwrap_or_default());
     }
-    panic!("no mirror has {provider} {version}*: run tests/install, or set TERRAFORM_MIRROR")
+    panic!(
+        "no mirror has {provider} {version}*: run `cargo xtask install terraform`, or set TERRAFORM_MIRROR"
+    )
 }
 
 /// Starts an HTTP proxy that sends each request to one address, whatever its host. Returns its URL.

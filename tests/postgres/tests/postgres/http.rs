@@ -11,7 +11,7 @@ use jointlambda_runtime::keys::Keys;
 
 use crate::{prelude::*, started::request};
 
-/// `./test postgres` installs it.
+/// `cargo xtask test postgres` installs it.
 const SCHEMATHESIS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemathesis/bin/schemathesis");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

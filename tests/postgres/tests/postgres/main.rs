@@ -1,4 +1,4 @@
-//! Tests of workflows on a server of your own, with a real PostgreSQL. `tests/install` installs it if
+//! Tests of workflows on a server of your own, with a real PostgreSQL. `cargo xtask install postgres` installs it if
 //! it is missing.
 //!
 //! A test has a database on the shared server, unless it crashes, freezes or configures its server.

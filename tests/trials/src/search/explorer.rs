@@ -2,6 +2,8 @@
 
 use std::{
     any::Any,
+    env,
+    fs::File,
     io::{self, Write as _},
     panic::{AssertUnwindSafe, catch_unwind},
     rc::Rc,
@@ -37,13 +39,15 @@ pub(super) struct Explorer<'e> {
     /// For a mutant, the parts on which a case must pass for its failure to count.
     baseline: Option<MakeParts<'e>>,
     tally: Tally,
+    /// How many schedules count for the least number that the suite `faults` must try.
+    schedules: u64,
     failures: Vec<String>,
 }
 
 impl<'e> Explorer<'e> {
     pub(super) fn new(search: &'e Search<'e>) -> Self {
         let name = search.scenario.name();
-        Explorer { search, name, baseline: None, tally: Tally::default(), failures: Vec::new() }
+        Explorer { search, name, baseline: None, tally: Tally::default(), schedules: 0, failures: Vec::new() }
     }
 
     pub(super) fn against(self, baseline: MakeParts<'e>) -> Self {
@@ -75,6 +79,8 @@ impl<'e> Explorer<'e> {
             let is_void = self.tally.tried == before && !matches!(stage, Stage::Random { .. });
             assert!(!is_void || !self.failures.is_empty(), "no fault has happened in {}", self.name);
         }
+
+        report_schedules(self.schedules);
         (self.tally, self.failures)
     }
 
@@ -204,6 +210,7 @@ impl<'e> Explorer<'e> {
         if trial.happened > 0 {
             self.count(&trial);
             if parts.counts() {
+                self.schedules += 1;
                 show_progress(&self.name);
             }
         }
@@ -281,7 +288,16 @@ fn describe_panic(panic: Box<dyn Any + Send>) -> Violation {
     Violation(text.unwrap_or("it panicked").to_owned())
 }
 
-/// Counts the schedules of this process. `./test faults` reads the last line.
+/// Appends a count to the file that `JOINTLAMBDA_TALLY` names. `cargo xtask test faults` adds up its lines.
+fn report_schedules(count: u64) {
+    let Some(path) = env::var_os("JOINTLAMBDA_TALLY") else { return };
+
+    // One write keeps the lines of concurrent tests apart.
+    let mut file = File::options().append(true).open(path).expect("the file of the tally exists");
+    file.write_all(format!("{count}\n").as_bytes()).expect("the tally can be written");
+}
+
+/// Counts the schedules of this process.
 fn show_progress(name: &str) {
     static SCHEDULES: AtomicU64 = AtomicU64::new(0);
 

@@ -3,10 +3,10 @@
 //!
 //! ```text
 //! cargo build -p jointlambda-cloud-tests --bins
-//! target/debug/clouds-tool outage failover            # Function Compute answers with errors
-//! target/debug/clouds-tool outage failover refuse     # nothing listens there
-//! target/debug/clouds-tool outage failover stall      # it answers only after the client's timeout
-//! target/debug/clouds-tool outage kills 1000
+//! target/heavy/clouds-tool outage failover            # Function Compute answers with errors
+//! target/heavy/clouds-tool outage failover refuse     # nothing listens there
+//! target/heavy/clouds-tool outage failover stall      # it answers only after the client's timeout
+//! target/heavy/clouds-tool outage kills 1000
 //! ```
 //!
 //! It fails if a run does not give the result of its direct call, if a call never runs or begins more often than

@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 use super::Shop;
 use crate::prelude::*;
 
-/// `./test postgres` installs the generator there.
+/// `cargo xtask test postgres` installs the generator there.
 const PROGRAMS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemathesis/bin");
 
 const USER: &str = r#"

@@ -12,5 +12,4 @@ mod purging;
 mod repeated_events;
 mod rotation;
 mod rows;
-mod slow_tables;
 mod warming;

@@ -31,7 +31,7 @@ use std::{
 use jointlambda_test_support::eventually_blocking;
 
 /// The binary that has all programs.
-const PROGRAMS: &str = env!("CARGO_BIN_EXE_quick-programs");
+const PROGRAMS: &str = env!("CARGO_BIN_EXE_integration-programs");
 
 const ANSWER: &str = "answer";
 const ASKING: &str = "asking";

@@ -87,13 +87,10 @@ fn all_suites_share_one_build() {
 
 /// The workspace's packages, as `cargo metadata` describes them.
 pub(crate) fn packages() -> Vec<serde_json::Value> {
-    metadata()["packages"].as_array().unwrap().clone()
-}
-
-fn metadata() -> serde_json::Value {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["metadata", "--no-deps", "--locked", "--format-version", "1"]).current_dir(workspace());
-    serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap()
+    let metadata: serde_json::Value = serde_json::from_slice(&cargo.output().unwrap().stdout).unwrap();
+    metadata["packages"].as_array().unwrap().clone()
 }
 
 fn published() -> impl Iterator<Item = serde_json::Value> {
@@ -126,39 +123,6 @@ fn has_doctest(source: &str) -> bool {
     let comments = source.lines().filter_map(|line| line.trim().strip_prefix("//")?.strip_prefix(['/', '!']));
     let mut languages = comments.filter_map(|line| line.trim().strip_prefix("```")).step_by(2);
     languages.any(|language| ["", "rust", "no_run", "compile_fail", "should_panic"].contains(&language))
-}
-
-#[test]
-fn each_package_with_tests_is_in_a_suite() {
-    // `./test` runs the packages in these folders.
-    const HEAVY: [&str; 17] = [
-        "bench",
-        "clouds/aliyun",
-        "clouds/aliyun-emulator",
-        "clouds/aws",
-        "clouds/quorum",
-        "examples/inference",
-        "model",
-        "tests/clouds",
-        "tests/faults",
-        "tests/fuzz",
-        "tests/grammar",
-        "tests/inference",
-        "tests/postgres",
-        "tests/python",
-        "tests/releases",
-        "tests/ui",
-        "tools/verify",
-    ];
-    let quick = metadata()["workspace_default_members"].as_array().unwrap().clone();
-
-    for package in packages() {
-        let folder = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
-        let is_run = quick.contains(&package["id"]) || HEAVY.iter().any(|heavy| folder.ends_with(heavy));
-        let has_tests = |target: &serde_json::Value| target["test"] == true || target["doctest"] == true;
-        let has_tests = package["targets"].as_array().unwrap().iter().any(has_tests);
-        assert!(is_run || !has_tests, "add {} to `default-members`, or to a heavy suite", package["name"]);
-    }
 }
 
 #[test]

@@ -1,0 +1,4 @@
+//! Tests the language and the protocol as a user sees them, on the embedded clouds.
+
+mod language;
+mod protocol;

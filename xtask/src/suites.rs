@@ -1,0 +1,356 @@
+//! The test suites: what each one tests, which tools it needs, when CI runs it, and its commands.
+
+mod steps;
+
+use std::{fmt, thread};
+
+use anyhow::{Context as _, Result};
+
+use crate::{command::Command, install::Tool, tools::*};
+
+/// A group of tests that share their tools.
+pub(crate) struct Suite {
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    pub(crate) ci: Ci,
+    /// In the order of their installation.
+    pub(crate) tools: &'static [Tool],
+    pub(crate) steps: fn(Sample) -> Vec<Step>,
+}
+
+/// When CI runs a suite. The nightly workflow runs all suites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ci {
+    /// `.ci/run` names the suite in its fixed list.
+    Always,
+    /// Each commit chooses one of these suites.
+    InTurn,
+    /// The suite needs something that `.ci/run` cannot count on, or takes too long even for a turn.
+    Nightly,
+}
+
+/// Which of their random cases the tests try.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sample {
+    pub(crate) seed: u64,
+    pub(crate) one_in: u64,
+}
+
+/// One command of a suite.
+pub(crate) struct Step {
+    pub(crate) name: String,
+    pub(crate) command: Command,
+    /// The command's tests must try so many fault schedules in all.
+    pub(crate) least_schedules: Option<u64>,
+}
+
+pub(crate) const SUITES: &[Suite] = &[
+    Suite {
+        name: "core",
+        about: "plain `cargo test`: the macros, the runtime, the language, the protocol, the paper's examples",
+        ci: Ci::Always,
+        tools: &[],
+        steps: steps::core,
+    },
+    Suite {
+        name: "lint",
+        about: "rustfmt, clippy, rustdoc, the guide as a book, and the linters of shell and Python",
+        ci: Ci::Always,
+        tools: &[SHELLCHECK, MDBOOK, PYTHON, LINTERS, READER_PACKAGES],
+        steps: steps::lint,
+    },
+    Suite {
+        name: "crates",
+        about: "the other tests that need only Rust: the other crates, the CLI, the guide, the documents",
+        ci: Ci::Always,
+        tools: &[NEXTEST],
+        steps: steps::crates,
+    },
+    Suite {
+        name: "faults",
+        about: "fault schedules, outages, upgrades, mutants, and the simulation of a whole service",
+        ci: Ci::Always,
+        tools: &[NEXTEST, PYTHON],
+        steps: steps::faults,
+    },
+    Suite {
+        name: "postgres",
+        about: "the workers, the language and the tutorial on PostgreSQL, also on version 18",
+        ci: Ci::Always,
+        tools: &[
+            NEXTEST,
+            POSTGRES,
+            POSTGRES_18,
+            PGBOUNCER,
+            PS,
+            OPENSSL,
+            CURL,
+            PROMTOOL,
+            PYTHON,
+            OPENAPI_TOOLS,
+        ],
+        steps: steps::postgres,
+    },
+    Suite {
+        name: "compat",
+        about: "the programs and the stores of earlier releases",
+        ci: Ci::Always,
+        tools: &[POSTGRES, PYTHON],
+        steps: steps::compat,
+    },
+    Suite {
+        name: "clouds",
+        about: "AWS and Alibaba Cloud on emulators, each alone and both together",
+        ci: Ci::Always,
+        tools: &[
+            NEXTEST,
+            POSTGRES,
+            PGBOUNCER,
+            PS,
+            OPENSSL,
+            CHROMIUM,
+            PYTHON,
+            NPM,
+            JAVA,
+            MINISTACK,
+            DYNAMODB_LOCAL,
+            ALIBABA_SDKS,
+            TERRAFORM,
+            AWS_PROVIDER_5,
+        ],
+        steps: steps::clouds,
+    },
+    Suite {
+        name: "bench",
+        about: "the tests of the benchmarks",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST],
+        steps: steps::bench,
+    },
+    Suite {
+        name: "browser",
+        about: "the web UI in Chromium",
+        ci: Ci::InTurn,
+        tools: &[POSTGRES, CHROMIUM, PYTHON, PLAYWRIGHT],
+        steps: steps::browser,
+    },
+    Suite {
+        name: "editor",
+        about: "go-to, rename and hover inside the macros",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, RUST_ANALYZER],
+        steps: steps::editor,
+    },
+    Suite {
+        name: "features",
+        about: "each feature of jointlambda alone",
+        ci: Ci::InTurn,
+        tools: &[],
+        steps: steps::features,
+    },
+    Suite {
+        name: "inference",
+        about: "the examples with DistilBERT and ResNet-50; downloads 360 MB of models",
+        ci: Ci::InTurn,
+        tools: &[
+            NEXTEST,
+            POSTGRES,
+            FFMPEG,
+            VIDEOS,
+            PYTHON,
+            NPM,
+            JAVA,
+            MINISTACK,
+            DYNAMODB_LOCAL,
+            READER_PACKAGES,
+        ],
+        steps: steps::inference,
+    },
+    Suite {
+        name: "lambda",
+        about: "a function's binary, built with the profile `lambda`",
+        ci: Ci::InTurn,
+        tools: &[],
+        steps: steps::lambda,
+    },
+    Suite {
+        name: "model",
+        about: "the model of the protocol, and its mutants",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST],
+        steps: steps::model,
+    },
+    Suite {
+        name: "new",
+        about: "`cargo jointlambda`, installed from git, and the package that it writes; downloads crates",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, GIT, POSTGRES],
+        steps: steps::new,
+    },
+    Suite {
+        name: "packaging",
+        about: "`cargo jointlambda build` on a small package",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, POSTGRES],
+        steps: steps::packaging,
+    },
+    Suite {
+        name: "programs",
+        about: "generated workflows against their direct calls",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST],
+        steps: steps::programs,
+    },
+    Suite {
+        name: "python",
+        about: "functions whose body is in Python",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, POSTGRES, PS, PYTHON],
+        steps: steps::python,
+    },
+    Suite {
+        name: "releases",
+        about: "the workflows of the guide, the examples and the shapes, under releases and quiet days",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST],
+        steps: steps::releases,
+    },
+    Suite {
+        name: "rollout",
+        about: "workers of the last release and of this checkout serve the same runs",
+        ci: Ci::InTurn,
+        tools: &[GIT, HISTORY, POSTGRES, PYTHON],
+        steps: steps::rollout,
+    },
+    Suite {
+        name: "terraform",
+        about: "the documents for AWS, applied to an emulator",
+        ci: Ci::InTurn,
+        tools: &[
+            NEXTEST,
+            PYTHON,
+            NPM,
+            JAVA,
+            MINISTACK,
+            DYNAMODB_LOCAL,
+            TERRAFORM,
+            AWS_PROVIDER_5,
+            AWS_PROVIDER_6,
+        ],
+        steps: steps::terraform,
+    },
+    Suite {
+        name: "verify",
+        about: "`cargo jointlambda verify` on emulators",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, OPENSSL, PYTHON, NPM, JAVA, MINISTACK, DYNAMODB_LOCAL, TERRAFORM, AWS_PROVIDER_6],
+        steps: steps::verify,
+    },
+    Suite {
+        name: "alicloud",
+        about: "the documents for Alibaba Cloud, validated by its provider, which only Terraform's registry has",
+        ci: Ci::Nightly,
+        tools: &[NEXTEST, TERRAFORM, ALIBABA_PROVIDER],
+        steps: steps::alicloud,
+    },
+    Suite {
+        name: "images",
+        about: "the generated Dockerfile, built and run; needs root",
+        ci: Ci::Nightly,
+        tools: &[NEXTEST, POSTGRES, PYTHON, BUILDAH, DEBOOTSTRAP, SMALL_DEBIAN],
+        steps: steps::images,
+    },
+    Suite {
+        name: "year",
+        about: "200 accounts through 400 days and 12 releases; builds each release",
+        ci: Ci::Nightly,
+        tools: &[POSTGRES, PYTHON, FAKETIME],
+        steps: steps::year,
+    },
+];
+
+impl Suite {
+    /// The suites with these names. The name `all` stands for every suite.
+    pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Suite>> {
+        let mut selected = Vec::new();
+        for name in names {
+            if name == "all" {
+                selected.extend(SUITES);
+                continue;
+            }
+
+            let found = SUITES.iter().find(|suite| suite.name == name);
+            selected
+                .push(found.with_context(|| format!("there is no suite `{name}`: see `cargo xtask list`"))?);
+        }
+        Ok(selected)
+    }
+}
+
+impl Ci {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Ci::Always => "every commit",
+            Ci::InTurn => "in turn",
+            Ci::Nightly => "only nightly",
+        }
+    }
+}
+
+impl Sample {
+    /// A command that runs the tests of a heavy suite, each with a time limit: see `.config/nextest.toml`.
+    fn nextest(self, selection: &str) -> Command {
+        // Many tests wait, so one more test than there are cores keeps the cores busy.
+        self.nextest_on(cores() + 1, selection)
+    }
+
+    fn nextest_on(self, threads: usize, selection: &str) -> Command {
+        let limits = if self.one_in == 1 { "heavy" } else { "sampled" };
+        let line = format!("cargo nextest run --locked --cargo-profile heavy -P {limits} -j {threads}");
+        self.apply_to(Command::new(&line).words(SHARED_FEATURES).words(selection))
+    }
+
+    /// A command that runs doctests, which nextest cannot run.
+    fn doctests(self, selection: &str) -> Command {
+        let cargo = Command::new("cargo test --locked --profile heavy --doc --no-fail-fast");
+        self.apply_to(cargo.words(SHARED_FEATURES).words(selection))
+    }
+
+    fn apply_to(self, tests: Command) -> Command {
+        tests
+            .env("JOINTLAMBDA_SEED", self.seed)
+            .env("JOINTLAMBDA_SAMPLE", self.one_in)
+            .env("JOINTLAMBDA_FAULTS", "all")
+            // Thousands of tests panic on purpose, and their backtraces would take longer than the tests.
+            .env("RUST_BACKTRACE", 0)
+    }
+}
+
+/// With this package in each command, all heavy suites share one build: see the package's manifest.
+const SHARED_FEATURES: &str = "-p jointlambda-test-features";
+
+impl Step {
+    fn new(name: impl Into<String>, command: Command) -> Self {
+        Step { name: name.into(), command, least_schedules: None }
+    }
+
+    /// A step that builds the binaries which later steps start.
+    fn binaries(selection: &str) -> Self {
+        let cargo = Command::new("cargo build --locked --profile heavy --bins");
+        Step::new("the binaries", cargo.words(SHARED_FEATURES).words(selection))
+    }
+
+    pub(crate) fn is_build(&self) -> bool {
+        self.command.words.starts_with(&["cargo".into(), "build".into()])
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.command.fmt(formatter)
+    }
+}
+
+fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}
