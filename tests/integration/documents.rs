@@ -125,7 +125,10 @@ fn the_readme_shows_a_real_workflow_with_its_successors_and_a_real_error() {
         crate::command::command("monte-carlo").arg("definition").output().expect("it starts").stdout;
     let shown = block_with("README.md", "-- definition");
     assert_has_excerpt(&String::from_utf8_lossy(&printed), shown.split_once('\n').expect("it has output").1);
-    assert_has_excerpt(&read("tests/ui/placement/gpu_on_lambda.stderr"), &block_with("README.md", "error:"));
+    assert_has_excerpt(
+        &read("tests/ui/placement/timeout_too_long.stderr"),
+        &block_with("README.md", "error:"),
+    );
 }
 
 /// The suite `clouds` builds these binaries, and deploys them.
