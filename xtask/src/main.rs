@@ -13,10 +13,16 @@ mod suites;
 mod tests;
 mod tools;
 
-use std::{env, path::Path, process::ExitCode};
+use std::{
+    env,
+    num::{NonZeroU64, ParseIntError},
+    path::Path,
+    process::ExitCode,
+    str::FromStr,
+};
 
-use anyhow::Result;
-use clap::{Parser, value_parser};
+use anyhow::{Context as _, Result};
+use clap::Parser;
 
 use crate::{
     command::Command,
@@ -33,13 +39,12 @@ enum Task {
         /// The names that `cargo xtask list` shows, or `all`.
         #[arg(required = true)]
         suites: Vec<String>,
-        /// The seed of all random choices [default: from the commit].
-        #[arg(long, env = "JOINTLAMBDA_SEED")]
+        /// The seed of all random choices [default: $JOINTLAMBDA_SEED, or from the commit].
+        #[arg(long)]
         seed: Option<u64>,
-        /// Tries one in N fault schedules and generated workflows.
-        #[arg(long, env = "JOINTLAMBDA_SAMPLE", value_name = "N", default_value_t = 1)]
-        #[arg(value_parser = value_parser!(u64).range(1..))]
-        sample: u64,
+        /// Tries one in N fault schedules and generated workflows [default: $JOINTLAMBDA_SAMPLE, or 1].
+        #[arg(long, value_name = "N")]
+        sample: Option<NonZeroU64>,
         /// Prints the commands, and runs none.
         #[arg(long)]
         dry_run: bool,
@@ -95,7 +100,9 @@ fn run(task: Task) -> Result<()> {
     match task {
         Task::Test { suites, seed, sample, dry_run } => {
             let suites = Suite::select(&suites)?;
-            let sample = Sample { seed: seed.unwrap_or_else(|| Commit::head().seed()), one_in: sample };
+            let seed = seed.or(variable("JOINTLAMBDA_SEED")?).unwrap_or_else(|| Commit::head().seed());
+            let one_in = sample.or(variable("JOINTLAMBDA_SAMPLE")?).map_or(1, NonZeroU64::get);
+            let sample = Sample { seed, one_in };
 
             if dry_run {
                 suites.iter().flat_map(|suite| (suite.steps)(sample)).for_each(|step| println!("{step}"));
@@ -126,4 +133,10 @@ fn run(task: Task) -> Result<()> {
             Command::new("cargo publish --workspace --dry-run --no-verify --locked").args(options).run()
         }
     }
+}
+
+/// The number in an environment variable. Clap's feature for this would give the tests a second build of the CLI.
+fn variable<T: FromStr<Err = ParseIntError>>(name: &str) -> Result<Option<T>> {
+    let parse = |text: String| text.parse().with_context(|| format!("{name} cannot be `{text}`"));
+    env::var(name).ok().map(parse).transpose()
 }
