@@ -115,8 +115,18 @@ pub(crate) fn is_on_path(program: &str) -> bool {
     env::split_paths(&search_path()).any(|folder| folder.join(program).is_file())
 }
 
+/// The line that gives a shell the `PATH` of our commands.
+pub(crate) fn export_of_path() -> String {
+    let folders = program_folders().join(":");
+    format!("export PATH=$PATH:{}", shlex::try_quote(&folders).expect("a path has no NUL"))
+}
+
+fn program_folders() -> [String; 4] {
+    PROGRAM_FOLDERS.map(|folder| target(&format!("{folder}/bin")))
+}
+
 fn search_path() -> OsString {
     let inherited = env::var_os("PATH").unwrap_or_default();
-    let installed = PROGRAM_FOLDERS.map(|folder| PathBuf::from(target(folder)).join("bin"));
+    let installed = program_folders().map(PathBuf::from);
     env::join_paths(env::split_paths(&inherited).chain(installed)).unwrap_or_else(|_| inherited.clone())
 }

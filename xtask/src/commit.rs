@@ -19,7 +19,11 @@ pub(crate) struct Commit(pub(crate) String);
 impl Commit {
     /// The commit that is checked out. A downloaded archive has none, and its choices are those of the hash 0.
     pub(crate) fn head() -> Self {
-        Commit(Command::new("git rev-parse HEAD").output().unwrap_or_default())
+        let hash = Command::new("git rev-parse HEAD").output();
+        if hash.is_none() {
+            eprintln!("warning: git names no commit here, so the seed is 0, and the turn is always the same");
+        }
+        Commit(hash.unwrap_or_default())
     }
 
     /// The seed of all random choices in the tests.

@@ -59,6 +59,8 @@ enum Task {
     },
     /// Prints the slow suite that CI runs for this commit.
     Turn,
+    /// Prints the seed that the tests get for this commit.
+    Seed,
     /// Searches for input that crashes a decoder. It needs a C++ compiler.
     Fuzz {
         /// The decoder. Without a name, the decoders are listed.
@@ -100,8 +102,8 @@ fn run(task: Task) -> Result<()> {
     match task {
         Task::Test { suites, seed, sample, dry_run } => {
             let suites = Suite::select(&suites)?;
-            let seed = seed.or(variable("JOINTLAMBDA_SEED")?).unwrap_or_else(|| Commit::head().seed());
-            let one_in = sample.or(variable("JOINTLAMBDA_SAMPLE")?).map_or(1, NonZeroU64::get);
+            let seed = flag_or_variable(seed, "JOINTLAMBDA_SEED")?.unwrap_or_else(|| Commit::head().seed());
+            let one_in = flag_or_variable(sample, "JOINTLAMBDA_SAMPLE")?.map_or(1, NonZeroU64::get);
             let sample = Sample { seed, one_in };
 
             if dry_run {
@@ -124,6 +126,10 @@ fn run(task: Task) -> Result<()> {
             println!("{}", Commit::head().turn().name);
             Ok(())
         }
+        Task::Seed => {
+            println!("{}", Commit::head().seed());
+            Ok(())
+        }
         Task::Fuzz { decoder, options } => fuzz::run(decoder.as_deref(), &options),
         Task::Bench { arguments } => {
             Command::new("cargo run --release --locked -p jointlambda-bench --").args(arguments).run()
@@ -135,8 +141,9 @@ fn run(task: Task) -> Result<()> {
     }
 }
 
-/// The number in an environment variable. Clap's feature for this would give the tests a second build of the CLI.
-fn variable<T: FromStr<Err = ParseIntError>>(name: &str) -> Result<Option<T>> {
+/// The number of a flag, or else of an environment variable. Clap's feature for this would give the tests a second
+/// build of the CLI.
+fn flag_or_variable<T: FromStr<Err = ParseIntError>>(flag: Option<T>, name: &str) -> Result<Option<T>> {
     let parse = |text: String| text.parse().with_context(|| format!("{name} cannot be `{text}`"));
-    env::var(name).ok().map(parse).transpose()
+    flag.map(Ok).or_else(|| env::var(name).ok().map(parse)).transpose()
 }

@@ -5,7 +5,7 @@ use std::{fs, time::Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{
-    command::{Command, target},
+    command::{Command, export_of_path, target},
     install,
     suites::{Sample, Step, Suite},
 };
@@ -15,6 +15,8 @@ const TICKS_PER_SECOND: u64 = 100;
 
 /// Runs all suites, even after one of them has failed. A suite that lacks a tool has failed.
 pub(crate) fn run(suites: &[&Suite], sample: Sample) -> Result<()> {
+    eprintln!("$ {}", export_of_path());
+
     let mut summary = Summary::default();
     for suite in suites {
         run_suite(suite, sample, &mut summary);
@@ -44,7 +46,7 @@ fn run_suite(suite: &Suite, sample: Sample, summary: &mut Summary) {
         let has_passed = summary.measure(suite, &step.name, || run_step(&step));
 
         // Otherwise the next steps would test the binaries of an earlier build.
-        if !has_passed && step.is_build() {
+        if !has_passed && step.is_build {
             return;
         }
     }

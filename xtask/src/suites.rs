@@ -42,6 +42,8 @@ pub(crate) struct Step {
     pub(crate) command: Command,
     /// The command's tests must try so many fault schedules in all.
     pub(crate) least_schedules: Option<u64>,
+    /// The later steps start the binaries that this step builds.
+    pub(crate) is_build: bool,
 }
 
 pub(crate) const SUITES: &[Suite] = &[
@@ -63,7 +65,7 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "crates",
         about: "the other tests that need only Rust: the other crates, the CLI, the guide, the documents",
         ci: Ci::Always,
-        tools: &[NEXTEST],
+        tools: &[NEXTEST, PS],
         steps: steps::crates,
     },
     Suite {
@@ -75,21 +77,17 @@ pub(crate) const SUITES: &[Suite] = &[
     },
     Suite {
         name: "postgres",
-        about: "the workers, the language and the tutorial on PostgreSQL, also on version 18",
+        about: "the workers, the language and the tutorial on PostgreSQL",
         ci: Ci::Always,
-        tools: &[
-            NEXTEST,
-            POSTGRES,
-            POSTGRES_18,
-            PGBOUNCER,
-            PS,
-            OPENSSL,
-            CURL,
-            PROMTOOL,
-            PYTHON,
-            OPENAPI_TOOLS,
-        ],
+        tools: &[NEXTEST, POSTGRES, PGBOUNCER, PS, OPENSSL, CURL, PROMTOOL, PYTHON, OPENAPI_TOOLS],
         steps: steps::postgres,
+    },
+    Suite {
+        name: "postgres18",
+        about: "the tests that depend on PostgreSQL's version, on version 18",
+        ci: Ci::Always,
+        tools: &[NEXTEST, POSTGRES, POSTGRES_18, PGBOUNCER, PS, OPENSSL],
+        steps: steps::postgres18,
     },
     Suite {
         name: "compat",
@@ -131,7 +129,7 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "browser",
         about: "the web UI in Chromium",
         ci: Ci::InTurn,
-        tools: &[POSTGRES, CHROMIUM, PYTHON, PLAYWRIGHT],
+        tools: &[CHROMIUM, PYTHON, PLAYWRIGHT],
         steps: steps::browser,
     },
     Suite {
@@ -154,6 +152,7 @@ pub(crate) const SUITES: &[Suite] = &[
         ci: Ci::InTurn,
         tools: &[
             NEXTEST,
+            PS,
             POSTGRES,
             FFMPEG,
             VIDEOS,
@@ -184,14 +183,14 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "new",
         about: "`cargo jointlambda`, installed from git, and the package that it writes; downloads crates",
         ci: Ci::InTurn,
-        tools: &[NEXTEST, GIT, POSTGRES],
+        tools: &[NEXTEST, PS, GIT, POSTGRES],
         steps: steps::new,
     },
     Suite {
         name: "packaging",
         about: "`cargo jointlambda build` on a small package",
         ci: Ci::InTurn,
-        tools: &[NEXTEST, POSTGRES],
+        tools: &[NEXTEST, PS, POSTGRES],
         steps: steps::packaging,
     },
     Suite {
@@ -243,7 +242,18 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "verify",
         about: "`cargo jointlambda verify` on emulators",
         ci: Ci::InTurn,
-        tools: &[NEXTEST, OPENSSL, PYTHON, NPM, JAVA, MINISTACK, DYNAMODB_LOCAL, TERRAFORM, AWS_PROVIDER_6],
+        tools: &[
+            NEXTEST,
+            PS,
+            OPENSSL,
+            PYTHON,
+            NPM,
+            JAVA,
+            MINISTACK,
+            DYNAMODB_LOCAL,
+            TERRAFORM,
+            AWS_PROVIDER_6,
+        ],
         steps: steps::verify,
     },
     Suite {
@@ -257,7 +267,7 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "images",
         about: "the generated Dockerfile, built and run; needs root",
         ci: Ci::Nightly,
-        tools: &[NEXTEST, POSTGRES, PYTHON, BUILDAH, DEBOOTSTRAP, SMALL_DEBIAN],
+        tools: &[NEXTEST, PS, POSTGRES, PYTHON, BUILDAH, DEBOOTSTRAP, SMALL_DEBIAN],
         steps: steps::images,
     },
     Suite {
@@ -331,17 +341,13 @@ const SHARED_FEATURES: &str = "-p jointlambda-test-features";
 
 impl Step {
     fn new(name: impl Into<String>, command: Command) -> Self {
-        Step { name: name.into(), command, least_schedules: None }
+        Step { name: name.into(), command, least_schedules: None, is_build: false }
     }
 
     /// A step that builds the binaries which later steps start.
     fn binaries(selection: &str) -> Self {
         let cargo = Command::new("cargo build --locked --profile heavy --bins");
-        Step::new("the binaries", cargo.words(SHARED_FEATURES).words(selection))
-    }
-
-    pub(crate) fn is_build(&self) -> bool {
-        self.command.words.starts_with(&["cargo".into(), "build".into()])
+        Step { is_build: true, ..Step::new("the binaries", cargo.words(SHARED_FEATURES).words(selection)) }
     }
 }
 

@@ -30,12 +30,12 @@ fn names(ci: Ci) -> BTreeSet<&'static str> {
     SUITES.iter().filter(|suite| suite.ci == ci).map(|suite| suite.name).collect()
 }
 
-/// The packages that the suites give to `cargo nextest run`.
-fn tested_packages() -> BTreeSet<String> {
+/// The packages that the suites give to the commands that have a word.
+fn packages_of(word: &str) -> BTreeSet<String> {
     let commands = SUITES.iter().flat_map(|suite| (suite.steps)(SAMPLE)).map(|step| step.command.words);
 
     let mut packages = BTreeSet::new();
-    for words in commands.filter(|words| words.iter().any(|word| word == "nextest")) {
+    for words in commands.filter(|words| words.iter().any(|one| one == word)) {
         packages.extend(words.windows(2).filter(|pair| pair[0] == "-p").map(|pair| pair[1].clone()));
     }
     packages
@@ -46,14 +46,15 @@ fn each_package_with_tests_is_in_a_suite() {
     enter_repository();
     let metadata = metadata();
     let core = metadata["workspace_default_members"].as_array().unwrap();
-    let others = tested_packages();
+    let packages = metadata["packages"].as_array().unwrap().iter();
 
-    for package in metadata["packages"].as_array().unwrap() {
+    for package in packages.filter(|package| !core.contains(&package["id"])) {
         let name = package["name"].as_str().unwrap();
-        let has_tests = |target: &Value| target["test"] == true || target["doctest"] == true;
+        let targets = package["targets"].as_array().unwrap();
 
-        if package["targets"].as_array().unwrap().iter().any(has_tests) {
-            assert!(core.contains(&package["id"]) || others.contains(name), "no suite tests `{name}`");
+        for (kind, word) in [("test", "nextest"), ("doctest", "--doc")] {
+            let has_some = targets.iter().any(|target| target[kind] == true);
+            assert!(!has_some || packages_of(word).contains(name), "no suite runs each {kind} of `{name}`");
         }
     }
 }

@@ -31,8 +31,8 @@ const RELEASES: [(&str, &str); 4] =
 /// Without sampling, the suite `faults` tries at least so many schedules.
 const LEAST_SCHEDULES: u64 = 100_000;
 
-pub(super) fn core(_: Sample) -> Vec<Step> {
-    vec![Step::new("the tests", Command::new("cargo test --locked"))]
+pub(super) fn core(sample: Sample) -> Vec<Step> {
+    vec![Step::new("the tests", Command::new("cargo test --locked").env("JOINTLAMBDA_SEED", sample.seed))]
 }
 
 pub(super) fn lint(_: Sample) -> Vec<Step> {
@@ -113,17 +113,17 @@ pub(super) fn faults(sample: Sample) -> Vec<Step> {
 }
 
 pub(super) fn postgres(sample: Sample) -> Vec<Step> {
-    // These tests mostly wait for their servers.
-    let nextest = |selection| sample.nextest_on(2 * (cores() + 1), selection);
-
     let guide = "-p cargo-jointlambda -p jointlambda-guide --test package --test tutorial the_commands_of";
-    let on_version_18 = "contract:: limits::one_database backlog:: databases:: groups:: identity:: lists:: scale:: versions::";
-    let tests = nextest("-p jointlambda-postgres-tests");
     vec![
-        Step::new("the tests", tests.clone()),
-        Step::new("the commands of the guide", nextest(guide)),
-        Step::new("PostgreSQL 18", tests.words(on_version_18).env("POSTGRES_BIN", target("postgres/bin"))),
+        Step::new("the tests", on_postgres(sample, "-p jointlambda-postgres-tests")),
+        Step::new("the commands of the guide", on_postgres(sample, guide)),
     ]
+}
+
+pub(super) fn postgres18(sample: Sample) -> Vec<Step> {
+    let filters = "contract:: limits::one_database backlog:: databases:: groups:: identity:: lists:: scale:: versions::";
+    let nextest = on_postgres(sample, "-p jointlambda-postgres-tests").words(filters);
+    vec![Step::new("the tests", nextest.env("POSTGRES_BIN", target("postgres/bin")))]
 }
 
 pub(super) fn compat(_: Sample) -> Vec<Step> {
@@ -134,7 +134,11 @@ pub(super) fn compat(_: Sample) -> Vec<Step> {
 }
 
 pub(super) fn clouds(sample: Sample) -> Vec<Step> {
-    vec![deployed_binaries(), Step::new("the tests", sample.nextest_on(cores() + 2, WITH_SDKS))]
+    vec![
+        deployed_binaries(),
+        Step::new("the tests", sample.nextest_on(cores() + 2, WITH_SDKS)),
+        Step::new("the doctests", sample.doctests(WITH_SDKS)),
+    ]
 }
 
 pub(super) fn bench(sample: Sample) -> Vec<Step> {
@@ -187,7 +191,8 @@ pub(super) fn lambda(_: Sample) -> Vec<Step> {
 }
 
 pub(super) fn model(sample: Sample) -> Vec<Step> {
-    tests(sample, "-p jointlambda-model")
+    let package = "-p jointlambda-model";
+    vec![Step::new("the tests", sample.nextest(package)), Step::new("the doctests", sample.doctests(package))]
 }
 
 pub(super) fn new(sample: Sample) -> Vec<Step> {
@@ -249,6 +254,11 @@ pub(super) fn year(_: Sample) -> Vec<Step> {
 /// The steps of a suite that only runs some tests.
 fn tests(sample: Sample, selection: &str) -> Vec<Step> {
     vec![Step::new("the tests", sample.nextest(selection))]
+}
+
+/// Tests on PostgreSQL mostly wait for their servers, so more of them run at once.
+fn on_postgres(sample: Sample, selection: &str) -> Command {
+    sample.nextest_on(2 * (cores() + 1), selection)
 }
 
 /// Builds the binaries that tests deploy to the emulators, and `cargo jointlambda`, which packages them.
