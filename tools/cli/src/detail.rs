@@ -74,9 +74,15 @@ impl Detail {
             return usage::table(usage, canvas) + "\n";
         }
         let Some(total) = usage.total() else { return String::new() };
-        let (invocations, usd) = (figures::count(total.invocations), figures::usd(usage.cost().usd() * 1e6));
+        let usd = figures::usd(usage.cost().usd() * 1e6);
+
+        // With the invocations, the line would not fit into the 80 columns of a terminal.
+        let invocations = match self.level {
+            Level::Screen => String::new(),
+            _ => format!("; invocations in each: {}", figures::count(total.invocations)),
+        };
         format!(
-            "estimated cost of 1,000,000 such runs: {usd} USD; invocations in each: {invocations}; more with `--{}`\n",
+            "estimated cost of 1,000,000 such runs: {usd} USD{invocations}; more with `--{}`\n",
             self.flag
         )
     }
