@@ -46,6 +46,23 @@ pub(crate) struct Step {
     pub(crate) is_build: bool,
 }
 
+const FOR_CLOUDS: &[Tool] = &[
+    NEXTEST,
+    POSTGRES,
+    PGBOUNCER,
+    PS,
+    OPENSSL,
+    CHROMIUM,
+    PYTHON,
+    NPM,
+    JAVA,
+    MINISTACK,
+    DYNAMODB_LOCAL,
+    ALIBABA_SDKS,
+    TERRAFORM,
+    AWS_PROVIDER_5,
+];
+
 pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "core",
@@ -90,6 +107,13 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::postgres18,
     },
     Suite {
+        name: "python",
+        about: "functions whose body is in Python",
+        ci: Ci::Always,
+        tools: &[NEXTEST, POSTGRES, PS, PYTHON],
+        steps: steps::python,
+    },
+    Suite {
         name: "compat",
         about: "the programs and the stores of earlier releases",
         ci: Ci::Always,
@@ -100,22 +124,7 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "clouds",
         about: "AWS and Alibaba Cloud on emulators, each alone and both together",
         ci: Ci::Always,
-        tools: &[
-            NEXTEST,
-            POSTGRES,
-            PGBOUNCER,
-            PS,
-            OPENSSL,
-            CHROMIUM,
-            PYTHON,
-            NPM,
-            JAVA,
-            MINISTACK,
-            DYNAMODB_LOCAL,
-            ALIBABA_SDKS,
-            TERRAFORM,
-            AWS_PROVIDER_5,
-        ],
+        tools: FOR_CLOUDS,
         steps: steps::clouds,
     },
     Suite {
@@ -131,6 +140,13 @@ pub(crate) const SUITES: &[Suite] = &[
         ci: Ci::InTurn,
         tools: &[CHROMIUM, PYTHON, PLAYWRIGHT],
         steps: steps::browser,
+    },
+    Suite {
+        name: "deployments",
+        about: "the guide's deployments on emulators, with Terraform, enforced permissions and releases",
+        ci: Ci::InTurn,
+        tools: FOR_CLOUDS,
+        steps: steps::deployments,
     },
     Suite {
         name: "editor",
@@ -199,13 +215,6 @@ pub(crate) const SUITES: &[Suite] = &[
         ci: Ci::InTurn,
         tools: &[NEXTEST],
         steps: steps::programs,
-    },
-    Suite {
-        name: "python",
-        about: "functions whose body is in Python",
-        ci: Ci::InTurn,
-        tools: &[NEXTEST, POSTGRES, PS, PYTHON],
-        steps: steps::python,
     },
     Suite {
         name: "releases",

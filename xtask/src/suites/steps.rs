@@ -19,6 +19,9 @@ const OTHER_CRATES: &str = "-p aliyun-wire -p basics -p cargo-jointlambda -p car
 /// The packages whose tests need the clouds' SDKs.
 const WITH_SDKS: &str = "-p aliyun-emulator -p jointlambda-aliyun -p jointlambda-aws -p jointlambda-cloud-tests -p jointlambda-fuzz";
 
+/// The filter for those of their tests that wait for Terraform for minutes.
+const WITH_TERRAFORM: &str = "test(/^(guide|aws::examples)::/)";
+
 const VERIFY_FEATURES: &str = "jointlambda-verify/driver,jointlambda-verify/aws,jointlambda-verify/aliyun";
 
 /// The Python module of the example question-answering.
@@ -136,7 +139,7 @@ pub(super) fn compat(_: Sample) -> Vec<Step> {
 pub(super) fn clouds(sample: Sample) -> Vec<Step> {
     vec![
         deployed_binaries(),
-        Step::new("the tests", sample.nextest_on(cores() + 2, WITH_SDKS)),
+        Step::new("the tests", on_emulators(sample, &format!("not {WITH_TERRAFORM}"))),
         Step::new("the doctests", sample.doctests(WITH_SDKS)),
     ]
 }
@@ -153,6 +156,10 @@ pub(super) fn browser(_: Sample) -> Vec<Step> {
         ),
         Step::new("the scenarios", python.args(["tests/browser/scenarios.py", &target("heavy")])),
     ]
+}
+
+pub(super) fn deployments(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, WITH_TERRAFORM))]
 }
 
 pub(super) fn editor(sample: Sample) -> Vec<Step> {
@@ -259,6 +266,10 @@ fn tests(sample: Sample, selection: &str) -> Vec<Step> {
 /// Tests on PostgreSQL mostly wait for their servers, so more of them run at once.
 fn on_postgres(sample: Sample, selection: &str) -> Command {
     sample.nextest_on(2 * (cores() + 1), selection)
+}
+
+fn on_emulators(sample: Sample, filter: &str) -> Command {
+    sample.nextest_on(cores() + 2, WITH_SDKS).args(["-E", filter])
 }
 
 /// Builds the binaries that tests deploy to the emulators, and `cargo jointlambda`, which packages them.
