@@ -11,8 +11,8 @@ use jointlambda_runtime::{backend::StoreError, error::chain};
 
 /// Stands for a message that the service left out.
 const NO_MESSAGE: &str = "no message";
-/// The longest part of a service's message that is repeated, in characters.
-const LONGEST_MESSAGE: usize = 300;
+/// The longest part of a service's message that is repeated, in characters. A denial names two ARNs before its reason.
+const LONGEST_MESSAGE: usize = 600;
 
 /// How a request failed.
 #[derive(Debug)]
@@ -123,6 +123,11 @@ pub(super) fn with_its_words(advice: String, message: &str) -> String {
 /// The advice for a missing permission. If the service names another one, such as the permission for a key,
 /// that one counts.
 pub(super) fn without_right(what: &str, right: &str, message: &str) -> String {
+    // No grant outweighs such a policy. Source: "Troubleshoot access denied error messages" in IAM's guide.
+    if message.contains("with an explicit deny") {
+        return with_its_words(format!("not allowed to {what}: a policy denies it explicitly"), message);
+    }
+
     let named = message.split_once("not authorized to perform: ");
     let named = named.and_then(|(_, rest)| rest.split_whitespace().next()).filter(|named| *named != right);
     let grant = named.map_or_else(|| format!("grant {right} on it"), |named| format!("grant {named}"));

@@ -44,7 +44,9 @@ impl Objects {
 
     fn error(&self, error: &Error, action: &str) -> StoreError {
         let (bucket, region) = (&self.bucket, &self.clients.region);
-        let (Some(code), message) = (said(error, "code"), said(error, "message").unwrap_or_default()) else {
+        let message = &said(error, "message").unwrap_or_default();
+        let code = said(error, "code");
+        let Some(code) = code.as_deref() else {
             let why = line(error.message());
             return match error.kind() {
                 ErrorKind::RateLimited => StoreError::Throttled,
@@ -82,9 +84,19 @@ impl Objects {
 }
 
 /// Reads a field of S3's answer from the library's message, which has the answer in its `Debug` form.
-fn said<'e>(error: &'e Error, field: &str) -> Option<&'e str> {
+fn said(error: &Error, field: &str) -> Option<String> {
     let (_, rest) = error.message().split_once(&format!("{field}: \""))?;
-    rest.split_once('"').map(|(value, _)| value).filter(|value| !value.is_empty())
+
+    // A denial names its resource in quotes, which `Debug` escapes, and gives its reason only after that.
+    let mut value = String::new();
+    let mut chars = rest.chars();
+    loop {
+        match chars.next()? {
+            '"' => return Some(value).filter(|value| !value.is_empty()),
+            '\\' => value.push(chars.next().map(|c| if matches!(c, 'n' | 'r' | 't') { ' ' } else { c })?),
+            c => value.push(c),
+        }
+    }
 }
 
 /// Codes for a request that arrived damaged or too slowly, or that conflicted with another one. The same
@@ -127,7 +139,7 @@ impl backend::Objects for Objects {
             match read(&operator, key, length).await {
                 Ok(Some(bytes)) => Ok(Some(bytes)),
                 Ok(None) => Err(StoreError::too_long(length)),
-                Err(error) if said(&error, "code") == Some("NoSuchKey") => Ok(None),
+                Err(error) if said(&error, "code").as_deref() == Some("NoSuchKey") => Ok(None),
                 Err(error) => Err(self.error(&error, "GetObject")),
             }
         })

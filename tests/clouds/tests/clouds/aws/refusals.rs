@@ -100,6 +100,20 @@ async fn a_bucket_of_another_region_is_said_with_what_to_do() {
 }
 
 #[tokio::test]
+async fn a_denial_of_s3_keeps_its_reason() {
+    const REASON: &str = "with an explicit deny in a resource-based policy";
+    let user = "arn:aws:sts::123456789012:assumed-role/orders-0123abcd-ap-northeast-1/orders-0123abcd-charge";
+    let object = format!("arn:aws:s3:::orders-0123456789/{0}.result/{0}", "0".repeat(32));
+    let message =
+        format!("User: {user} is not authorized to perform: s3:PutObject on resource: \"{object}\" {REASON}");
+
+    let error = one_line(&of_objects(&s3(403, "AccessDenied", &message)).await);
+
+    assert!(error.ends_with(&format!("({message})")), "{error}");
+    assert!(error.contains("a policy denies it explicitly") && !error.contains("grant"), "{error}");
+}
+
+#[tokio::test]
 async fn a_right_that_is_missing_is_named() {
     let denied = backend(
         400,
