@@ -170,7 +170,8 @@ What is written into the output directory (target/jointlambda/WORKFLOW):
   aws/DEPLOYMENT/              the functions of one deployment, with their zip and their settings: of one
                                definition, with the tables of its clouds
   .jointlambda.json            which files were written
-  jointlambda.toml             where the workflow's clouds are, for the commands that operate runs
+  .gitignore                   keeps Terraform's state and secrets out of git: commit the rest
+  jointlambda.toml             a copy of the package's settings, to which `build` adds the names of the stores
 Of a cloud that is another one in this deployment, jointlambda.toml has `same_as = \"AWS\"` and nothing else.
 Deployments that are there already stay, so that runs in flight end on the functions they began on;
 `--prune` removes them. A file that was changed by hand is never overwritten: files of your own beside
@@ -231,7 +232,7 @@ pub(crate) struct BuildArgs {
     #[arg(long, value_name = "[CLOUD=]NAME")]
     pub(crate) bucket: Vec<String>,
     /// A word in all names, such as `dev`: so that a workflow can be in an account several times, each with an
-    /// output directory of its own
+    /// output directory of its own, and with its settings in jointlambda.NAME.toml
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub(crate) stage: Option<String>,
     /// Write child modules for your own Terraform, which passes the providers. Later builds into that directory do so too
@@ -241,7 +242,7 @@ pub(crate) struct BuildArgs {
     #[arg(long)]
     pub(crate) prune: bool,
     /// The same, and remove tables and buckets that no deployment uses: with all that is in them. Apply with
-    /// `-var keep_data=false` before this build: afterwards the variable no longer reaches them
+    /// `-var keep_data=false` before this build, or DynamoDB and the buckets refuse. TableStore does not refuse
     #[arg(long)]
     pub(crate) prune_stores: bool,
     /// Build even if that loses work: prune without asking the stores for open runs, and replace the triggers of events
@@ -250,6 +251,9 @@ pub(crate) struct BuildArgs {
     /// Overwrite generated files that were changed by hand
     #[arg(long)]
     pub(crate) overwrite: bool,
+    /// For `verify`: the deployment is removed again, so the names of its stores stay out of the package
+    #[arg(long, hide = true)]
+    pub(crate) temporary: bool,
     /// Compile nothing; package the binaries that are compiled already
     #[arg(long)]
     pub(crate) compiled: bool,
@@ -273,8 +277,8 @@ impl BuildArgs {
 pub(crate) struct DescribeArgs {
     #[command(flatten)]
     pub(crate) compile: CompileArgs,
-    /// Where `build` writes: names follow from the tables in its jointlambda.toml; target/jointlambda/WORKFLOW
-    /// unless given
+    /// Where `build` writes: a jointlambda.toml that was edited there counts instead of the package's;
+    /// target/jointlambda/WORKFLOW unless given
     #[arg(long, short, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
     /// Only what is on this cloud of the workflow

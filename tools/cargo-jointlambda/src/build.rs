@@ -3,6 +3,7 @@
 mod containers;
 mod entrances;
 mod modules;
+mod package_settings;
 mod quorum;
 mod release;
 
@@ -14,10 +15,12 @@ use std::{
 use jointlambda_providers::Storage;
 use serde_json::json;
 
+use self::package_settings::SettingsFiles;
 use crate::{
     args::BuildArgs,
     compile::State,
     described::{Described, with_hyphens},
+    ignored::{self, IGNORE_FILE},
     notes,
     output::{Change, Files},
     program::{Program, Programs},
@@ -62,10 +65,6 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     let all: Vec<_> = programs.workflows.iter().map(|workflow| &workflow.settings).collect();
     notes.extend(notes::left(&all).filter(|_| args.prunes()));
     notes.extend(notes::unused_roots(&all, &out, modules::MODULE_FILE));
-    // A stage differs on purpose, so it gets the note once.
-    if args.stage.is_none() || !out.join(settings::FILE).exists() {
-        notes.extend(notes::unused_settings(&programs.project.root.join(settings::FILE), &all[0].text, &out));
-    }
     let (mut files, mut pushes) = (Files::default(), Vec::new());
     let root = &programs.project.root;
     files.add(settings::FILE, all[0].text.clone());
@@ -85,17 +84,31 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
             }
         });
     }
+    let is_terraform = |program: &Program| program.provider.row().storage != Storage::Database;
+    let has_terraform = programs.programs.iter().any(is_terraform);
+    if has_terraform {
+        let written = settings::read(&out.join(IGNORE_FILE))?;
+        files.add(IGNORE_FILE, ignored::with_terraform(written.unwrap_or_default()));
+    }
+
     let changes = files.changes(&out, args.overwrite)?;
     if !args.force {
         entrances::check_renaming(&programs, &out)?;
         release::check_pruning(&programs, &out, &changes)?;
     }
+
+    if !args.temporary {
+        let settings_files = SettingsFiles::read(&out, &programs.project, args.stage.as_deref())?;
+        let saved = settings_files.save(&all[0].text, args);
+        files.settings_from = saved.copied_from;
+        notes.extend(saved.note);
+    }
     programs.note(notes);
     if !args.dry_run {
         files.write(&out, &changes)?;
     }
-    let is_terraform = |program: &Program| program.provider.row().storage != Storage::Database;
-    let has_root = programs.programs.iter().any(is_terraform) && !modules::is_child(&out, args);
+
+    let has_root = has_terraform && !modules::is_child(&out, args);
     if out.starts_with(&programs.project.target_directory) && has_root {
         programs.notes.push(
             "Terraform keeps its state beside main.tf.json, where `cargo clean` removes it: for a real deployment give `--out`, or a `backend.tf` of your own"
@@ -129,8 +142,7 @@ fn folder_of(out: Option<&Path>, project: &Project, described: Option<&Described
     project.target_directory.join("jointlambda").join(workflow)
 }
 
-/// Loads the settings from the output directory. Without a stage, the package's settings come next, and then
-/// new ones.
+/// Loads the settings of the deployment in `out`, and adds the names that they lack.
 fn load_settings(
     out: &Path,
     project: &Project,
@@ -138,12 +150,13 @@ fn load_settings(
     buckets: &[String],
     stage: Option<&str>,
 ) -> Result<Settings, Trouble> {
-    // The package's settings have no stage, or one of their own, so they cannot serve another stage.
-    let of_package = stage.is_none().then(|| project.root.join(settings::FILE));
-    let text = settings::read([out.join(settings::FILE)].iter().chain(&of_package).map(PathBuf::as_path))?;
+    let files = SettingsFiles::read(out, project, stage)?;
+
+    // New names depend on the machine and the path. So a package whose names are written nowhere gets those again that
+    // its earlier builds have made up.
     let machine = fs::read_to_string("/etc/machine-id").unwrap_or_default();
     let place = format!("{}\n{}", machine.trim(), project.root.display());
-    Settings::complete(text.as_deref(), described, buckets, (&place, stage))
+    Settings::complete(files.text(described), described, buckets, (&place, stage))
 }
 
 /// The settings for `describe`: those that `build` would use if it wrote into `out`.

@@ -30,7 +30,7 @@ impl Earlier {
         let Ok(folders) = fs::read_dir(folder) else { return Ok(earlier) };
         let folders = folders.flatten().map(|folder| folder.path()).filter(|path| path.is_dir());
         for path in folders.map(|folder| folder.join(ENTRY_FILE)) {
-            let Some(text) = settings::read([path.as_path()])? else { continue };
+            let Some(text) = settings::read(&path)? else { continue };
             let entry: Entry = serde_json::from_str(&text).map_err(|error| {
                 Trouble::of(format!("read {}", path.display()), &error)
                     .hint("restore it; without it the functions of that deployment would be destroyed")
@@ -92,8 +92,8 @@ impl Earlier {
                  runs in flight have their large values"
             ))
             .hint(format!(
-                "write `{old}` again; or, when no run is open any more, pass `--prune --force`, which also removes the \
-                 old bucket"
+                "write `{old}` again; or, when no run is open any more, apply with `-var keep_data=false`, and pass \
+                 `--prune --force`, which also removes the old bucket"
             )));
         }
         for (entry, other) in stores() {
@@ -106,8 +106,8 @@ impl Earlier {
                     entry.short()
                 ))
                 .hint(
-                    "a new table needs a bucket, and on Alibaba Cloud an instance, of its own; or pass \
-                     `--prune --force` when no run of that deployment is open any more",
+                    "a new table needs a bucket, and on Alibaba Cloud an instance, of its own; or, when no run of that \
+                     deployment is open any more, apply with `-var keep_data=false`, and pass `--prune --force`",
                 ));
             }
         }

@@ -11,6 +11,7 @@ mod deployments;
 mod describe;
 mod described;
 mod elf;
+mod ignored;
 mod image;
 mod new;
 mod notes;

@@ -7,6 +7,7 @@ use toml::Value;
 
 use crate::{
     args::NewArgs,
+    ignored::{self, IGNORE_FILE},
     origin::{Origin, checkout},
     platform::Provider,
     print, settings,
@@ -125,7 +126,7 @@ fn files(name: &str, providers: &[Provider], source: &str) -> Vec<(String, Strin
     let workflow = format!("{}::orders::Order", name.replace('-', "_"));
     let mut files = vec![
         ("Cargo.toml".to_owned(), manifest),
-        (".gitignore".to_owned(), "/target\n".to_owned()),
+        (IGNORE_FILE.to_owned(), ignored::with_terraform("/target\n".to_owned())),
         ("orders.lock".to_owned(), String::new()),
         ("src/lib.rs".to_owned(), library),
         ("src/main.rs".to_owned(), format!("jointlambda::main!({workflow});\n")),

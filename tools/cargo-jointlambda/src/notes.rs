@@ -7,6 +7,7 @@ use jointlambda_providers::{
     Storage,
     function_compute::{Card, IMAGE_REGIONS},
 };
+use jointlambda_settings::EventSource;
 use jointlambda_text::typable;
 use serde_json::Value;
 
@@ -126,8 +127,8 @@ pub(crate) fn unused_stores(before: &Value, after: &Value, used: &[&str]) -> Opt
     let advice = if are_kept {
         "to remove the data, apply with `-var keep_data=false`, then build with `--prune-stores`, and apply as usual"
     } else {
-        "Terraform destroys the data only if the last `apply` had `-var keep_data=false`; otherwise empty the bucket, \
-         and turn off the deletion protection of a DynamoDB table, by hand"
+        "Terraform destroys a TableStore instance in any case, and other data only if the last `apply` had \
+         `-var keep_data=false`; otherwise empty the bucket, and turn off the deletion protection of a DynamoDB table, by hand"
     };
     Some(format!("no deployment uses {}: {advice}", unused.join(", ")))
 }
@@ -223,6 +224,17 @@ fn of_aws_region(described: &Described, cloud: &str, region: &str) -> impl Itera
     urls.into_iter().chain(recursion)
 }
 
+/// Notes about the buckets on S3 whose uploads start runs. Only a bucket's owner can make the bucket send its events.
+fn of_uploads(settings: &Settings) -> impl Iterator<Item = String> {
+    settings.events.values().filter_map(|section| {
+        let EventSource::Bucket { name, .. } = &section.source else { return None };
+        Some(format!(
+            "uploads to the bucket `{name}` start no run until that bucket sends its events to EventBridge: set \
+             `eventbridge = true` in its `aws_s3_bucket_notification`, or turn that on in its properties"
+        ))
+    })
+}
+
 /// Notes about a function with an image or a GPU on Function Compute.
 fn of_container(function: &Function, settings: &Settings, cloud: &str, region: &str) -> Vec<String> {
     let name = &function.function;
@@ -266,6 +278,7 @@ pub(crate) fn of_account(described: &Described, settings: &Settings) -> Vec<Stri
     for (cloud, region) in described.clouds() {
         if described.provider == Provider::AWS {
             notes.extend(of_aws_region(described, cloud, region));
+            notes.extend(of_uploads(settings).filter(|_| described.events_on(cloud).is_some()));
         }
         for own @ Function { function, memory_mb, gpu_gb, .. } in described.functions_on(cloud) {
             if described.provider == Provider::ALIYUN {

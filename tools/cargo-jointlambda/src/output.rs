@@ -13,7 +13,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{package::sha256, trouble::Trouble};
+use crate::{package::sha256, settings::FILE as SETTINGS, trouble::Trouble};
 
 /// The record, in the output directory.
 const RECORD: &str = ".jointlambda.json";
@@ -27,6 +27,8 @@ pub(crate) struct Files {
     unwanted: Vec<String>,
     /// The folders in which the tool removes the files of earlier builds that are not wanted.
     folders: Vec<String>,
+    /// The name of the package's file of which the settings are a copy.
+    pub(crate) settings_from: Option<String>,
 }
 
 /// The change to one file.
@@ -62,6 +64,17 @@ impl Action {
 struct Record {
     /// Paths below the output directory, with the SHA-256 of the written content.
     written: BTreeMap<String, String>,
+    /// The name of the package's file of which the written settings are a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    settings_from: Option<String>,
+}
+
+/// The name of the package's file from which the last build has copied the settings in `out`. `None` if the settings
+/// are no such copy, or if somebody has edited them since.
+pub(crate) fn source_of_settings(out: &Path) -> Result<Option<String>, Trouble> {
+    let record = Record::read(out)?;
+    let is_unchanged = found(out, SETTINGS)?.is_some_and(|content| record.is_ours(SETTINGS, &content));
+    Ok(record.settings_from.filter(|_| is_unchanged))
 }
 
 impl Files {
@@ -132,7 +145,7 @@ impl Files {
     /// crash. Each file is replaced as a whole.
     pub(crate) fn write(&self, out: &Path, changes: &[Change]) -> Result<(), Trouble> {
         fs::create_dir_all(out).map_err(|error| unwritable(out, &error))?;
-        let mut record = Record::read(out)?;
+        let mut record = Record { settings_from: self.settings_from.clone(), ..Record::read(out)? };
         for change in changes.iter().filter(|change| change.action != Action::Remove) {
             record.written.insert(change.path.clone(), change.sha256.clone());
         }

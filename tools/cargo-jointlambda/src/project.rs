@@ -1,6 +1,9 @@
 //! Finds the package with the workflow, and its programs for each provider, with `cargo metadata`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use cargo_metadata::{Metadata, MetadataCommand, Package, TargetKind};
 
@@ -16,11 +19,14 @@ pub(crate) struct Project {
     pub(crate) package: String,
     /// The folder of the package's Cargo.toml.
     pub(crate) root: PathBuf,
+    pub(crate) workspace_root: PathBuf,
     pub(crate) target_directory: PathBuf,
     /// Its default features.
     pub(crate) defaults: Vec<String>,
     /// The programs: one for each provider that the workflow has one for.
     pub(crate) programs: Vec<Program>,
+    /// Whether the package also has programs for other workflows, which `--bin` would choose.
+    pub(crate) has_other_workflows: bool,
 }
 
 /// A binary target made with `jointlambda::serve!`.
@@ -42,7 +48,10 @@ pub(crate) fn find(args: &CompileArgs) -> Result<Project, Trouble> {
     let metadata = command.exec().map_err(not_a_project)?;
     let package = choose(&metadata, args)?;
     let programs = programs(package, args.bin.as_deref())?;
+    let workflows: BTreeSet<_> = all_programs(package).into_iter().map(|(workflow, _)| workflow).collect();
     Ok(Project {
+        workspace_root: metadata.workspace_root.clone().into(),
+        has_other_workflows: workflows.len() > 1,
         package: package.name.to_string(),
         root: package.manifest_path.parent().map_or_else(PathBuf::new, |root| root.into()),
         target_directory: metadata.target_directory.clone().into(),

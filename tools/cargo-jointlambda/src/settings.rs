@@ -331,19 +331,14 @@ pub(crate) fn has_server(package: &Path) -> bool {
     File::read(&text).is_ok_and(|file| file.clouds.values().any(|section| section.database.is_some()))
 }
 
-/// Reads the first of `paths` that exists.
-pub(crate) fn read<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<Option<String>, Trouble> {
-    for path in paths {
-        match fs::read_to_string(path) {
-            Ok(text) => return Ok(Some(text)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => {
-                return Err(Trouble::of(format!("read {}", path.display()), &error)
-                    .hint("make it readable, or write to another directory with `--out`"));
-            }
-        }
+/// Reads a file. `None` if the file does not exist.
+pub(crate) fn read(path: &Path) -> Result<Option<String>, Trouble> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Trouble::of(format!("read {}", path.display()), &error)
+            .hint("make it readable, or write to another directory with `--out`")),
     }
-    Ok(None)
 }
 
 fn header() -> String {

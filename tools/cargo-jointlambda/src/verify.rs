@@ -60,6 +60,7 @@ pub(crate) fn run(args: &VerifyArgs) -> Result<(), Trouble> {
     driver.arg("--").arg(env::current_exe().map_err(|error| Trouble::of("find this tool", &error))?);
     driver.args([
         "build",
+        "--temporary",
         "--locked",
         "--package",
         PACKAGE,

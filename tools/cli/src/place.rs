@@ -370,7 +370,7 @@ pub(super) mod deployed {
                         .commands(&INSTALL))
                 }
                 Err(error) => Err(Trouble::new(format!("failed to read {}: {error}", path.display()))
-                    .hint("`cargo jointlambda build` writes it; give it as `--settings`")),
+                    .hint("`cargo jointlambda build` writes it into the package: run this command there, or give the file as `--settings`")),
             }
         }
 

@@ -47,7 +47,7 @@ enum Action {
 pub(super) fn command(name: &str) -> Command {
     QuorumArgs::augment_args(Command::new("quorum"))
         .about("Set up the three stores with which runs survive the loss of a cloud")
-        .after_help(format!("Examples:\n  {name} quorum init --settings deploy/jointlambda.toml"))
+        .after_help(format!("Examples:\n  {name} quorum init --settings jointlambda.toml"))
 }
 
 /// The workflows of an application share one quorum.

@@ -45,7 +45,7 @@ pub(super) fn check_renaming(programs: &Programs, out: &Path) -> Result<(), Trou
             .iter()
             .filter(|entry| earlier_workflow.is_some() && lead_to(&folder, entry))
         {
-            let text = settings::read([folder.join(entry.short()).join(FILE).as_path()])?;
+            let text = settings::read(&folder.join(entry.short()).join(FILE))?;
             let Some(before) = text.and_then(|text| File::read(&text).ok()) else { continue };
 
             let before = sections(before, earlier_workflow);

@@ -45,6 +45,7 @@ fn build_writes_a_zip_with_the_program_and_a_module() {
     assert_eq!(report["dry_run"], false);
     let paths: Vec<_> = report["files"].as_array().unwrap().iter().map(|file| &file["path"]).collect();
     let expected = [
+        ".gitignore",
         "aws/01234567/bootstrap.zip",
         "aws/01234567/deployment.json",
         "aws/01234567/jointlambda.toml",
@@ -343,7 +344,7 @@ fn settings_of_the_package_are_used_and_kept() {
     project.write("jointlambda.toml", mine);
     let report = project.build(&[]);
     assert_eq!(report["stores"][0]["bucket"], "my-bucket");
-    assert_eq!(fs::read_to_string(project.path("jointlambda.toml")).unwrap(), mine);
+    assert!(project.read("jointlambda.toml").starts_with(mine));
     // Changes that the user makes to the written file stay as well.
     let path = format!("{OUT}/jointlambda.toml");
     project.replace(&path, "my-table", "other-table");
@@ -430,7 +431,7 @@ fn what_is_compiled_already_is_packaged_as_it_is() {
     project.run(&["describe", "--profile", "dev"]).ok();
     let program = fs::metadata(project.path("target/debug/two-seas-aws")).unwrap().modified().unwrap();
     let report = project.build(&["--compiled"]);
-    assert_eq!(report["files"][0]["path"], "aws/01234567/bootstrap.zip");
+    assert_eq!(report["files"][1]["path"], "aws/01234567/bootstrap.zip");
     project.redefine();
     let report = project.build(&["--compiled"]);
     assert!(report["notes"][0].as_str().unwrap().contains("is older than its sources"), "{report}");

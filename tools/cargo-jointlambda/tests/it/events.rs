@@ -6,7 +6,7 @@ use crate::{alicloud, first_apply::check_order, harness::Project};
 
 const FUNCTION: &str =
     r#""events": { "name": "two-seas-from-events", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
-/// The settings that count after the first build.
+/// The copy of the settings, which counts once it is edited.
 const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
 const UPLOADS: &str = "[events.clips]\nbucket = 'clips'\nprefix = 'in/'\n";
 const QUEUE: &str = "arn:aws:sqs:ap-northeast-1:111122223333:readings";
@@ -28,6 +28,14 @@ fn denials(policy: &Value) -> Vec<&Value> {
 
 fn parsed(text: &Value) -> Value {
     serde_json::from_str(text.as_str().unwrap()).unwrap()
+}
+
+#[test]
+fn only_a_bucket_on_s3_needs_its_events_turned_on() {
+    for (home, is_on_aws) in [(0, true), (1, false)] {
+        let notes = with_events(home, UPLOADS).build(&[])["notes"].to_string();
+        assert_eq!(notes.contains("`clips` start no run until"), is_on_aws, "{notes}");
+    }
 }
 
 #[test]

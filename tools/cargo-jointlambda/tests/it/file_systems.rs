@@ -84,7 +84,7 @@ fn what_a_platform_would_refuse_is_named() {
 }
 
 #[test]
-fn they_may_be_the_first_settings_of_a_package_whose_later_edits_are_named() {
+fn they_may_be_the_first_settings_of_a_package_whose_later_edits_count() {
     let project = Project::new();
     project.write("jointlambda.toml", "[clouds.AWS.functions.join]\ndisk = 2048\n");
     assert!(!project.build(&[])["notes"].to_string().contains("is not used"));
@@ -92,6 +92,12 @@ fn they_may_be_the_first_settings_of_a_package_whose_later_edits_are_named() {
     assert_eq!(join["ephemeral_storage"][0]["size"], 2048);
 
     project.replace("jointlambda.toml", "2048", "4096");
+    project.build(&[]);
+    let join = &project.json("aws/01234567/main.tf.json")["resource"]["aws_lambda_function"]["join"];
+    assert_eq!(join["ephemeral_storage"][0]["size"], 4096);
+
+    // Once the copy has an edit of its own, only the copy counts.
+    project.replace("target/jointlambda/two-seas/jointlambda.toml", "4096", "1024");
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`clouds.AWS.functions.join.disk` in jointlambda.toml is not used"), "{notes}");
 }

@@ -195,6 +195,7 @@ fn what_a_region_may_lack_is_noted() {
     project.replace("src/aws.json", "\"retention_s\"", http);
     assert!(!project.build(&["--out", "tokyo"])["notes"].to_string().contains("Lambda may have no"));
     project.replace("src/aws.json", "ap-northeast-1", "ap-southeast-6");
+    project.replace("jointlambda.toml", "ap-northeast-1", "ap-southeast-6");
     let notes = project.build(&[])["notes"].to_string();
     assert!(
         notes.contains("no function URLs in ap-southeast-6") && notes.contains("without_recursion_config"),

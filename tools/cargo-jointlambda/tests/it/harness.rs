@@ -66,6 +66,10 @@ impl Project {
         self.dir.path().join(path)
     }
 
+    pub(crate) fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.path(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+    }
+
     /// Replaces text in a file of the project.
     pub(crate) fn replace(&self, path: &str, from: &str, to: &str) {
         let path = self.path(path);

@@ -3,6 +3,7 @@
 
 mod alicloud;
 mod apps;
+mod checkouts;
 mod commands;
 mod events;
 mod file_systems;

@@ -94,8 +94,11 @@ pub(crate) fn references(value: &Value) -> BTreeSet<String> {
                 let names =
                     expression.split(part).filter(|name| name.contains('.') && !name.starts_with("path."));
                 // The part after an index belongs to the reference before it.
-                let names = names
-                    .filter(|name| !["count.index", "each.value"].contains(name) && !name.starts_with('.'));
+                let names = names.filter(|name| {
+                    !["count.index", "each.value", "self.input"].contains(name) && !name.starts_with('.')
+                });
+                // A sentence in a string ends with a full stop.
+                let names = names.filter(|name| !name.ends_with('.'));
                 found.extend(names.map(str::to_owned));
             }
         }
@@ -114,7 +117,7 @@ fn is_declared(document: &Value, reference: &str) -> bool {
         ["var", name] => has(&["variable", name]),
         ["local", name] => has(&["locals", name]),
         ["data", kind, name, _] => has(&["data", kind, name]),
-        ["module", name, _] => has(&["module", name]),
+        ["module", name] | ["module", name, _] => has(&["module", name]),
         // The value that a `dynamic` block iterates over.
         [_, "value"] | [_, "value", _] => true,
         [kind, name, _] | [kind, name] => has(&["resource", kind, name]),
@@ -172,7 +175,9 @@ fn all_documents_are_as_the_schema_says() {
     let (ali, aws) =
         (r#""provider": "aliyun", "region": "cn-hongkong""#, r#""provider": "aws", "region": "us-east-1""#);
     project.replace("src/aws.json", ali, aws);
-    std::fs::remove_file(project.path("target/jointlambda/two-seas/jointlambda.toml")).unwrap();
+    for settings in ["jointlambda.toml", "target/jointlambda/two-seas/jointlambda.toml"] {
+        std::fs::remove_file(project.path(settings)).unwrap();
+    }
     project.build(&[]);
     let all = check_all(&out, "aws");
     assert_eq!(all.len(), 6, "the root, two stores, one old definition, a new one in two regions");
