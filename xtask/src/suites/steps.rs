@@ -207,12 +207,12 @@ pub(super) fn new(sample: Sample) -> Vec<Step> {
 }
 
 pub(super) fn packaging(sample: Sample) -> Vec<Step> {
-    tests(sample, "-p cargo-jointlambda --test package -- --skip terraform::terraform_")
+    tests(sample, "-p cargo-jointlambda --test package -- --skip ::terraform_")
 }
 
 pub(super) fn programs(sample: Sample) -> Vec<Step> {
-    // This suite is one long test, which prints its progress.
-    let nextest = sample.nextest("-p jointlambda-grammar --test programs");
+    // This suite has one long test, which prints its progress. nextest shows that only if the tests run one at a time.
+    let nextest = sample.nextest_on(1, "-p jointlambda-grammar --test programs");
     vec![Step::new("the tests", nextest.arg("--no-capture"))]
 }
 
@@ -234,7 +234,7 @@ pub(super) fn rollout(_: Sample) -> Vec<Step> {
 pub(super) fn terraform(sample: Sample) -> Vec<Step> {
     tests(
         sample,
-        "-p cargo-jointlambda --test package -- terraform::terraform_ --skip what_is_built_for_alibaba_cloud",
+        "-p cargo-jointlambda --test package -- ::terraform_ --skip what_is_built_for_alibaba_cloud",
     )
 }
 

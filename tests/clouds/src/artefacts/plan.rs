@@ -60,7 +60,8 @@ pub(super) fn resources(folder: &Path, variables: &Map<String, Value>) -> Result
             root.called(name)?.resources()?.into_iter().map(|one| Resource { provider_version, ..one }),
         );
     }
-    if !root.section("resource").is_empty() {
+    // The guards create nothing in an account, and the suite `terraform` gives them to the real Terraform.
+    if root.section("resource").keys().any(|kind| kind != "terraform_data") {
         return Err("the root has resources of its own".to_owned());
     }
     for name in root.section("output").keys() {

@@ -33,6 +33,8 @@ const KINDS: [&str; 15] = [
 ];
 /// The provider's schema, with the rules of the services that it does not check.
 const SCHEMA: &str = include_str!("../../../../tools/cargo-jointlambda/tests/it/alicloud_schema.json");
+/// The bucket's rule for expiry must spare the keys with this prefix, and each zip must have such a key.
+const ZIP_PREFIX: &str = "jointlambda/";
 /// The longest policy of a role, in bytes.
 const LONGEST_POLICY: usize = 6_144;
 
@@ -234,6 +236,11 @@ impl Made<'_> {
                 rule.text("id")?;
                 rule.is("enabled", true)?;
                 rule.is("prefix", "")?;
+                let mut filter = rule.block("filter")?;
+                let mut exception = filter.block("not")?;
+                exception.is("prefix", ZIP_PREFIX)?;
+                exception.end()?;
+                filter.end()?;
                 let mut expiration = rule.block("expiration")?;
                 expiration.number("days")?;
                 expiration.end()?;
@@ -250,6 +257,9 @@ impl Made<'_> {
             "alicloud_oss_bucket_object" => {
                 let (bucket, key) = (fields.text("bucket")?, fields.text("key")?);
                 self.has("bucket", &bucket)?;
+                if !key.starts_with(ZIP_PREFIX) {
+                    return Err(format!("the bucket's rule would let the zip `{key}` expire"));
+                }
                 let source = fields.text("source")?;
                 let bytes = std::fs::read(&source).map_err(|error| format!("{source}: {error}"))?;
                 self.account.put_object(&bucket, &key, bytes).await;

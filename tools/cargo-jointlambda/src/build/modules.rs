@@ -1,6 +1,6 @@
 //! The files for one provider of clouds: the zip and the Terraform modules of each deployment, and their root.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, mem, path::Path};
 
 use aliyun_wire::digest::crc64;
 use serde_json::{Map, Value};
@@ -19,6 +19,7 @@ use crate::{
     terraform::{
         self, Place, SERVERLESS_DEVS_FILE, Writer, child,
         entrance::Entrance,
+        guards, key_policies,
         root::{Entry, Left, Region, add_to_store},
     },
     trouble::Trouble,
@@ -65,7 +66,7 @@ pub(super) fn add(
     let (mut notes, mut built) = (image.map(|image| image.notes(top, parts)).unwrap_or_default(), Vec::new());
     let tag = image.map_or("", |image| &image.tag);
     let kept = if args.prunes() { Vec::new() } else { modules_of_deployments(&out.join(top))? };
-    let of_events = terraform::key_policies::of_events(writer, parts, &kept).map(|policy| policy.to_string());
+    let of_events = key_policies::of_events(writer, parts, &kept).map(|policy| policy.to_string());
     let shared = Shared { program, zip: &zip, image_tag: tag, events_policy: of_events.as_deref() };
     for part in parts {
         let deployment = part.described.short_deployment();
@@ -78,7 +79,7 @@ pub(super) fn add(
         }
         built.push(add_deployment((files, out), shared, *part, (&earlier, &left), args)?);
     }
-    notes.extend(terraform::key_policies::add(
+    notes.extend(key_policies::add(
         files,
         (out, top),
         writer,
@@ -90,9 +91,8 @@ pub(super) fn add(
 
     let mut entries = Earlier::read(&out.join(top), "")?.others;
     entries.retain(|entry| built.iter().all(|own| own.id() != entry.id()));
-    if args.prunes() {
-        entries.drain(..).for_each(|entry| remove(files, top, &entry));
-    }
+    let pruned = if args.prunes() { mem::take(&mut entries) } else { Vec::new() };
+    pruned.iter().for_each(|entry| remove(files, top, entry));
     notes.extend(notes::kept(&entries));
     notes.extend(
         entries
@@ -124,6 +124,21 @@ pub(super) fn add(
     let used: Vec<_> = used.iter().map(String::as_str).collect();
     notes.extend(notes::unused_stores(&before, &document, &used).filter(|_| args.prunes()));
     terraform::overrides::apply(&mut document, &built);
+
+    guards::pin_store_names(&mut document);
+    if !is_child {
+        guards::mark_modules(&mut document, &before, |module| {
+            let is_of = |entry: &Entry| module.starts_with(&format!("functions-{}-", entry.short()));
+            pruned.iter().any(is_of) || (args.prune_stores && module.starts_with("store-"))
+        });
+    }
+    if !writer.has_deletion_protection {
+        guards::protect_stores(&mut document);
+    }
+    // Only a build for several providers has written this policy.
+    let was_unchecked = out.join(top).join(key_policies::OF_FUNCTIONS).exists();
+    guards::require_keys(&mut document, &before, &other_providers(program.provider, parts), was_unchecked);
+
     if is_child {
         child::convert(&mut document, writer.root);
         writer.child.inspect(|child| (child.top)(&mut document));
@@ -135,6 +150,17 @@ pub(super) fn add(
     }
     files.add(format!("{top}/{MODULE_FILE}"), terraform::text(&document));
     Ok(notes)
+}
+
+/// The providers beside `own` that have a cloud of some workflow, or a store of its quorum.
+fn other_providers(own: Provider, parts: &[Part<'_>]) -> Vec<Provider> {
+    let is_used = |provider: Provider| {
+        parts.iter().any(|Part { settings, .. }| {
+            settings.providers().any(|(_, used)| used == provider)
+                || settings.stores().iter().any(|store| store.provider == provider)
+        })
+    };
+    Provider::ALL.iter().copied().filter(|&provider| provider != own && is_used(provider)).collect()
 }
 
 /// Whether the build writes child modules. A folder that has one keeps them, because their caller could not use a root.

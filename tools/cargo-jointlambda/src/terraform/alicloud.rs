@@ -59,6 +59,8 @@ pub(crate) const ROOT: Spec = Spec {
     store_outputs: &[],
 };
 
+/// The keys of the zips in a bucket begin with this. The keys of a run's objects begin with its id, in hexadecimal digits.
+const ZIP_PREFIX: &str = "jointlambda/";
 /// The port that the program listens on.
 const PORT: u32 = 9000;
 /// The program that the platform starts.
@@ -128,7 +130,7 @@ fn variables() -> Value {
         },
         "keep_data": {
             "type": "bool",
-            "description": "Whether a bucket with objects in it is protected from being destroyed.",
+            "description": "Whether tables, and buckets with objects in them, are protected from being destroyed.",
             "default": true,
         },
         "kms_key_ids": {

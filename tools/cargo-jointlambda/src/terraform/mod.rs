@@ -5,6 +5,7 @@ pub(crate) mod aws;
 pub(crate) mod child;
 pub(crate) mod entrance;
 pub(crate) mod events;
+pub(crate) mod guards;
 pub(crate) mod key_policies;
 pub(crate) mod overrides;
 pub(crate) mod root;
@@ -76,6 +77,8 @@ pub(crate) struct Writer {
     pub(crate) store: fn() -> Value,
     /// The arguments of that module for a cloud.
     pub(crate) store_arguments: fn(&Described, &Settings, &str) -> Value,
+    /// Whether the provider can protect a table from `destroy`. Otherwise the root does that.
+    pub(crate) has_deletion_protection: bool,
     /// The module of the functions on a cloud.
     pub(crate) functions: fn(&Described, &Settings, &Place<'_>) -> Value,
     /// The arguments of that module: for the store in its region, and for all stores.
@@ -110,6 +113,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             root: &aws::ROOT,
             store: aws::store::module,
             store_arguments: aws::store::arguments,
+            has_deletion_protection: true,
             functions: aws::functions::module,
             function_arguments: |_, all| aws::functions::arguments(all.iter().copied()),
             http: aws::functions::http,
@@ -126,6 +130,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             root: &alicloud::ROOT,
             store: alicloud::store::module,
             store_arguments: alicloud::store::arguments,
+            has_deletion_protection: false,
             functions: alicloud::functions::module,
             function_arguments: |own, _| alicloud::functions::arguments(own),
             http: alicloud::functions::http,

@@ -8,6 +8,7 @@ mod commands;
 mod events;
 mod file_systems;
 mod first_apply;
+mod guards;
 mod harness;
 mod images;
 mod mistakes;

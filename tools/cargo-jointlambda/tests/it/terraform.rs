@@ -14,6 +14,8 @@ use crate::harness::Project;
 const AWS_ROOT: &str = "target/jointlambda/two-seas/aws";
 /// What says where the workflow is.
 const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
+/// The fixture has a cloud on Alibaba Cloud.
+const KEYS: &str = r#"{ "ALIBABA_CLOUD_ACCESS_KEY_ID": "id", "ALIBABA_CLOUD_ACCESS_KEY_SECRET": "secret" }"#;
 
 #[test]
 fn terraform_takes_what_is_built_for_alibaba_cloud() {
@@ -71,7 +73,7 @@ fn with_all_options() -> Project {
 /// Builds the documents, and validates them with a version of the provider.
 fn validates(project: &Project, provider @ (_, version): Provider<'_>) -> Terraform {
     project.build(&[]);
-    let terraform = Terraform::new(&project.path(AWS_ROOT), Some(provider));
+    let terraform = Terraform::new(&project.path(AWS_ROOT), Some(provider)).with("TF_VAR_environment", KEYS);
     assert!(terraform.ok(&["init"]).contains(&format!("hashicorp/aws v{version}")));
     terraform.ok(&["validate"]);
     terraform
@@ -236,7 +238,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     let (ali, aws) =
         (r#""provider": "aliyun", "region": "cn-hongkong""#, r#""provider": "aws", "region": "us-east-1""#);
     project.replace("src/aws.json", ali, aws);
-    let (terraform, _ministack) = applies(&project, OLDEST_AWS);
+    let (terraform, ministack) = applies(&project, OLDEST_AWS);
     let keep = "-var=keep_data=false";
     let functions = terraform.ok(&["output", "-json", "functions"]);
     let functions: serde_json::Value = serde_json::from_str(&functions).unwrap();
@@ -253,6 +255,18 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
 
     let plan = terraform.ok(&["plan", keep, r#"-var=without_recursion_config=["us-east-1"]"#]);
     assert!(plan.contains("0 to add, 0 to change, 2 to destroy"), "{plan}");
+
+    // A checkout that lacks the output folder would remove the deployed version.
+    let elsewhere = Project::new();
+    elsewhere.replace("src/aws.json", ali, aws);
+    elsewhere.redefine();
+    elsewhere.build(&[]);
+    let state = format!("{AWS_ROOT}/terraform.tfstate");
+    elsewhere.write(&state, &project.read(&state));
+    let other = Terraform::new(&elsewhere.path(AWS_ROOT), Some(OLDEST_AWS)).on(&ministack);
+    other.ok(&["init"]);
+    let refused = String::from_utf8(other.run(&["plan"]).stderr).unwrap();
+    assert!(refused.contains("the-output-folder-must-have-functions-01234567"), "{refused}");
 
     // A second definition is added beside the first one. After pruning, the first one is gone.
     project.redefine();
@@ -295,6 +309,8 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
 fn terraform_of_a_team_calls_the_module_with_its_own_provider_and_role() {
     const GUIDE: &str = include_str!("../../../../docs/run/module.md");
     let caller = GUIDE.split_once("```hcl").unwrap().1.split_once("```").unwrap().0;
+    let caller =
+        &caller.replace("  url_authorization", &format!("  environment = {KEYS}\n  url_authorization"));
 
     let project = with_queue_and_urls();
     project.build(&["--module", "--out", "deploy"]);

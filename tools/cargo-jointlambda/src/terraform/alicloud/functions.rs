@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     AT_ONCE, CALLBACKS, COMMAND, DISK_MB, EVENT_AGE_S, HANDLER, HTTP, OwnFunction, PORT, QUALIFIER,
-    REDELIVERIES, SWEEPER, VPCS, address, alarms, cpu, deployed, has_destination,
+    REDELIVERIES, SWEEPER, VPCS, ZIP_PREFIX, address, alarms, cpu, deployed, has_destination,
     policy::{command_policy, policy},
     timer,
 };
@@ -118,8 +118,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
                 "secret_key": attached("secret_key", "secret_key_arn"),
             },
             // Terraform passes at most 4 MB to its provider, which is less than a program may have. So the
-            // program goes through the bucket. The bucket's rule removes it after some time, but Function
-            // Compute has a copy, and the next `apply` uploads it again.
+            // program goes through the bucket.
             "alicloud_oss_bucket_object": {
                 "program": {
                     "bucket": "${var.bucket}",
@@ -222,7 +221,7 @@ pub(super) fn entrance(
 
 /// Only one deployment uses the file, so it is removed together with the deployment.
 fn zip_key(described: &Described, place: &Place<'_>) -> String {
-    format!("jointlambda/{}-{}.zip", described.short_deployment(), hex::encode(place.zip_sha256))
+    format!("{ZIP_PREFIX}{}-{}.zip", described.short_deployment(), hex::encode(place.zip_sha256))
 }
 
 fn resource(described: &Described, settings: &Settings, place: &Place<'_>, function: &Function) -> Value {

@@ -8,7 +8,7 @@ use jointlambda_providers::{
 };
 use serde_json::{Map, Value, json};
 
-use super::alarms;
+use super::{ZIP_PREFIX, alarms};
 use crate::{described::Described, settings::Settings};
 
 const DAY_S: u64 = 24 * 3600;
@@ -119,6 +119,9 @@ pub(crate) fn module() -> Value {
                         "id": "expire",
                         "enabled": true,
                         "prefix": "",
+                        // Terraform would upload an expired zip again, so plans would never be empty. Source:
+                        // `lifecycle_rule` on the page `oss_bucket` of Terraform's provider.
+                        "filter": [{ "not": [{ "prefix": ZIP_PREFIX }] }],
                         "expiration": [{ "days": "${var.object_days}" }],
                     }],
                     "server_side_encryption_rule": [{
