@@ -76,6 +76,13 @@ macro_rules! __command_of_app {
 /// The command of the workflow `W`, for all clouds whose features the program has.
 fn program<W: Workflow>(show: Show<W::Output>) -> Program<W> {
     let program = Program::new(show, crate::private::PLATFORMS);
+    #[cfg(feature = "deployed")]
+    let program = program.accounts(&[
+        #[cfg(feature = "aws")]
+        jointlambda_aws::account::API,
+        #[cfg(feature = "aliyun")]
+        jointlambda_aliyun::account::API,
+    ]);
     #[cfg(feature = "server")]
     let program = program.workers(start_workers);
     program

@@ -115,6 +115,13 @@ impl Prices {
     pub fn with_card(self, card: Option<Card>) -> Prices {
         card.map_or(self, |card| Prices { gpu_card: Some(card), gpu_gb_second: card.gb_second, ..self })
     }
+
+    /// Lambda's prices for functions on arm64, whose time costs a fifth less. Source: "AWS Lambda Pricing", with
+    /// $0.0000133334 for a GB-second instead of $0.0000166667.
+    #[must_use]
+    pub fn on_arm(self) -> Self {
+        Prices { gb_second: self.gb_second * 0.8, ..self }
+    }
 }
 
 #[cfg(test)]

@@ -174,3 +174,5 @@ pub const NO_RUN_STARTED: &str = "an event has started no run";
 pub const WAITING_INSTANCES: &str = "JOINTLAMBDA_WAITING_INSTANCES";
 /// The variable with the `deadline` of the settings, for functions that start runs.
 pub const DEADLINE: &str = "JOINTLAMBDA_DEADLINE";
+/// The variable with the URL that accepts the signals of a workflow with `callbacks = public`.
+pub const PUBLIC_URL: &str = "JOINTLAMBDA_PUBLIC_URL";

@@ -23,10 +23,13 @@ pub struct Description {
     pub functions: Vec<Function>,
     /// The function that sweeps runs whose events were lost; one on each cloud.
     pub sweeper: OwnFunction,
-    /// The function at the public address, where everyone with a ticket can answer; on the home cloud. `None`
-    /// if the workflow has no public address.
+    /// The function for signals, under a name with the version. Only a version that an earlier release has deployed still has
+    /// such a function. `None` if the workflow has no public URL for signals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub callbacks: Option<OwnFunction>,
+    /// The function for signals, on the home cloud. All deployments give it the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasting_callbacks: Option<OwnFunction>,
     /// The function that serves the HTTP API, on the home cloud. All deployments give it the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<OwnFunction>,
@@ -90,6 +93,9 @@ pub struct Pruned {
     /// Its workflows that have a schedule.
     #[serde(default)]
     pub scheduled: Vec<String>,
+    /// Whether it has a URL for signals of its own, which goes with it.
+    #[serde(default)]
+    pub has_own_url: bool,
 }
 
 /// Why earlier deployments must stay.

@@ -4,7 +4,9 @@
 //! Everything reads settings through this crate, so each mistake has one message. The [`description`] that a
 //! program gives to the tool is also written and read as one type.
 
+pub mod agent;
 pub mod database;
+pub mod deploy;
 pub mod description;
 mod events;
 mod home_table;
@@ -112,6 +114,12 @@ pub struct File {
     /// The sources of the events that start runs. Only `cargo jointlambda build` uses them.
     #[serde(default)]
     pub events: BTreeMap<String, EventSection>,
+    /// What the functions are compiled for.
+    #[serde(default)]
+    pub build: deploy::BuildSection,
+    /// Set if `cargo jointlambda deploy` manages the deployment.
+    #[serde(default)]
+    pub deploy: Option<deploy::DeploySection>,
     /// Settings of single workflows, by their names. [`for_workflow`] applies them.
     #[serde(default)]
     pub workflows: BTreeMap<String, WorkflowSection>,
@@ -406,6 +414,7 @@ impl File {
         }
         let file: Self = toml::from_str(text).map_err(wrong)?;
         file.check_placements()?;
+        file.check_state_bucket()?;
         check_collector(file.telemetry.sweeper.as_deref())?;
         file.moved_from.iter().try_for_each(HomeTable::check)?;
         Ok(file)

@@ -1,4 +1,4 @@
-//! Asks Alibaba Cloud about an account, for `cargo jointlambda verify`.
+//! Asks Alibaba Cloud about an account, for `cargo jointlambda verify` and `deploy`.
 //!
 //! The requests are those of the SDKs for Python. No reference says how a service refuses an account that has not
 //! activated it: the words here are from users' reports (github.com/alibaba/funcraft/issues/243 and 660). So any
@@ -10,12 +10,15 @@ use serde_json::Value;
 
 use jointlambda_deploy::{
     CloudSettings,
-    account::{Account, AccountApi, Identity, Outcome, Variables},
+    account::{Account, AccountApi, Features, Identity, Outcome, Variables},
     check_variable,
     table_clock::local_ms,
     timeouts::REQUEST,
 };
-use jointlambda_providers::Provider;
+use jointlambda_providers::{
+    Provider,
+    function_compute::{ROLE_FOR_IMAGES, ROLES_FOR_EVENTS},
+};
 
 use super::{
     acs3::Call,
@@ -23,11 +26,18 @@ use super::{
     error::{Refusal, ServiceError},
     function_compute, logs,
     oss::element,
+    state_bucket,
 };
 
 /// The functions that ask.
-pub const API: AccountApi =
-    AccountApi { check: |settings| Box::pin(check(settings)), credentials, optional_urls };
+pub const API: AccountApi = AccountApi {
+    provider: Provider::ALIYUN,
+    check: |settings| Box::pin(check(settings)),
+    missing_roles: |settings, features| Box::pin(missing_roles(settings, features)),
+    state_bucket: |settings, request| Box::pin(state_bucket::send(settings, request)),
+    credentials,
+    optional_urls,
+};
 
 /// The variable with one endpoint for STS, RAM and the management of TableStore.
 const ENDPOINT: &str = "ALIBABA_CLOUD_ACCOUNT_ENDPOINT";
@@ -35,6 +45,9 @@ const ENDPOINT: &str = "ALIBABA_CLOUD_ACCOUNT_ENDPOINT";
 const LONGEST: usize = 1024 * 1024;
 /// Parts of a refusal which say that a service is not activated.
 const NOT_ACTIVATED: [&str; 3] = ["UserDisable", "is not enabled", "is inactive"];
+
+/// The code with which `GetRole` of RAM reports a missing role.
+const NO_SUCH_ROLE: &str = "EntityNotExist.Role";
 
 /// Sends requests for one account and region.
 struct Asker {
@@ -45,12 +58,7 @@ struct Asker {
 
 async fn check(settings: CloudSettings) -> Account {
     let identified = async {
-        let endpoints = [ENDPOINT, logs::ENDPOINT].into_iter().try_for_each(check_variable);
-        let key = endpoints
-            .and_then(|()| client::check_endpoints())
-            .and_then(|()| client::access_key(&settings.name));
-        let key = key.map_err(|error| error.to_string())?;
-        let asker = Asker { region: settings.region.clone(), key, http: client::http() };
+        let asker = Asker::new(&settings)?;
         Ok((asker.identity().await?, asker))
     };
     match identified.await {
@@ -59,7 +67,41 @@ async fn check(settings: CloudSettings) -> Account {
     }
 }
 
+async fn missing_roles(settings: CloudSettings, features: Features) -> Vec<String> {
+    // `check` reports why there is no key.
+    let Ok(asker) = Asker::new(&settings) else { return Vec::new() };
+    let of_events = ROLES_FOR_EVENTS.iter().filter(|_| features.has_events);
+    let needed = of_events.chain(features.has_images_or_vpc.then_some(&ROLE_FOR_IMAGES));
+
+    let mut missing = Vec::new();
+    for role in needed {
+        // A user who may not read roles may still have them.
+        if asker.get_role(role.name).await.is_err_and(|why| why.contains(NO_SUCH_ROLE)) {
+            missing.push(format!("the service-linked role {} is missing: run `{}`", role.name, role.command));
+        }
+    }
+    missing
+}
+
 impl Asker {
+    fn new(settings: &CloudSettings) -> Result<Self, String> {
+        let endpoints = [ENDPOINT, logs::ENDPOINT].into_iter().try_for_each(check_variable);
+        let key = endpoints
+            .and_then(|()| client::check_endpoints())
+            .and_then(|()| client::access_key(&settings.name));
+        Ok(Asker {
+            region: settings.region.clone(),
+            key: key.map_err(|error| error.to_string())?,
+            http: client::http(),
+        })
+    }
+
+    async fn get_role(&self, name: &str) -> Result<(), String> {
+        let ram = self.endpoint(ENDPOINT, "ram");
+        let request = self.call(Method::POST, (&ram, "/"), ("GetRole", "2015-05-01"), &[("RoleName", name)]);
+        self.send("RAM", request).await.map(drop)
+    }
+
     async fn identity(&self) -> Result<Identity, String> {
         let sts = self.endpoint(ENDPOINT, &format!("sts.{}", self.region));
         let request = self.call(Method::POST, (&sts, "/"), ("GetCallerIdentity", "2015-04-01"), &[]);
@@ -85,13 +127,17 @@ impl Asker {
         );
         let logs = self.endpoint(logs::ENDPOINT, &format!("{region}.log"));
         let logs = logs::signed(&logs, "/", &[("size".to_owned(), "1".to_owned())], &self.key);
-        let role = [("RoleName", "AliyunServiceRoleForFC")];
-        let role =
-            self.call(Method::POST, (&self.endpoint(ENDPOINT, "ram"), "/"), ("GetRole", "2015-05-01"), &role);
-        let role = match self.send("RAM", role).await {
-            Ok(_) => Outcome::Passed(String::new()),
-            Err(why) => Outcome::Noted(format!("`vpcs` and GPUs need it: {why}")),
+        let role = match self.get_role(ROLE_FOR_IMAGES.name).await {
+            Ok(()) => Outcome::Passed(String::new()),
+            Err(why) => Outcome::Noted(format!("`vpcs`, images and GPUs need it: {why}")),
         };
+        let mut roles_for_events = Outcome::Passed(String::new());
+        for role in ROLES_FOR_EVENTS {
+            if let Err(why) = self.get_role(role.name).await {
+                roles_for_events =
+                    Outcome::Noted(format!("`events` needs the role from `{}`: {why}", role.command));
+            }
+        }
         let for_events = "the function for events needs them, so `apply` shows it".to_owned();
         let quota = "we know no API for it; the default is 100 instances in a region".to_owned();
         vec![
@@ -101,6 +147,7 @@ impl Asker {
             ("Log Service is activated", self.activated("Log Service", logs).await),
             ("Simple Message Queue and EventBridge are activated", Outcome::NotChecked(for_events)),
             ("the role AliyunServiceRoleForFC exists", role),
+            ("the service-linked roles of EventBridge exist", roles_for_events),
             ("the quota of Function Compute", Outcome::NotChecked(quota)),
         ]
     }

@@ -14,6 +14,7 @@ mod logs;
 mod oss;
 mod secret;
 pub mod serve;
+mod state_bucket;
 mod tablestore;
 
 use std::sync::Arc;

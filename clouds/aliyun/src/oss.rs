@@ -1,6 +1,6 @@
 //! Objects on OSS.
 
-use std::{borrow::Cow, net::Ipv4Addr};
+use std::{borrow::Cow, net::Ipv4Addr, time::Duration};
 
 use quick_xml::{escape::unescape, events::Event};
 use std::sync::Arc;
@@ -35,16 +35,21 @@ const ERROR_ANSWER: usize = 64 * 1024;
 pub(super) struct Objects {
     client: Arc<Client>,
     bucket: String,
+    timeout: Duration,
 }
 
 type Query = Vec<(String, Option<String>)>;
 
 impl Objects {
     pub(super) fn new(client: Arc<Client>, bucket: &str) -> Self {
-        Objects { client, bucket: bucket.to_owned() }
+        Objects { client, bucket: bucket.to_owned(), timeout: OBJECT_REQUEST }
     }
 
-    async fn ask(
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
+        Objects { timeout, ..self }
+    }
+
+    pub(super) async fn ask(
         &self,
         method: Method,
         key: &str,
@@ -85,7 +90,7 @@ impl Objects {
             .collect();
         let mark = if encoded.is_empty() { "" } else { "?" };
         let url = format!("{base}/{}{mark}{}", percent_encode(key, Unescaped::Slashes), encoded.join("&"));
-        let request = Request { method, url, headers, body: body.to_vec(), timeout: OBJECT_REQUEST, longest };
+        let request = Request { method, url, headers, body: body.to_vec(), timeout: self.timeout, longest };
         let answer = self.client.send(request).await.map_err(|none| match none {
             NoAnswer::Unreachable(why) => StoreError::Unavailable(why),
             NoAnswer::Lost(why) => StoreError::Unknown(why),

@@ -1,4 +1,4 @@
-//! Asks AWS about an account, for `cargo jointlambda verify`. Sources: `GetCallerIdentity` in the API reference of
+//! Asks AWS about an account, for `cargo jointlambda verify` and `deploy`. Sources: `GetCallerIdentity` in the API reference of
 //! STS, and `GetAccountSettings` in that of Lambda.
 
 use aws_sdk_dynamodb::config::Credentials;
@@ -8,18 +8,26 @@ use jointlambda_deploy::{
     account::{Account, AccountApi, Identity, Outcome, Variables},
     timeouts::REQUEST,
 };
+use jointlambda_providers::Provider;
 
 use super::{
     client::{Clients, DUALSTACK, FIPS, check_endpoints, endpoint_of_environment, is_on, service_endpoint},
     credentials,
     error::{RequestError, advice, line, of_answer, wrong},
     renewal::Keys,
-    request,
+    request, state_bucket,
 };
 
 /// The functions that ask.
-pub const API: AccountApi =
-    AccountApi { check: |settings| Box::pin(check(settings)), credentials: variables, optional_urls };
+pub const API: AccountApi = AccountApi {
+    provider: Provider::AWS,
+    check: |settings| Box::pin(check(settings)),
+    // No resource that we generate needs a service-linked role.
+    missing_roles: |_, _| Box::pin(async { Vec::new() }),
+    state_bucket: |settings, request| Box::pin(state_bucket::send(settings, request)),
+    credentials: variables,
+    optional_urls,
+};
 
 /// The concurrency that Lambda lets no function reserve ("Lambda quotas"). New accounts have less in all.
 const UNRESERVED: i32 = 100;

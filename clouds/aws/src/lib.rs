@@ -17,6 +17,7 @@ mod request;
 mod s3;
 mod secret;
 pub mod serve;
+mod state_bucket;
 mod url;
 
 use std::{fmt, sync::Arc};

@@ -5,10 +5,13 @@ use std::time::{Duration, SystemTime};
 
 use aws_sdk_dynamodb::config::Credentials;
 use aws_sigv4::{
-    http_request::{SignableBody, SignableRequest, SigningSettings, sign},
+    http_request::{
+        PayloadChecksumKind, PercentEncodingMode, SignableBody, SignableRequest, SigningSettings, sign,
+    },
     sign::v4,
 };
-use reqwest::{Response, StatusCode, redirect::Policy};
+use bytes::Bytes;
+use reqwest::{Method, Response, StatusCode, redirect::Policy};
 use serde_json::Value;
 
 use super::error::{RequestError, is_refused, of_answer};
@@ -81,40 +84,79 @@ pub(super) async fn post(
     headers: &[(&str, &str)],
     body: String,
 ) -> Result<(StatusCode, Vec<u8>), RequestError> {
-    let url = format!("{}/", url.trim_end_matches('/'));
-    let unsigned = |why: String| RequestError::Unreachable(format!("a request cannot be signed: {why}"));
-    let identity = keys.clone().into();
-    let params = v4::SigningParams::builder()
-        .identity(&identity)
-        .region(region)
-        .name(service)
-        .time(SystemTime::now())
-        .settings(SigningSettings::default())
-        .build()
-        .map_err(|error| unsigned(error.to_string()))?
-        .into();
-    let signable =
-        SignableRequest::new("POST", &*url, headers.iter().copied(), SignableBody::Bytes(body.as_bytes()));
-    let signed = signable.and_then(|signable| sign(signable, &params));
-    let (signed, _) = signed.map_err(|error| unsigned(chain(&error)))?.into_parts();
+    let url = &format!("{}/", url.trim_end_matches('/'));
+    let request =
+        Signable { method: Method::POST, service, region, url, headers, body: body.into(), longest: LONGEST };
+    request.send(client, keys).await
+}
 
-    let mut request = client.post(&url).body(body.clone());
-    for (name, value) in headers.iter().copied().chain(signed.headers()) {
-        request = request.header(name, value);
+/// A request in any protocol, before it is signed.
+pub(super) struct Signable<'r> {
+    pub(super) method: Method,
+    pub(super) service: &'r str,
+    pub(super) region: &'r str,
+    pub(super) url: &'r str,
+    pub(super) headers: &'r [(&'r str, &'r str)],
+    pub(super) body: Bytes,
+    /// The longest response to read, in bytes.
+    pub(super) longest: usize,
+}
+
+impl Signable<'_> {
+    /// Signs the request, and sends it once. Returns a response of any status.
+    pub(super) async fn send(
+        self,
+        client: &reqwest::Client,
+        keys: &Credentials,
+    ) -> Result<(StatusCode, Vec<u8>), RequestError> {
+        let Signable { method, service, region, url, headers, body, longest } = self;
+        let unsigned = |why: String| RequestError::Unreachable(format!("a request cannot be signed: {why}"));
+
+        // Source: "Signature calculations for the Authorization header" in the API reference of S3.
+        let mut settings = SigningSettings::default();
+        if service == "s3" {
+            settings.payload_checksum_kind = PayloadChecksumKind::XAmzSha256;
+            settings.percent_encoding_mode = PercentEncodingMode::Single;
+        }
+
+        let identity = keys.clone().into();
+        let params = v4::SigningParams::builder()
+            .identity(&identity)
+            .region(region)
+            .name(service)
+            .time(SystemTime::now())
+            .settings(settings)
+            .build()
+            .map_err(|error| unsigned(error.to_string()))?
+            .into();
+        let signable =
+            SignableRequest::new(method.as_str(), url, headers.iter().copied(), SignableBody::Bytes(&body));
+        let signed = signable.and_then(|signable| sign(signable, &params));
+        let (signed, _) = signed.map_err(|error| unsigned(chain(&error)))?.into_parts();
+
+        let mut request = client.request(method.clone(), url).body(body.clone());
+        // S3 requires a length, which the client leaves out for an empty body.
+        if method == Method::PUT && body.is_empty() {
+            request = request.header("content-length", "0");
+        }
+        for (name, value) in headers.iter().copied().chain(signed.headers()) {
+            request = request.header(name, value);
+        }
+
+        let answer = request.send().await.map_err(|error| match is_refused(&error) {
+            true => RequestError::Unreachable(chain(&error)),
+            false => RequestError::NoAnswer(chain(&error)),
+        })?;
+        Ok((answer.status(), whole(answer, longest).await.map_err(RequestError::NoAnswer)?))
     }
-    let answer = request.send().await.map_err(|error| match is_refused(&error) {
-        true => RequestError::Unreachable(chain(&error)),
-        false => RequestError::NoAnswer(chain(&error)),
-    })?;
-    Ok((answer.status(), whole(answer).await.map_err(RequestError::NoAnswer)?))
 }
 
 /// The body of an answer. An error if it is too long; then the rest is not read.
-async fn whole(mut answer: Response) -> Result<Vec<u8>, String> {
+async fn whole(mut answer: Response, longest: usize) -> Result<Vec<u8>, String> {
     let mut body = Vec::new();
     while let Some(part) = answer.chunk().await.map_err(|error| chain(&error))? {
-        if body.len() + part.len() > LONGEST {
-            return Err(format!("the response is longer than {LONGEST} bytes"));
+        if body.len() + part.len() > longest {
+            return Err(format!("the response is longer than {longest} bytes"));
         }
         body.extend_from_slice(&part);
     }

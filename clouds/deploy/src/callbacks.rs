@@ -2,6 +2,9 @@
 //! It exists only if the workflow asks for it. Its function does nothing else, so no request can pass for an
 //! event of the workflow.
 //!
+//! The function has the newest binary, and accepts the tickets of all versions. If the binary lacks the type of a signal or the
+//! table of its run, the sweeper of the ticket's own version takes the signal.
+//!
 //! A caller learns only whether the answer was accepted. A ticket is a secret, so paths are never logged.
 
 use bytes::Bytes;
@@ -11,7 +14,13 @@ use jointlambda_runtime::{
     untyped::AnyWorkflow,
 };
 
-use crate::http::{Content, Unread};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    CloudSettings, Names, SWEEPER,
+    http::{Content, Unread},
+    reach::{Ask, NoResponse},
+};
 
 /// The longest answer, in bytes. A row holds less; the client then says how much.
 pub const LONGEST: usize = 128 * 1024;
@@ -54,19 +63,56 @@ impl Reply {
 }
 
 /// Accepts answers for the runs of a workflow.
-pub struct Callbacks(Client);
+pub struct Callbacks {
+    client: Client,
+    other_versions: Option<OtherVersions>,
+}
+
+/// What it takes to invoke the sweepers of the workflow's other versions, on this cloud.
+pub(crate) struct OtherVersions {
+    pub(crate) workflow: &'static str,
+    pub(crate) cloud: CloudSettings,
+    pub(crate) names: Names,
+    pub(crate) ask: Ask,
+}
+
+/// The event that passes a signal to a sweeper. The ticket is its only proof, as at the public URL.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PassedSignal {
+    ticket: Ticket,
+    signal: String,
+}
+
+/// The sweeper's response to a [`PassedSignal`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PassedReply {
+    status: u16,
+    line: String,
+}
+
+impl PassedSignal {
+    pub(crate) async fn deliver(&self, client: &Client) -> PassedReply {
+        let Reply { status, line, .. } = said(client.signal_json(&self.ticket, &self.signal).await);
+        PassedReply { status, line }
+    }
+}
 
 impl Callbacks {
     /// Accepts answers for runs of a workflow on these clouds.
     pub fn of(workflow: AnyWorkflow, clouds: Vec<Backend>, options: Options) -> Self {
-        Callbacks(Client::of(workflow, clouds, options))
+        Callbacks { client: Client::of(workflow, clouds, options), other_versions: None }
+    }
+
+    pub(crate) fn passing_to(self, other_versions: Option<OtherVersions>) -> Self {
+        Callbacks { other_versions, ..self }
     }
 
     /// Whether the ticket in a path is of a run of this very deployment.
     pub async fn is_own(&self, path: &str) -> bool {
         let ticket = path.trim_start_matches('/').parse::<Ticket>().ok();
-        let Some(run) = ticket.and_then(|ticket| self.0.run_of(&ticket).ok()) else { return false };
-        self.0.summary(&run).await.is_ok_and(|run| !run.is_of_another_version)
+        let Some(run) = ticket.and_then(|ticket| self.client.run_of(&ticket).ok()) else { return false };
+        self.client.summary(&run).await.is_ok_and(|run| !run.is_of_another_version)
     }
 
     /// Refuses a request that no body can make right. So a client without a ticket cannot make the process read one.
@@ -81,14 +127,42 @@ impl Callbacks {
             });
         }
         let ticket = path.trim_start_matches('/').parse().ok();
-        ticket.filter(|ticket| self.0.run_of(ticket).is_ok()).ok_or_else(no_ticket)
+        ticket.filter(|ticket| self.client.run_of(ticket).is_ok()).ok_or_else(no_ticket)
     }
 
     /// Sends the signal in a body.
     pub async fn signal(&self, ticket: &Ticket, content: &Content) -> Reply {
-        match from_json::text(content.bytes()) {
-            Ok(json) => said(self.0.signal_json(ticket, &json).await),
-            Err(_) => Reply::new(400, "a signal must be JSON in UTF-8"),
+        let Ok(json) = from_json::text(content.bytes()) else {
+            return Reply::new(400, "a signal must be JSON in UTF-8");
+        };
+
+        let signalled = self.client.signal_json(ticket, &json).await;
+        if matches!(signalled, Err(SignalError::OtherType | SignalError::NoSuchRun))
+            && let Some(reply) = self.pass_on(ticket, &json).await
+        {
+            return reply;
+        }
+        said(signalled)
+    }
+
+    /// Passes a signal to the version that has made its ticket. `None` if that is this version, or if it takes no signals.
+    async fn pass_on(&self, ticket: &Ticket, json: &str) -> Option<Reply> {
+        let OtherVersions { workflow, cloud, names, ask } = self.other_versions.as_ref()?;
+        let names = names.of_other(workflow, self.client.other_maker_of(ticket)?);
+        let event = PassedSignal { ticket: ticket.clone(), signal: json.to_owned() };
+        let event = serde_json::to_string(&event).expect("strings are JSON");
+
+        match ask(cloud.clone(), names, SWEEPER, event).await {
+            Ok(response) => match serde_json::from_str(&response).ok()? {
+                PassedReply { status: 503, .. } => Some(Reply::unavailable()),
+                PassedReply { status, line } => Some(Reply::new(status, line.trim_end())),
+            },
+            // The version was pruned.
+            Err(NoResponse::Failed(_)) => None,
+            Err(NoResponse::NotInvoked(why)) => {
+                tracing::error!(why, "failed to pass a signal to the version of its ticket");
+                Some(Reply::unavailable())
+            }
         }
     }
 

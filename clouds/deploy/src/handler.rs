@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::{
     self as deployment, Backends, CALLBACKS, EVENTS, HTTP, Mistake, Names, Platform, SWEEPER, SettingsError,
-    callbacks::Callbacks,
+    callbacks::{Callbacks, OtherVersions, PassedReply, PassedSignal},
     dead_letter::{self, Record, deployed, given_up},
     event::{from_text, read_wake},
     exporter,
@@ -107,6 +107,8 @@ pub struct Done {
     swept: Option<usize>,
     #[serde(flatten)]
     reach: Option<Reach>,
+    #[serde(flatten)]
+    reply: Option<PassedReply>,
 }
 
 impl Function {
@@ -141,7 +143,17 @@ impl Function {
                 Mistake::new(what, format!("set {KEYS}, as `cargo jointlambda key new` makes one")).into()
             );
         }
-        let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
+        deployment::accept_signals_as_told();
+
+        let names = Names::of_deployment(definition, &clouds);
+        let callbacks = is_public.then(|| {
+            let cloud = clouds[usize::from(here)].clone();
+            let ask =
+                platforms.iter().find(|platform| platform.provider == cloud.provider).and_then(|own| own.ask);
+            let others =
+                ask.map(|ask| OtherVersions { workflow: definition.name, cloud, names: names.clone(), ask });
+            Callbacks::of(workflow, backends.clone(), options.clone()).passing_to(others)
+        });
         let api = || {
             let waiting_room =
                 WaitingRoom::of_environment(backends[usize::from(definition.home)].table.clone())?;
@@ -169,7 +181,6 @@ impl Function {
         let runtime = Runtime::of(workflow, backends.into(), options).on(here);
         let receiver = receive(runtime.clone());
         let exporter = if name == SWEEPER { exporter::of_environment(definition)? } else { None };
-        let names = Names::of_deployment(definition, &clouds);
         Ok(Function {
             workflow,
             keys,
@@ -212,7 +223,13 @@ impl Function {
         let time = time.or_else(|| self.runtime.delivery_time(&self.name));
         let time = time.unwrap_or_else(|| deployment::timeout(self.runtime.definition(), &self.name));
         if let Ok(question) = serde_json::from_slice(event) {
-            return Ok(Done { swept: None, reach: Some(self.answer(&question, time).await) });
+            return Ok(Done { reach: Some(self.answer(&question, time).await), ..Done::default() });
+        }
+        if let Some(Prober { client, .. }) =
+            self.prober.as_ref().filter(|_| self.workflow.definition.public_callbacks)
+            && let Ok(signal) = serde_json::from_slice::<PassedSignal>(event)
+        {
+            return Ok(Done { reply: Some(signal.deliver(client).await), ..Done::default() });
         }
         if self.name == SWEEPER {
             return self.sweep(event).await;
@@ -266,7 +283,7 @@ impl Function {
             let sweep = sweep_all(std::slice::from_ref(&self.runtime), time, self.exporter.as_deref());
             let (ticked, swept) = futures_util::join!(self.runtime.start_due_ticks(), sweep);
             ticked.map_err(|error| Unhandled::not_started(chain(&error)))?;
-            return Ok(Done { swept: Some(swept?.runs), reach: None });
+            return Ok(Done { swept: Some(swept?.runs), ..Done::default() });
         };
         let function = self.function_of(&record.context.function);
         let (Some(function), Some(envelope)) = (function, from_text(record.payload.get().as_bytes())) else {

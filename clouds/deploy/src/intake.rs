@@ -17,6 +17,7 @@ use jointlambda_runtime::{
     error::{chain, message_of},
     events::{self, Event, Message, Origin, ReadInput},
     id::MAX_KEY_BYTES,
+    tags::MAX_TAG_BYTES,
     untyped::AnyWorkflow,
 };
 use serde_json::Value;
@@ -33,6 +34,9 @@ const TO_START: Duration = Duration::from_secs(12);
 const TO_KEEP: Duration = Duration::from_secs(6);
 /// How long the bucket may take to read or write the progress of a batch.
 const TO_MARK: Duration = Duration::from_secs(2);
+
+/// The tag that names the object of an upload.
+const OBJECT_TAG: &str = "object";
 
 const MISFIT: &str = "the input of the event does not fit the workflow";
 const NO_RESPONSE: &str = "the stores have not responded in time";
@@ -251,7 +255,10 @@ impl Intake {
 
     /// The client that starts an event's run.
     async fn starter(&self, event: &Event, is_suspect: bool) -> Result<Client, NoRun> {
-        let client = self.client.clone();
+        let client = match &event.object {
+            Some(name) => self.client.tagged(OBJECT_TAG, end_of(name)),
+            None => self.client.clone(),
+        };
 
         // If an untried event ends this process, it must have no run yet. Otherwise its next delivery could not keep it.
         if !is_suspect {
@@ -319,4 +326,10 @@ fn items_of(
 /// The key for the log. That of a bad event may have any length.
 fn short_key(event: &Event) -> &str {
     &event.key[..event.key.floor_char_boundary(MAX_KEY_BYTES)]
+}
+
+/// As much of an object's name as fits into a tag. The end of a name tells more than its folders.
+fn end_of(name: &str) -> &str {
+    let room = MAX_TAG_BYTES - OBJECT_TAG.len() - "=".len();
+    &name[name.ceil_char_boundary(name.len().saturating_sub(room))..]
 }

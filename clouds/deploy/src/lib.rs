@@ -32,6 +32,7 @@ pub mod process;
 pub mod reach;
 mod releases;
 pub mod secret;
+pub mod state_bucket;
 pub mod table_clock;
 pub mod timeouts;
 
@@ -45,7 +46,11 @@ pub use self::{
     error::SettingsError,
     names::{Names, workflow_name},
     old_tables::{moved_from, old_databases, old_tables},
-    options::{keys_of_environment, options, options_of_environment, telemetry, telemetry_of_environment},
+    options::{
+        accept_signals_as_told, keys_of_environment, options, options_of_environment, telemetry,
+        telemetry_of_environment,
+    },
+    releases::uses,
 };
 use jointlambda_providers::{
     Provider,
@@ -295,6 +300,7 @@ pub fn describe(
         other_sweepers: Vec::new(),
         all_versions: names.as_ref().map(Names::of_all_versions).unwrap_or_default(),
         lock: None,
+        lasting_callbacks: None,
         http: None,
         events: None,
         has_schedule: false,
@@ -334,6 +340,15 @@ pub fn answer(app: &AnyApp, platforms: &[Platform], provider: Provider) -> Optio
     })
 }
 
+/// Describes the first workflow of a program, as far as that is possible without settings.
+///
+/// # Errors
+/// The workflows of the program do not fit together.
+pub fn describe_unplaced(app: &AnyApp, platforms: &[Platform]) -> Result<Description, SettingsError> {
+    let first = app.workflows[0].definition;
+    described(app, platforms, first.clouds[usize::from(first.home)].cloud.provider, std::iter::empty())
+}
+
 /// Describes the deployment that the arguments after [`DESCRIBE`] ask for.
 fn described(
     app: &AnyApp,
@@ -351,7 +366,7 @@ fn described(
     let other_sweepers =
         names.iter().flat_map(|names| app::reached_by(app, workflow).map(|other| names.sweepers_of(other)));
     let entrance = |function| description::OwnFunction {
-        name: names.as_ref().map(|names| names.of(function)).unwrap_or_default(),
+        name: names.as_ref().map(|names| names.of_entrance(function)).unwrap_or_default(),
         memory_mb: CALLBACKS_MEMORY_MB,
         timeout_s: CALLBACKS_TIMEOUT_S,
     };
@@ -361,6 +376,7 @@ fn described(
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
         other_sweepers: other_sweepers.collect(),
         lock: releases::lock(workflow),
+        lasting_callbacks: definition.public_callbacks.then(|| entrance(CALLBACKS)),
         http: workflow.http().map(|_| entrance(HTTP)),
         events: workflow.events().map(|_| entrance(EVENTS)),
         has_schedule: workflow.has_schedule(),

@@ -99,17 +99,27 @@ impl Names {
 
     /// The deployed name of `function`.
     pub fn of(&self, function: &str) -> String {
-        // Others call these, so their names have no version.
-        let is_entrance = [crate::HTTP, crate::EVENTS].contains(&function);
-        let start = if is_entrance { self.family.to_string() } else { self.prefix(self.deployment) };
-        let whole = start + function;
-        if whole.len() <= LONGEST_NAME {
-            return whole;
+        match function {
+            crate::HTTP | crate::EVENTS => self.of_entrance(function),
+            _ => shortened(self.prefix(self.deployment) + function),
         }
-        let digest = Sha256::digest(whole.as_bytes());
-        let digits: String = digest.iter().take(CUT_DIGITS / 2).map(|byte| format!("{byte:02x}")).collect();
-        format!("{}-{digits}", kept(&whole))
     }
+
+    /// The name of a function that others call. Its URL or ARN outlasts releases, so its name has no version.
+    pub fn of_entrance(&self, function: &str) -> String {
+        shortened(format!("{}{function}", self.family))
+    }
+}
+
+/// A name that every provider accepts. A name that would be too long ends with a digest.
+fn shortened(whole: String) -> String {
+    if whole.len() <= LONGEST_NAME {
+        return whole;
+    }
+
+    let digest = Sha256::digest(whole.as_bytes());
+    let digits: String = digest.iter().take(CUT_DIGITS / 2).map(|byte| format!("{byte:02x}")).collect();
+    format!("{}-{digits}", kept(&whole))
 }
 
 /// The part of a name that stays if the name is shortened.

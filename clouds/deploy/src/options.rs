@@ -3,11 +3,11 @@
 use std::{env, time::Duration};
 
 use jointlambda_providers::{
-    deployed::{DEADLINE, DELTAS, FUSION, KEYS, RETENTION, TRACED_ERRORS, TRACES},
+    deployed::{DEADLINE, DELTAS, FUSION, KEYS, PUBLIC_URL, RETENTION, TRACED_ERRORS, TRACES},
     span,
 };
 use jointlambda_runtime::{
-    Fusion,
+    Fusion, Ticket,
     keys::{Keys, NoSecret},
     runtime::Options,
 };
@@ -66,6 +66,11 @@ pub fn keys_of_environment() -> Result<Keys, SettingsError> {
     let text = env::var(KEYS).unwrap_or_default();
     text.parse()
         .map_err(|why: NoSecret| Mistake::new(format!("{KEYS} cannot be read"), why.to_string()).into())
+}
+
+/// Tells [`Ticket::url`] the URL in `JOINTLAMBDA_PUBLIC_URL`. Each process that runs deployed functions calls this.
+pub fn accept_signals_as_told() {
+    Ticket::accept_at(env::var(PUBLIC_URL).ok().filter(|url| !url.is_empty()));
 }
 
 /// Like [`options()`], for a deployed function: reads the environment.

@@ -1,11 +1,11 @@
-//! What `cargo jointlambda build` asks a program before a release: about its lock file, and about open runs.
+//! What `cargo jointlambda` asks a program before a release: about its lock file, and about open runs.
 
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use jointlambda_providers::Storage;
 use jointlambda_runtime::{
-    Client, Which,
+    Client, UpgradeMode, Which,
     app::AnyApp,
     backend::{Backend, Invoked, Table},
     client::Versions,
@@ -15,6 +15,7 @@ use jointlambda_runtime::{
 };
 use jointlambda_settings::{
     File, HomeTable,
+    agent::{Use, Version},
     description::{Lock, Obstacle, Pruned},
 };
 
@@ -69,12 +70,61 @@ pub(crate) fn obstacle(
         }
         let mut obstacle = not_deployed.or(starter);
         for one in &current {
-            if obstacle.is_none() {
+            if obstacle.is_none() && pruned.iter().any(|version| version.has_own_url) {
                 obstacle = in_time(one.tickets()).await?;
             }
         }
         Ok(obstacle)
     })
+}
+
+/// What still needs each of these versions. `text` is the content of the settings.
+///
+/// # Errors
+/// The settings are wrong, or a table does not respond.
+pub async fn uses(
+    app: &AnyApp,
+    platforms: &'static [Platform],
+    text: &str,
+    versions: &[Version],
+) -> Result<Vec<Use>, String> {
+    let current = app.workflows.iter().map(|workflow| Current::of(*workflow, text, platforms));
+    let current: Vec<_> = current.collect::<Result<_, _>>()?;
+
+    let mut all = Vec::new();
+    for version in versions {
+        let found = use_of(version, &current).await;
+        all.push(found.map_err(|why| format!("failed to read the table {}: {why}", version.place.home))?);
+    }
+    Ok(all)
+}
+
+async fn use_of(Version { place, started_after }: &Version, current: &[Current]) -> Result<Use, String> {
+    let own = current.iter().find(|one| place.workflow.as_deref().is_none_or(|name| name == one.name()));
+
+    let mut found = Use::default();
+    found.has_schedule =
+        matches!(in_time(starter_of(place, current)).await?, Some(Obstacle::Schedule { .. }));
+    found.open_run = in_time(open_run(place, current)).await?;
+    if let (Some(key), Some(own)) = (&found.open_run, own) {
+        found.missing_in_lock = own.missing_in_lock(key).await;
+    }
+
+    let deployment = place.deployment.as_deref().and_then(DeploymentId::of_part);
+    if let (Some(deployment), Some(after), None) = (deployment, started_after, &found.open_run) {
+        let (asker, table) = (&current[0].client, current[0].table(&place.home)?);
+        let runs = asker.ended_runs_of(deployment, *after, &table).await.map_err(|fault| chain(&fault))?;
+        (found.failed_run, found.recent_run) = (runs.failed, runs.recent);
+    }
+
+    // A run that has moved to a later version may have sent tickets with this version's URL.
+    if let Some(own) =
+        own.filter(|_| place.has_own_url && started_after.is_some() && found.open_run.is_none())
+        && let Some(Obstacle::Tickets { key, .. }) = in_time(own.tickets()).await?
+    {
+        found.open_run = Some(key);
+    }
+    Ok(found)
 }
 
 async fn in_time<T>(question: impl Future<Output = Result<T, String>>) -> Result<T, String> {
@@ -134,6 +184,7 @@ async fn open_run(pruned: &Pruned, current: &[Current]) -> Result<Option<String>
 
 /// The deployment of a workflow that stays.
 struct Current {
+    workflow: AnyWorkflow,
     deployed: Deployed,
     client: Client,
     platforms: &'static [Platform],
@@ -143,7 +194,7 @@ impl Current {
     fn of(workflow: AnyWorkflow, text: &str, platforms: &'static [Platform]) -> Result<Self, String> {
         let deployed = Deployed::by_settings(text, workflow).map_err(|error| chain(&error))?;
         let client = deployed.clone().client(workflow, platforms).map_err(|error| chain(&error))?;
-        Ok(Current { deployed, client, platforms })
+        Ok(Current { workflow, deployed, client, platforms })
     }
 
     fn name(&self) -> &'static str {
@@ -163,7 +214,14 @@ impl Current {
         backends.table(&cloud).map_err(|error| chain(&error))
     }
 
-    /// On a cloud, each deployment has its own URL for signals.
+    /// The hash of an open run's definition, if the run has a lock file and ours lacks that definition.
+    async fn missing_in_lock(&self, key: &str) -> Option<String> {
+        let file = self.workflow.described()?.file().ok()?;
+        let hash = self.client.upgrade(&self.client.run_id(key), UpgradeMode::DryRun).await.ok()?.from?;
+        file.versions.iter().all(|version| version.hash.to_string() != hash).then_some(hash)
+    }
+
+    /// Looks for a moved run, which may still need the URL for signals of a version that an earlier release has deployed.
     async fn tickets(&self) -> Result<Option<Obstacle>, String> {
         let Deployed { definition, clouds, .. } = &self.deployed;
         let is_cloud = clouds[usize::from(definition.home)].database().is_none();

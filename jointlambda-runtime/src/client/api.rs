@@ -11,7 +11,7 @@ use super::{
 use crate::{
     backend::{Backend, Table},
     definition::Definition,
-    id::RunId,
+    id::{DeploymentId, RunId},
     lang::{
         answers,
         machine::{Travel, Workflow},
@@ -123,6 +123,13 @@ impl<W> Client<W> {
     /// [`SignalError::NoTicket`] if the ticket is not signed with the workflow's secret.
     pub fn run_of(&self, ticket: &Ticket) -> Result<RunId, SignalError> {
         Ok(ticket.claims(&self.core.runtime.options.keys)?.run)
+    }
+
+    /// The deployment that has made a ticket, unless that is this client's own.
+    #[doc(hidden)]
+    pub fn other_maker_of(&self, ticket: &Ticket) -> Option<DeploymentId> {
+        let maker = ticket.claims(&self.core.runtime.options.keys).ok()?.deployment;
+        (maker != self.core.runtime.deployment).then_some(maker)
     }
 
     /// What a run is doing.

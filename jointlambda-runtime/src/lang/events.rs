@@ -51,6 +51,9 @@ pub struct Event {
     pub input: String,
     /// Why it cannot start a run of any workflow.
     pub flaw: Option<String>,
+    /// The name of the object, if the event is an upload. The run's key is a digest, so lists show this name as a tag.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<String>,
 }
 
 /// An event that brings its key. One that has started no run is kept in this form, so it can be sent again as it is.
@@ -124,7 +127,7 @@ fn events_of(json: &str, key: String) -> Vec<Event> {
 
 impl Event {
     fn new(key: String, input: &str) -> Self {
-        Event { key, is_key_chosen: false, input: input.to_owned(), flaw: None }
+        Event { key, is_key_chosen: false, input: input.to_owned(), flaw: None, object: None }
     }
 
     fn flawed(self, why: impl Into<String>) -> Self {

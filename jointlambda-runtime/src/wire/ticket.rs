@@ -1,12 +1,14 @@
 //! Tickets: texts with which someone outside can answer what a workflow waits for.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, sync::OnceLock};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use jointlambda_providers::deployed::PUBLIC_URL;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     codec,
+    error::Error,
     id::{DeploymentId, RunId, TicketId},
     time::Timestamp,
     wire::keys::Keys,
@@ -14,6 +16,11 @@ use crate::{
 
 /// The maximum length of a ticket's text, in bytes. Tickets are untrusted input.
 const LONGEST: usize = 512;
+
+/// Set in a deployed process: the URL that accepts its workflow's signals, if it was told one.
+static URL_FOR_SIGNALS: OnceLock<Option<String>> = OnceLock::new();
+/// What stands for that URL in tests and on embedded clouds. No resolver knows this host (RFC 2606).
+const PLACEHOLDER: &str = "https://jointlambda.invalid";
 
 /// Identifies one answer that a run waits for. It is text for an e-mail or a URL: letters, digits, `-` and
 /// `_`. If the workflow has a secret, the ticket is signed with it. Anyone who has the ticket can answer,
@@ -61,6 +68,30 @@ impl Ticket {
     /// The ticket as text.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// The public URL to which anyone can post this ticket's signal as JSON, for a link in a mail or for a webhook. The URL
+    /// outlasts releases. Call this in a `#[function]` of the workflow that has made the ticket, because each workflow has
+    /// its own URL.
+    ///
+    /// Tests and embedded clouds have no such endpoint, and get `https://jointlambda.invalid/TICKET`.
+    ///
+    /// # Errors
+    /// The workflow is deployed without `callbacks = public`, or this process was not told the URL.
+    pub fn url(&self) -> Result<String, Error> {
+        let base = URL_FOR_SIGNALS.get().map_or(Some(PLACEHOLDER), Option::as_deref).ok_or_else(|| {
+            Error::new(format!(
+                "this process knows no public URL for signals: write `#[workflow(callbacks = public)]`. Workers need the URL \
+                 in {PUBLIC_URL}, and functions of another provider than the home's in Terraform's variable `public_urls`"
+            ))
+        })?;
+        Ok(format!("{}/{self}", base.trim_end_matches('/')))
+    }
+
+    /// Tells [`url`](Self::url) that this process is deployed, and where its signals are accepted. The first call counts.
+    #[doc(hidden)]
+    pub fn accept_at(url: Option<String>) {
+        URL_FOR_SIGNALS.get_or_init(|| url);
     }
 }
 

@@ -186,6 +186,19 @@ fn a_plan_is_for_a_deployment_without_fusion_if_its_settings_say_so() {
 }
 
 #[test]
+fn functions_on_arm_cost_less() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("jointlambda.toml");
+    let usd = |architecture: &str| {
+        std::fs::write(&file, format!("[build]\narchitecture = '{architecture}'\n")).unwrap();
+        number(
+            &plan(&["--given", GIVEN, "--json", "--apply", file.to_str().unwrap()]).json()["as_written"]["usd"],
+        )
+    };
+    assert!(usd("arm64") < usd("x86_64"));
+}
+
+#[test]
 fn quantiles_are_those_of_runs_in_virtual_time() {
     let input = pages(3, 1);
     let args = ["--input", &input, "--given", GIVEN, "--deadline", "5s", "--quantile", "p90"];

@@ -53,6 +53,12 @@ impl AppProgram {
         app.check().map_err(|conflict| Trouble::new(conflict.what).hint(conflict.hint))?;
         let named_in_app = self.all.len();
         self.all = children::with_descendants(self.all);
+
+        #[cfg(feature = "deployed")]
+        if let Some(settings) = crate::agent::requested() {
+            return crate::agent::serve(settings, app, &self.all);
+        }
+
         crate::with_arguments(self.command()?, self.version, self.all[0].definition(), |verb, matches| {
             let (named, matches) = match matches.subcommand() {
                 Some((workflow, matches)) => (Some(workflow), matches),

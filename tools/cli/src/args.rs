@@ -295,9 +295,12 @@ pub(super) struct GraphArgs {
     /// Instead of a drawing, list which clouds hold each variable, and which further ones can get it
     #[arg(long, conflicts_with = "format")]
     pub(super) data: bool,
-    /// The settings for that list; `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml` here, unless given
+    /// The settings for that list; `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`, unless given
     #[arg(long, value_name = "FILE", requires = "data")]
     pub(super) settings: Option<PathBuf>,
+    /// Take the package's `jointlambda.NAME.toml` for that list
+    #[arg(long, value_name = "NAME", requires = "data", conflicts_with = "settings", value_parser = crate::settings_file::stage)]
+    pub(super) stage: Option<String>,
     /// Print that list as one JSON object
     #[arg(long, requires = "data")]
     pub(super) json: bool,
@@ -483,6 +486,7 @@ fn is_taken(augment: Option<fn(Command) -> Command>, flag: &str) -> bool {
 fn yielding(run: Command, augment: Option<fn(Command) -> Command>) -> Command {
     let taken = ["run-show-values", "run-detach", "run-event"]
         .into_iter()
+        .chain(cfg!(feature = "deployed").then_some("run-stage"))
         .chain(StartOptions::FLAGS)
         .filter(|id| is_taken(augment, &id["run-".len()..]));
     taken.fold(run, |run, id| run.mut_arg(id, |flag| flag.long(id)))

@@ -62,6 +62,8 @@ fn untyped(workflow: AnyWorkflow, sibling: &Cli) -> Cli {
         ancestors: Vec::new(),
         platforms: sibling.platforms,
         #[cfg(feature = "deployed")]
+        accounts: sibling.accounts,
+        #[cfg(feature = "deployed")]
         workers: None,
         version: None,
         flags: None,

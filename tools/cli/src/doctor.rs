@@ -106,6 +106,12 @@ impl Finding {
     pub(super) fn problem(about: About, text: impl Into<String>, todo: impl Into<String>) -> Self {
         Finding { workflow: None, about, level: Level::Problem, text: text.into(), todo: Some(todo.into()) }
     }
+
+    /// The text, if this finding is a problem.
+    #[cfg(feature = "deployed")]
+    pub(super) fn as_problem(&self) -> Option<&str> {
+        (self.level == Level::Problem).then_some(&self.text)
+    }
 }
 
 /// The facts that a client has gathered.

@@ -99,6 +99,12 @@ impl Trouble {
         }
     }
 
+    /// The error and its hint in one line, for a program that reports them.
+    #[cfg(feature = "deployed")]
+    pub(super) fn sentence(&self) -> String {
+        self.hint.as_ref().map_or_else(|| self.error.clone(), |hint| format!("{}: {hint}", self.error))
+    }
+
     /// The lines for stderr.
     pub(super) fn lines(&self) -> String {
         let mut lines = format!("error: {}\n", one_line(&self.error));

@@ -4,6 +4,8 @@
 
 #![warn(clippy::print_stderr)]
 
+#[cfg(feature = "deployed")]
+mod agent;
 mod app;
 mod args;
 mod bulk;
@@ -46,6 +48,7 @@ mod samples;
 mod schedule;
 mod send;
 mod series;
+mod settings_file;
 pub mod show;
 mod signal;
 mod spans;
@@ -111,6 +114,8 @@ struct Cli {
     ancestors: Vec<AnyWorkflow>,
     platforms: Platforms,
     #[cfg(feature = "deployed")]
+    accounts: &'static [jointlambda_deploy::account::AccountApi],
+    #[cfg(feature = "deployed")]
     workers: Option<workers::Start>,
     version: Option<&'static str>,
     flags: Option<Flags>,
@@ -152,6 +157,12 @@ impl Cli {
     }
 
     fn dispatch(self) -> Result<ExitCode, Trouble> {
+        #[cfg(feature = "deployed")]
+        if let Some(settings) = agent::requested() {
+            let app = jointlambda_runtime::app::AnyApp::new(None, vec![self.workflow]);
+            return agent::serve(settings, app, &children::with_descendants(vec![self]));
+        }
+
         let command = args::command(self.definition(), self.flags.as_ref().map(|flags| flags.augment))?;
         with_arguments(command, self.version, self.definition(), |verb, matches| {
             let covers_children = matches!(verb, "lock" | "doctor" | "upgrade" | "limit");

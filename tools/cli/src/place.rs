@@ -208,6 +208,8 @@ impl At {
 
             let mut settings = jointlambda_page::BillSettings::default();
             settings.replicas = file.replicas(cli.definition().clouds.iter().map(|cloud| cloud.name));
+            let on_arm = cli.definition().clouds.iter().filter(|def| file.is_on_arm(def.cloud.provider));
+            settings.on_arm = on_arm.map(|def| def.name.to_owned()).collect();
             settings.gpu_types =
                 file.clouds.into_iter().filter_map(|(cloud, own)| Some((cloud, own.gpu_type?))).collect();
 
@@ -271,19 +273,18 @@ async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<P
 
 #[cfg(feature = "deployed")]
 pub(super) mod deployed {
-    use std::{env, fs, path::PathBuf, sync::LazyLock};
+    use std::{fs, path::PathBuf, sync::LazyLock};
 
     use clap::{Args, ValueEnum, builder::PossibleValue};
 
     use super::{Cli, Trouble};
-    use crate::args::Times;
+    use crate::{args::Times, settings_file};
     use jointlambda_deploy::{self as deployment, FILE};
     use jointlambda_providers::{Provider, Storage};
     use jointlambda_runtime::client::Client;
+    use jointlambda_settings::deploy::file_name;
     use jointlambda_text::shell_word;
 
-    /// The variable with the path of the settings, if `--settings` is not given.
-    const SETTINGS: &str = "JOINTLAMBDA_SETTINGS";
     /// Help for new users.
     const NO_DATABASE: &str = "pass `--database postgres://USER@HOST/DATABASE`; on Debian and Ubuntu these lines install one and start it, \
                                for `--database postgres://%2Fvar%2Frun%2Fpostgresql/jointlambda`:";
@@ -299,9 +300,13 @@ pub(super) mod deployed {
         /// The clouds where the workflow is deployed, instead of embedded ones
         #[arg(long, value_enum, conflicts_with = "store")]
         pub(crate) target: Option<Target>,
-        /// Where these are; `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml` here, unless given
+        /// Where these are; `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`, unless given
         #[arg(long, value_name = "FILE", requires = "target")]
         pub(crate) settings: Option<PathBuf>,
+        /// The stage, whose settings are the package's `jointlambda.NAME.toml`
+        #[arg(long = "stage", id = "run-stage", value_name = "NAME", requires = "target")]
+        #[arg(conflicts_with_all = ["settings", "database"], value_parser = settings_file::stage)]
+        pub(crate) stage: Option<String>,
         /// With `--target server`, the PostgreSQL that all clouds of the workflow are, instead of such a file:
         /// `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read that variable. `run`, `resume` and `redrive` then have workers of their own
         #[arg(long, value_name = "ADDRESS", requires = "target", conflicts_with = "settings")]
@@ -331,6 +336,11 @@ pub(super) mod deployed {
     }
 
     impl Deployed {
+        /// All clouds of a settings file.
+        pub(crate) fn on_clouds(settings: PathBuf) -> Self {
+            Deployed { target: Some(Target(None)), settings: Some(settings), ..Deployed::default() }
+        }
+
         /// The flags that name the same place in a command.
         pub(crate) fn words(&self) -> String {
             let target = self.target.and_then(|target| target.to_possible_value());
@@ -339,7 +349,8 @@ pub(super) mod deployed {
             let settings = settings.map(|file| format!(" --settings {file}"));
             let database =
                 self.database.as_ref().map(|address| format!(" --database {}", shell_word(address)));
-            target.into_iter().chain(settings).chain(database).collect()
+            let stage = self.stage.as_ref().map(|stage| format!(" --stage {stage}"));
+            target.into_iter().chain(settings).chain(stage).chain(database).collect()
         }
 
         /// Whether the target has a database.
@@ -359,9 +370,12 @@ pub(super) mod deployed {
 
         /// The text of the settings, and the path of their file.
         pub(crate) fn file(&self) -> Result<(PathBuf, String), Trouble> {
-            let named = self.settings.clone().or_else(|| env::var_os(SETTINGS).map(PathBuf::from));
-            let is_named = named.is_some();
-            let path = named.unwrap_or_else(|| FILE.into());
+            let stage = self.stage.as_deref();
+            let named = settings_file::named(self.settings.as_deref(), stage);
+            let is_named = named.is_some() || stage.is_some();
+            let path =
+                named.or_else(|| settings_file::of_package(stage)).unwrap_or_else(|| file_name(stage).into());
+
             match fs::read_to_string(&path) {
                 Ok(text) => Ok((path, text)),
                 Err(_) if !is_named && self.is_database() => {
@@ -370,7 +384,7 @@ pub(super) mod deployed {
                         .commands(&INSTALL))
                 }
                 Err(error) => Err(Trouble::new(format!("failed to read {}: {error}", path.display()))
-                    .hint("`cargo jointlambda build` writes it into the package: run this command there, or give the file as `--settings`")),
+                    .hint("`cargo jointlambda init` and `build` write it into the package: run this command there, or give the file as `--settings`")),
             }
         }
 
@@ -378,7 +392,10 @@ pub(super) mod deployed {
         pub(crate) fn read(&self, cli: &Cli) -> Result<(deployment::Deployed, PathBuf), Trouble> {
             let (path, text) = self.file()?;
             let deployed = deployment::Deployed::by_settings(&text, cli.workflow);
-            Ok((deployed.map_err(|error| Trouble::of_settings(&error, &path))?, path))
+            let mut deployed = deployed.map_err(|error| Trouble::of_settings(&error, &path))?;
+
+            deployed.options.keys = settings_file::signing_secret(cli, &text)?;
+            Ok((deployed, path))
         }
 
         /// A client of the deployment. `None` if the command names no target.
@@ -419,14 +436,16 @@ pub(super) mod deployed {
 
         #[test]
         fn a_place_is_named_by_words_that_can_be_pasted() {
-            let target = Some(Target(None));
-            let place = Deployed { target, settings: Some("my clouds.toml".into()), database: None };
+            let place = Deployed::on_clouds("my clouds.toml".into());
             assert_eq!(place.words(), " --target clouds --settings 'my clouds.toml'");
             assert_eq!(Deployed { settings: None, ..place }.words(), " --target clouds");
             let with_database = |provider: &&Provider| matches!(provider.row().storage, Storage::Database);
             let target = Some(Target(Provider::ALL.iter().find(with_database).copied()));
-            let place =
-                Deployed { target, settings: None, database: Some("postgres://me@here/runs".to_owned()) };
+            let place = Deployed {
+                target,
+                database: Some("postgres://me@here/runs".to_owned()),
+                ..Deployed::default()
+            };
             assert_eq!(place.words(), " --target server --database postgres://me@here/runs");
             assert_eq!(place.checked_database().unwrap(), Some("postgres://me@here/runs"));
             assert!(Deployed { target: Some(Target(None)), ..place }.checked_database().is_err());

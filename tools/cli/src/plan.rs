@@ -162,6 +162,9 @@ pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
         {
             input.prices = input.prices.with_card(Some(card(cloud, gpu_type)?));
         }
+        if settings.is_on_arm(cloud.cloud.provider) {
+            input.prices = input.prices.on_arm();
+        }
     }
 
     inputs.with_times_alone(own, |inputs| given.apply(own, inputs))?;

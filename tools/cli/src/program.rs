@@ -29,6 +29,8 @@ impl<W: Workflow> Program<W> {
             app: None,
             ancestors: Vec::new(),
             #[cfg(feature = "deployed")]
+            accounts: &[],
+            #[cfg(feature = "deployed")]
             workers: None,
             version: None,
             flags: None,
@@ -57,6 +59,14 @@ impl<W: Workflow> Program<W> {
     #[must_use]
     pub fn workers(mut self, start: crate::workers::Start) -> Self {
         self.cli.workers = Some(start);
+        self
+    }
+
+    /// Lets the command read the signing secret from these providers, and work for `cargo jointlambda deploy` there.
+    #[cfg(feature = "deployed")]
+    #[must_use]
+    pub fn accounts(mut self, accounts: &'static [jointlambda_deploy::account::AccountApi]) -> Self {
+        self.cli.accounts = accounts;
         self
     }
 

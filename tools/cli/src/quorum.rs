@@ -29,9 +29,12 @@ const REMOVED_WITHIN: Duration = Duration::from_secs(5 * 24 * 3600);
 pub(super) struct QuorumArgs {
     /// What to do
     action: Action,
-    /// The settings with `[quorum]`; `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml` here, unless given
+    /// The settings with `[quorum]`; `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`, unless given
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
+    /// Take the package's `jointlambda.NAME.toml`
+    #[arg(long, value_name = "NAME", conflicts_with = "settings", value_parser = crate::settings_file::stage)]
+    stage: Option<String>,
     /// Scripts give the same flags to all commands.
     #[arg(long, value_enum, hide = true)]
     target: Option<Target>,
@@ -52,12 +55,12 @@ pub(super) fn command(name: &str) -> Command {
 
 /// The workflows of an application share one quorum.
 pub(super) fn quorum(
-    QuorumArgs { action: Action::Init, settings, .. }: QuorumArgs,
+    QuorumArgs { action: Action::Init, settings, stage, .. }: QuorumArgs,
     cli: &Cli,
 ) -> Result<ExitCode, Trouble> {
     runtime()?.block_on(async {
         let Some(Stores { quorum, settings, .. }) =
-            Stores::of(&Deployed { settings, ..Deployed::default() }, cli)?
+            Stores::of(&Deployed { settings, stage, ..Deployed::default() }, cli)?
         else {
             return Err(
                 Trouble::new("the settings have no `[quorum]`").hint("add it, with three names in `stores`")

@@ -2,21 +2,23 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env, fs,
-    path::{Path, PathBuf},
+    fs,
+    path::Path,
 };
 
 use jointlambda_graph::data::{self, Held, Settings};
 use jointlambda_runtime::untyped::AnyWorkflow;
-use jointlambda_settings::{FILE, File, for_workflow};
+use jointlambda_settings::{File, deploy::file_name, for_workflow};
 use serde::Serialize;
 
-use crate::{args::GraphArgs, exit::Trouble, json};
+use crate::{args::GraphArgs, exit::Trouble, json, settings_file};
 
 /// The report, as text or as JSON.
 pub(super) fn report(args: &GraphArgs, workflow: AnyWorkflow) -> Result<String, Trouble> {
-    let named = args.settings.clone().or_else(|| env::var_os("JOINTLAMBDA_SETTINGS").map(PathBuf::from));
-    let path = named.or_else(|| Some(PathBuf::from(FILE)).filter(|path| path.exists()));
+    let stage = args.stage.as_deref();
+    let path =
+        settings_file::named(args.settings.as_deref(), stage).or_else(|| settings_file::of_package(stage));
+    let path = path.or_else(|| stage.map(|_| file_name(stage).into()));
     let settings = path.as_deref().map(|path| read(path, workflow)).transpose()?.unwrap_or_default();
     let path = path.map(|path| path.display().to_string());
     if !args.json {

@@ -1,6 +1,7 @@
 //! `token`: signs a token for the HTTP API.
 
 use std::{
+    path::PathBuf,
     process::ExitCode,
     time::{Duration, SystemTime},
 };
@@ -8,7 +9,7 @@ use std::{
 use clap::{Args, Command};
 use jointlambda_runtime::token::{Scope, Verb};
 
-use crate::{Cli, args, exit::Trouble, print};
+use crate::{Cli, args, exit::Trouble, place::deployed::Deployed, print, settings_file};
 
 #[derive(Debug, Args)]
 pub(super) struct TokenArgs {
@@ -21,6 +22,12 @@ pub(super) struct TokenArgs {
     /// How long it is valid
     #[arg(long, value_name = "TIME", value_parser = args::span, default_value = "24h")]
     expires: Duration,
+    /// The settings of the deployment whose secret signs it; `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`, unless given
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// Take the package's `jointlambda.NAME.toml`
+    #[arg(long, value_name = "NAME", conflicts_with = "settings", value_parser = settings_file::stage)]
+    stage: Option<String>,
 }
 
 pub(super) fn command(name: &str) -> Command {
@@ -45,7 +52,15 @@ pub(super) fn token(args: &TokenArgs, all: &[Cli]) -> Result<ExitCode, Trouble> 
         &allowed.map(|(verb, _)| verb).collect::<Vec<_>>(),
         SystemTime::now() + args.expires,
     );
-    let keys = jointlambda_deploy::keys_of_environment().map_err(|error| Trouble::of(&error))?;
+
+    // A token needs no settings, unless the secret is in an account.
+    let at = Deployed { settings: args.settings.clone(), stage: args.stage.clone(), ..Deployed::default() };
+    let settings = match at.file() {
+        Err(trouble) if at.settings.is_some() || at.stage.is_some() => return Err(trouble),
+        file => file.map(|(_, text)| text).unwrap_or_default(),
+    };
+    let keys = settings_file::signing_secret(&all[0], &settings)?;
+
     let token = args.key.iter().fold(scope, Scope::only_key).sign(&keys).ok_or_else(|| {
         Trouble::new("there is no secret to sign a token with")
             .hint("set JOINTLAMBDA_KEYS as for the workers or functions")

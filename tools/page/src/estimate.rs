@@ -21,6 +21,8 @@ pub struct BillSettings {
     pub replicas: Option<[usize; 2]>,
     /// The `gpu_type` of each cloud that has one, by the cloud's name.
     pub gpu_types: BTreeMap<String, String>,
+    /// The names of the clouds whose functions run on arm64.
+    pub on_arm: Vec<String>,
 }
 
 /// One execution of a function, which may have decided several calls.
@@ -47,8 +49,9 @@ struct Used {
 
 pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>, settings: &BillSettings) -> Bill {
     let prices_of = |cloud: usize| {
-        let gpu_type = settings.gpu_types.get(definition.clouds[cloud].name);
-        definition.prices_of(cloud.into(), gpu_type.map(String::as_str))
+        let name = definition.clouds[cloud].name;
+        let prices = definition.prices_of(cloud.into(), settings.gpu_types.get(name).map(String::as_str));
+        if settings.on_arm.iter().any(|cloud| cloud == name) { prices.on_arm() } else { prices }
     };
     let prices: Vec<_> = (0..definition.clouds.len()).map(prices_of).collect();
 

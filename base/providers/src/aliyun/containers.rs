@@ -22,6 +22,34 @@ pub const IMAGE_REGIONS: &[&str] = &[
     "us-west-1",
 ];
 
+/// A service-linked role, which an account needs before Function Compute can use another service.
+#[derive(Clone, Copy, Debug)]
+pub struct LinkedRole {
+    /// Its name in RAM.
+    pub name: &'static str,
+    /// The command of Alibaba Cloud's CLI that creates the role.
+    pub command: &'static str,
+}
+
+/// The role with which Function Compute pulls images, and joins a VPC. Source: the manual, page 06/18.
+pub const ROLE_FOR_IMAGES: LinkedRole = LinkedRole {
+    name: "AliyunServiceRoleForFC",
+    command: "aliyun resourcemanager CreateServiceLinkedRole --ServiceName fc.aliyuncs.com",
+};
+
+/// The roles with which EventBridge passes the messages of a queue to a function. Sources: `src/base.ts` in
+/// github.com/devsapp/fc3, and `CreateServiceLinkedRoleForProduct` in the SDK of EventBridge.
+pub const ROLES_FOR_EVENTS: [LinkedRole; 2] = [
+    LinkedRole {
+        name: "AliyunServiceRoleForEventBridgeSendToFC",
+        command: "aliyun eventbridge CreateServiceLinkedRoleForProduct --ProductName AliyunServiceRoleForEventBridgeSendToFC",
+    },
+    LinkedRole {
+        name: "AliyunServiceRoleForEventBridgeSourceMNS",
+        command: "aliyun eventbridge CreateServiceLinkedRoleForProduct --ProductName AliyunServiceRoleForEventBridgeSourceMNS",
+    },
+];
+
 /// The regions with any GPU.
 const GPU_REGIONS: &[&str] = &[
     "ap-northeast-1",

@@ -186,6 +186,7 @@ impl Deployment {
             .with(&clouds[here], own.backend.clone())
             .of_clouds(clouds)?;
         let kept = objects_kept(options.last_deadline_of(workflow), options.retention);
+        deployment::accept_signals_as_told();
         let is_public = definition.public_callbacks && !options.keys.is_empty();
         let callbacks = is_public.then(|| Callbacks::of(workflow, backends.clone(), options.clone()));
         let has_api = settings.listen.is_some() && workflow.http().is_some() && served == 0;

@@ -2,19 +2,33 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunList, Which};
+use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunList, Status, Which};
 use crate::{
     backend::Table,
     error::Fault,
     id::{DeploymentId, RunId},
     runtime::{OldTable, Runtime},
     schedule::{self, State},
-    store::runs::Run,
+    store::runs::{Run, RunState},
+    time::Timestamp,
     waits::wake::Notify,
 };
 
 /// How many entries of the run index are read to find one open run. Some may be stale, so the number grows.
 const SEARCHED: [usize; 3] = [16, 512, MAX_LISTED];
+
+/// How many run rows are read at once.
+const PAGE: usize = 100;
+
+/// The keys of two runs that show that somebody may still want a deployment.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct EndedRuns {
+    /// A run that has not returned a value, and that no other run continues. A redrive would need the deployment's functions.
+    pub failed: Option<String>,
+    /// A run that a client has started lately.
+    pub recent: Option<String>,
+}
 
 /// The deployments that [`Client::run_that_needs`] asks about.
 #[doc(hidden)]
@@ -70,6 +84,41 @@ impl<W> Client<W> {
             }
         }
         Ok(None)
+    }
+
+    /// Reads all run rows in `table`, and looks for runs of a deployment that have failed, or were started after a time.
+    pub async fn ended_runs_of(
+        &self,
+        deployment: DeploymentId,
+        started_after: Timestamp,
+        table: &Arc<dyn Table>,
+    ) -> Result<EndedRuns, Fault> {
+        let core = self.core.located().await?.on_table(table);
+        let (mut found, mut after) = (EndedRuns::default(), None);
+
+        loop {
+            let page = core.rows().runs(after.as_ref(), PAGE).await?;
+            for (key, row) in page.keys.iter().zip(core.rows().get_each(&page.keys).await?) {
+                let run = key.as_run().zip(row.ok().flatten()).and_then(|(id, row)| Run::of(id, &row).ok());
+                let Some(run) = run.filter(|run| run.record.deployment == deployment) else { continue };
+
+                // A child is started and redriven by its parent, whose deployment is asked about too.
+                if run.record.relations.parent.is_some() || run.expires_at < core.rows().now() {
+                    continue;
+                }
+                if matches!(run.state, RunState::Ended(_)) && Status::of(&run) != Status::Returned {
+                    found.failed = Some(run.record.key.clone());
+                }
+                if run.record.term.started_at > started_after {
+                    found.recent = Some(run.record.key);
+                }
+            }
+
+            after = page.next;
+            if after.is_none() || found.failed.is_some() {
+                return Ok(found);
+            }
+        }
     }
 
     /// Whether a deployment will start the next tick of a workflow, whose schedule has its state in `table`.

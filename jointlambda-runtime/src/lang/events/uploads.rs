@@ -50,7 +50,7 @@ impl Object {
     fn into_event(self, service: &str, upload: &str) -> Event {
         let identity = serde_json::to_vec(&[&self.bucket, &self.key, upload]).expect("strings are JSON");
         let input = serde_json::to_string(&self).expect("strings are JSON");
-        Event::new(format!("{service}-{}", Digest::of(&identity)), &input)
+        Event { object: Some(self.key), ..Event::new(format!("{service}-{}", Digest::of(&identity)), &input) }
     }
 }
 

@@ -1,0 +1,59 @@
+//! Sends the requests for the bucket in which `cargo jointlambda deploy` keeps its state.
+
+use std::sync::OnceLock;
+
+use jointlambda_deploy::{
+    CloudSettings,
+    state_bucket::{LARGEST, Request, Response, TIMEOUT},
+};
+use reqwest::Method;
+
+use super::{
+    client::{check_endpoints, endpoint_of_environment, is_on, service_endpoint},
+    credentials,
+    error::RequestError,
+    renewal::Keys,
+    request::{self, Signable},
+};
+
+pub(super) async fn send(settings: CloudSettings, request: Request) -> Result<Response, String> {
+    let CloudSettings { region, bucket, .. } = &settings;
+    let Request { method, key, query, is_create_only, mut body, .. } = request;
+
+    // `CreateBucket` refuses the name of S3's first region, and requires that of any other.
+    if method == Method::PUT && key.is_empty() && region != "us-east-1" {
+        let location = format!("<LocationConstraint>{region}</LocationConstraint>");
+        let namespace = "http://s3.amazonaws.com/doc/2006-03-01/";
+        body = format!(
+            "<CreateBucketConfiguration xmlns=\"{namespace}\">{location}</CreateBucketConfiguration>"
+        )
+        .into();
+    }
+
+    let endpoint = endpoint_of_environment("S3").unwrap_or_else(|| service_endpoint("s3", region, is_on));
+    // The FIPS endpoints take the bucket only in the host.
+    let mut url = match endpoint.strip_prefix("https://").filter(|host| host.starts_with("s3-fips.")) {
+        Some(host) => format!("https://{bucket}.{host}/{key}"),
+        None => format!("{}/{bucket}/{key}", endpoint.trim_end_matches('/')),
+    };
+    for (index, (name, value)) in query.iter().enumerate() {
+        url += &format!("{}{name}={}", if index == 0 { '?' } else { '&' }, value.replace('/', "%2F"));
+    }
+
+    let headers = Vec::from_iter(is_create_only.then_some(("if-none-match", "*")));
+    let signable =
+        Signable { method, service: "s3", region, url: &url, headers: &headers, body, longest: LARGEST };
+    match signable.send(&request::client_within(TIMEOUT)?, &keys()?.get().await).await {
+        Ok((status, body)) => Ok((status, body.into())),
+        Err(RequestError::Unreachable(why) | RequestError::NoAnswer(why)) => Err(why),
+        Err(RequestError::Refused { message, .. }) => Err(message),
+    }
+}
+
+/// Looks the keys up once, because that may start the AWS CLI.
+fn keys() -> Result<&'static Keys, String> {
+    static KEYS: OnceLock<Result<Keys, String>> = OnceLock::new();
+
+    let find = || check_endpoints().and_then(|()| Keys::found(|| credentials::find("AWS")));
+    KEYS.get_or_init(|| find().map_err(|error| error.to_string())).as_ref().map_err(String::clone)
+}

@@ -1,0 +1,174 @@
+//! The bucket in which `cargo jointlambda deploy` keeps its state. Deployed functions use none of this.
+//!
+//! S3 and OSS have the same requests, statuses and error codes for what is needed here, so a provider only signs and sends.
+//! Sources: `CreateBucket`, `PutObject` and `ListObjectsV2` in the API reference of S3, and `PutBucket`, `PutObject` and
+//! `ListObjectsV2` in that of OSS.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+pub use http::{Method, StatusCode};
+use jointlambda_runtime::backoff::Backoff;
+use thiserror::Error;
+
+use crate::CloudSettings;
+
+/// How long a request may take. A zip has up to 100 MB, and may go over a slow line.
+pub const TIMEOUT: Duration = Duration::from_secs(15 * 60);
+/// The largest object, in bytes.
+pub const LARGEST: usize = 256 * 1024 * 1024;
+
+const ATTEMPTS: u32 = 4;
+const PAUSES: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4), jitter_percent: 50 };
+
+/// Signs a request for the bucket of these settings, and sends it once. Returns the response, whatever its status.
+pub type Send = fn(CloudSettings, Request) -> BoxFuture<'static, Result<Response, String>>;
+
+/// The status and the body of a response.
+pub type Response = (StatusCode, Bytes);
+
+/// A request for the bucket.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Request {
+    /// The method. `PUT` without a key creates the bucket.
+    pub method: Method,
+    /// The key of the object, which needs no encoding. Empty for the bucket itself.
+    pub key: String,
+    /// The parameters of the query, which need no encoding either.
+    pub query: Vec<(&'static str, String)>,
+    /// Whether the service must refuse to overwrite the object.
+    pub is_create_only: bool,
+    /// The content of the object.
+    pub body: Bytes,
+}
+
+/// A request has failed.
+#[derive(Debug, Error)]
+#[error("failed to use the state bucket `{bucket}`: {why}")]
+pub struct BucketError {
+    bucket: String,
+    why: String,
+}
+
+/// The bucket.
+#[derive(Clone, Debug)]
+pub struct StateBucket {
+    settings: CloudSettings,
+    send: Send,
+}
+
+/// The body of a response with a successful status, or else the service's error code, which the caller has expected.
+type Outcome = Result<Bytes, &'static str>;
+
+impl StateBucket {
+    /// The bucket that these settings name.
+    pub fn new(settings: CloudSettings, send: Send) -> Self {
+        StateBucket { settings, send }
+    }
+
+    /// Creates the bucket. A new bucket is private on both clouds.
+    ///
+    /// # Errors
+    /// Here and below: the service does not respond, or refuses the request.
+    pub async fn create(&self) -> Result<(), BucketError> {
+        self.ask(request(Method::PUT, ""), &["BucketAlreadyOwnedByYou"]).await.map(drop)
+    }
+
+    /// Deletes the bucket, which must be empty.
+    pub async fn delete_bucket(&self) -> Result<(), BucketError> {
+        self.delete("").await
+    }
+
+    /// The keys that have a prefix, in their order. `None` if the bucket does not exist.
+    pub async fn list(&self, prefix: &str) -> Result<Option<Vec<String>>, BucketError> {
+        let mut keys: Vec<String> = Vec::new();
+
+        loop {
+            let mut query = vec![("list-type", "2".to_owned())];
+            query.extend((!prefix.is_empty()).then(|| ("prefix", prefix.to_owned())));
+            query.extend(keys.last().map(|last| ("start-after", last.clone())));
+
+            let listing = Request { query, ..request(Method::GET, "") };
+            let Ok(page) = self.ask(listing, &["NoSuchBucket"]).await? else { return Ok(None) };
+            let page = String::from_utf8_lossy(&page);
+            if !page.contains("ListBucketResult") {
+                return Err(self.error("the response is no list of objects".to_owned()));
+            }
+
+            let before = keys.len();
+            keys.extend(elements(&page, "Key").map(str::to_owned));
+            if elements(&page, "IsTruncated").next() != Some("true") || keys.len() == before {
+                return Ok(Some(keys));
+            }
+        }
+    }
+
+    /// The content of an object. `None` if the object or the bucket does not exist.
+    pub async fn get(&self, key: &str) -> Result<Option<Bytes>, BucketError> {
+        Ok(self.ask(request(Method::GET, key), &["NoSuchKey", "NoSuchBucket"]).await?.ok())
+    }
+
+    /// Stores an object.
+    pub async fn put(&self, key: &str, body: Bytes) -> Result<(), BucketError> {
+        self.ask(Request { body, ..request(Method::PUT, key) }, &[]).await.map(drop)
+    }
+
+    /// Stores an object unless its key is taken. Read the object to learn who came first: a repeated request may have lost
+    /// against its own first attempt.
+    pub async fn put_if_absent(&self, key: &str, body: Bytes) -> Result<(), BucketError> {
+        let taken = ["PreconditionFailed", "ConditionalRequestConflict", "FileAlreadyExists"];
+        self.ask(Request { body, is_create_only: true, ..request(Method::PUT, key) }, &taken).await.map(drop)
+    }
+
+    /// Deletes an object, if it exists.
+    pub async fn delete(&self, key: &str) -> Result<(), BucketError> {
+        self.ask(request(Method::DELETE, key), &["NoSuchKey", "NoSuchBucket"]).await.map(drop)
+    }
+
+    /// Sends a request, and repeats it after a failure that may pass. The `expected` codes are no errors.
+    async fn ask(&self, request: Request, expected: &[&'static str]) -> Result<Outcome, BucketError> {
+        let mut why = String::new();
+
+        for attempt in 1..=ATTEMPTS {
+            match (self.send)(self.settings.clone(), request.clone()).await {
+                Ok((status, body)) if status.is_success() => return Ok(Ok(body)),
+                Ok((status, body)) => {
+                    let text = String::from_utf8_lossy(&body);
+                    let element = |name| elements(&text, name).next().unwrap_or_default();
+                    if let Some(code) = expected.iter().find(|code| **code == element("Code")) {
+                        return Ok(Err(code));
+                    }
+
+                    why = format!("status {}, {}: {}", status.as_u16(), element("Code"), element("Message"));
+                    if !status.is_server_error() {
+                        break;
+                    }
+                }
+                Err(error) => why = error,
+            }
+
+            if attempt < ATTEMPTS {
+                PAUSES.pause(attempt).await;
+            }
+        }
+        Err(self.error(why))
+    }
+
+    fn error(&self, why: String) -> BucketError {
+        BucketError { bucket: self.settings.bucket.clone(), why }
+    }
+}
+
+fn request(method: Method, key: &str) -> Request {
+    Request { method, key: key.to_owned(), ..Request::default() }
+}
+
+/// The texts of all elements with this name. Our keys and the services' codes contain no markup.
+fn elements<'x>(xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> {
+    let start = format!("<{name}>");
+    let texts: Vec<_> = xml.split(&start).skip(1).filter_map(|rest| Some(rest.split_once('<')?.0)).collect();
+    texts.into_iter()
+}
