@@ -3,6 +3,7 @@
 #[cfg(feature = "postgres")]
 pub mod certificates;
 pub mod emulator;
+pub mod newcomer;
 #[cfg(feature = "postgres")]
 pub mod pgbouncer;
 mod ports;
@@ -23,7 +24,8 @@ pub use self::{
     wait::{PATIENCE, Probe, eventually, eventually_blocking, in_time},
 };
 
-const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+/// The root of this repository.
+pub const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// Cargo's target folder, into which `cargo xtask` also installs tools.
 fn target_folder() -> std::path::PathBuf {

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Parser, Subcommand};
+use jointlambda_settings::deploy::BuildSection;
 
 use crate::{
-    platform::{DEBIAN_11, Image, Provider},
+    platform::{Architecture, DEBIAN_11, Image, Provider},
     trouble::quoted,
 };
 
@@ -21,10 +22,10 @@ fn stage(text: &str) -> Result<String, String> {
     name = "cargo-jointlambda",
     bin_name = "cargo jointlambda",
     version,
-    about = "Packages a jointlambda workflow for its clouds",
-    long_about = "Packages a jointlambda workflow for its clouds: per cloud a zip with its functions, and a \
-                  Terraform module with all they need. Only `verify` and `build --prune` contact a cloud.",
-    after_help = "Examples:\n  cargo jointlambda new orders\n  cargo jointlambda build --dry-run\n  \
+    about = "Deploys a jointlambda workflow to its clouds",
+    long_about = "Deploys a jointlambda workflow to its clouds, or packages the workflow for your own Terraform. Only `deploy`, \
+                  `destroy`, `verify` and `build --prune` contact a cloud.",
+    after_help = "Examples:\n  cargo jointlambda new orders --on aws --on aliyun\n  cargo jointlambda deploy\n  \
                   cargo jointlambda build --out deploy && terraform -chdir=deploy/aws init",
     subcommand_required = true,
     arg_required_else_help = true,
@@ -42,6 +43,17 @@ pub(crate) enum Command {
         after_help = "Examples:\n  cargo jointlambda new orders\n  cargo jointlambda new orders --on aws --on aliyun --git URL"
     )]
     New(NewArgs),
+    /// Prepare an existing package or a new stage for `deploy`: write its names into its settings
+    #[command(after_help = "Examples:\n  cargo jointlambda init\n  cargo jointlambda init --stage dev")]
+    Init(DeploymentArgs),
+    /// Deploy the workflow to its clouds, or release a new version
+    #[command(after_help = DEPLOY_HELP)]
+    Deploy(DeployArgs),
+    /// Remove what `deploy` has created, except the stores
+    #[command(
+        after_help = "Examples:\n  cargo jointlambda destroy\n  cargo jointlambda destroy --stage dev --stores"
+    )]
+    Destroy(DestroyArgs),
     /// Make the secret that events and tickets are signed with
     #[command(
         after_help = KEY_HELP,
@@ -179,7 +191,7 @@ main.tf.json are Terraform's too, such as a `backend.tf`. What they say of provi
 in `_override.tf`, such as `versions_override.tf`.";
 
 /// Which package, and how it is compiled: as cargo has it.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct CompileArgs {
     /// The package with the workflow
     #[arg(long, short, value_name = "PACKAGE")]
@@ -197,9 +209,12 @@ pub(crate) struct CompileArgs {
     /// Compile with `cargo zigbuild`, for a glibc as old as the platform's
     #[arg(long, help_heading = "Compilation")]
     pub(crate) zigbuild: bool,
-    /// The runtime image of Function Compute
-    #[arg(long, value_name = "IMAGE", default_value = DEBIAN_11, help_heading = "Compilation")]
-    pub(crate) runtime: Image,
+    /// The runtime image of Function Compute; unless given, that of `[build]` in the settings, or that of the last build
+    #[arg(long, value_name = "IMAGE", help_heading = "Compilation")]
+    runtime: Option<Image>,
+    /// The processor of the functions on Lambda, which no flag but `--target` sets.
+    #[arg(skip)]
+    architecture: Option<Architecture>,
     /// The profile to compile with
     #[arg(long, value_name = "NAME", default_value = "release", help_heading = "Compilation")]
     pub(crate) profile: String,
@@ -219,6 +234,93 @@ pub(crate) struct CompileArgs {
     #[arg(long, help_heading = "Compilation")]
     pub(crate) offline: bool,
 }
+
+impl CompileArgs {
+    /// Takes from a section `[build]` what is not known yet.
+    pub(crate) fn or_platforms(mut self, section: &BuildSection) -> Self {
+        self.runtime = self.runtime.or(section.runtime.map(Image::from));
+        self.architecture = self.architecture.or(section.architecture.map(Architecture::from));
+        self
+    }
+
+    pub(crate) fn runtime(&self) -> Image {
+        self.runtime.unwrap_or_default()
+    }
+
+    /// The processor that the functions of a provider must have. `None` leaves that to the machine.
+    pub(crate) fn architecture_on(&self, provider: Provider) -> Option<Architecture> {
+        self.architecture.filter(|_| provider == Provider::AWS)
+    }
+}
+
+/// What `init`, `deploy` and `destroy` work on.
+#[derive(Debug, Args)]
+pub(crate) struct DeploymentArgs {
+    #[command(flatten)]
+    pub(crate) compile: CompileArgs,
+    /// A copy of the deployment with settings of its own, in jointlambda.NAME.toml, and with NAME in all names
+    #[arg(long, value_name = "NAME", value_parser = stage)]
+    pub(crate) stage: Option<String>,
+}
+
+/// How `deploy` and `destroy` change an account.
+#[derive(Debug, Args)]
+pub(crate) struct ApplyArgs {
+    /// Do not ask before the accounts change
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+    /// Show the plan, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Print one JSON object
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// The command of Terraform; `terraform`, or else `tofu`, unless given
+    #[arg(long, value_name = "COMMAND")]
+    pub(crate) terraform: Option<PathBuf>,
+}
+
+/// `deploy`.
+#[derive(Debug, Args)]
+pub(crate) struct DeployArgs {
+    #[command(flatten)]
+    pub(crate) apply: ApplyArgs,
+    /// After the release, remove the earlier versions that nothing needs any more
+    #[arg(long)]
+    pub(crate) prune: bool,
+    /// Replace the access key that the functions of each cloud have for the other cloud
+    #[arg(long)]
+    pub(crate) rotate_keys: bool,
+    /// Take over a deployment that you have applied by hand, from this output folder of `build`
+    #[arg(long, value_name = "DIR")]
+    pub(crate) adopt: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) deployment: DeploymentArgs,
+}
+
+/// `destroy`.
+#[derive(Debug, Args)]
+pub(crate) struct DestroyArgs {
+    #[command(flatten)]
+    pub(crate) apply: ApplyArgs,
+    /// Also delete the tables and the buckets, with all runs, and the state
+    #[arg(long)]
+    pub(crate) stores: bool,
+    /// Destroy the functions although runs are open
+    #[arg(long)]
+    pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) deployment: DeploymentArgs,
+}
+
+const DEPLOY_HELP: &str = "Examples:
+  cargo jointlambda deploy
+  cargo jointlambda deploy --dry-run
+  cargo jointlambda deploy --stage dev --yes
+  cargo jointlambda deploy --prune
+
+The same command makes the first deployment, each release and a rollback, from any checkout. It is safe to interrupt: runs
+are still served, and the command finishes the release when you repeat it. Credentials come from each provider's own variables.";
 
 /// `build`.
 #[derive(Debug, Args)]
@@ -241,7 +343,7 @@ pub(crate) struct BuildArgs {
     /// Remove the functions of earlier deployments, if this one is deployed and the stores show that no run needs them
     #[arg(long)]
     pub(crate) prune: bool,
-    /// The same, and remove tables and buckets that no deployment uses: with all that is in them. Apply with
+    /// The same, and remove the logs of pruned deployments, and tables and buckets that no deployment uses: with all that is in them. Apply with
     /// `-var keep_data=false` before this build, or DynamoDB and the buckets refuse. TableStore does not refuse
     #[arg(long)]
     pub(crate) prune_stores: bool,
@@ -263,13 +365,6 @@ pub(crate) struct BuildArgs {
     /// Print one JSON object
     #[arg(long)]
     pub(crate) json: bool,
-}
-
-impl BuildArgs {
-    /// Whether earlier deployments are removed.
-    pub(crate) fn prunes(&self) -> bool {
-        self.prune || self.prune_stores
-    }
 }
 
 /// `describe`.

@@ -1,11 +1,15 @@
 //! `cargo jointlambda build`: turns programs into files to deploy.
 
 mod containers;
-mod entrances;
-mod modules;
-mod package_settings;
+pub(crate) mod entrances;
+pub(crate) mod modules;
+mod options;
+pub(crate) mod package_settings;
+mod pruned_logs;
 mod quorum;
-mod release;
+pub(crate) mod release;
+mod root;
+mod versions;
 
 use std::{
     env, fs,
@@ -13,18 +17,20 @@ use std::{
 };
 
 use jointlambda_providers::Storage;
+use jointlambda_settings::File;
 use serde_json::json;
 
+pub(crate) use self::options::{Managed, Options, Pruning};
 use self::package_settings::SettingsFiles;
 use crate::{
-    args::BuildArgs,
+    args::{BuildArgs, CompileArgs},
     compile::State,
     described::{Described, with_hyphens},
     ignored::{self, IGNORE_FILE},
     notes,
-    output::{Change, Files},
+    output::{self, BuiltFor, Change, Files},
     program::{Program, Programs},
-    project::Project,
+    project::{self, Project},
     report, server,
     settings::{self, Settings},
     trouble::Trouble,
@@ -41,7 +47,11 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     };
     let compile = !args.dry_run && !args.compiled;
 
-    let mut programs = Programs::load(&args.compile, compile, &|project, described| {
+    let project = project::find(&args.compile)?;
+    let compile_args = with_platforms(&args.compile, &project, args.out.as_deref(), args.stage.as_deref())?;
+    let options = Options::new(args, compile_args.runtime());
+
+    let mut programs = Programs::load(project, &compile_args, compile, &|project, described| {
         load_settings(
             &out_of(project, Some(described)),
             project,
@@ -57,38 +67,17 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
             .hint(format!("run `{}`, or leave out `--compiled`", program.command)));
     }
     if programs.workflows.is_empty() {
-        return say(args, &programs, &out, &[], Vec::new());
+        return say(args, &options, &programs, &out, &[], Vec::new());
     }
-    settings::file_systems::check_names(&programs)?;
+
     let mut notes = release::locks(&programs, args.dry_run)?;
-    notes.extend(add_moved(&mut programs, &out)?);
-    let all: Vec<_> = programs.workflows.iter().map(|workflow| &workflow.settings).collect();
-    notes.extend(notes::left(&all).filter(|_| args.prunes()));
-    notes.extend(notes::unused_roots(&all, &out, modules::MODULE_FILE));
-    let (mut files, mut pushes) = (Files::default(), Vec::new());
-    let root = &programs.project.root;
-    files.add(settings::FILE, all[0].text.clone());
-    for program in &programs.programs {
-        let parts = programs.parts(program);
-        for part in &parts {
-            part.described.check_backends(&program.bin)?;
-            notes.extend(quorum::check(*part, &program.bin)?);
-        }
-        notes.extend(match program.provider.row().storage {
-            _ if parts.is_empty() => Vec::new(),
-            Storage::Database => server::add(&mut files, (root, &out), program, &parts, args.prunes())?,
-            _ => {
-                let image = containers::Container::of(root, program, &parts)?;
-                pushes.extend(image.iter().flat_map(|image| image.commands(&out, program, &parts)));
-                modules::add(&mut files, &out, (program, image.as_ref()), &parts, args)?
-            }
-        });
-    }
-    let is_terraform = |program: &Program| program.provider.row().storage != Storage::Database;
-    let has_terraform = programs.programs.iter().any(is_terraform);
-    if has_terraform {
-        let written = settings::read(&out.join(IGNORE_FILE))?;
-        files.add(IGNORE_FILE, ignored::with_terraform(written.unwrap_or_default()));
+    let Output { mut files, pushes } = output(&mut programs, &out, &options, &mut notes)?;
+    let text = &programs.workflows[0].settings.text;
+    if File::read(text)?.deploy.is_some() {
+        notes.push(
+            "`cargo jointlambda deploy` manages these settings: Terraform by hand would not know its state"
+                .to_owned(),
+        );
     }
 
     let changes = files.changes(&out, args.overwrite)?;
@@ -98,8 +87,7 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     }
 
     if !args.temporary {
-        let settings_files = SettingsFiles::read(&out, &programs.project, args.stage.as_deref())?;
-        let saved = settings_files.save(&all[0].text, args);
+        let saved = SettingsFiles::read(&out, &programs.project, args.stage.as_deref())?.save(text, args);
         files.settings_from = saved.copied_from;
         notes.extend(saved.note);
     }
@@ -108,14 +96,93 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
         files.write(&out, &changes)?;
     }
 
-    let has_root = has_terraform && !modules::is_child(&out, args);
+    let has_root = programs.programs.iter().any(has_terraform) && !modules::is_child(&out, &options);
     if out.starts_with(&programs.project.target_directory) && has_root {
         programs.notes.push(
             "Terraform keeps its state beside main.tf.json, where `cargo clean` removes it: for a real deployment give `--out`, or a `backend.tf` of your own"
                 .to_owned(),
         );
     }
-    say(args, &programs, &out, &changes, pushes)
+    say(args, &options, &programs, &out, &changes, pushes)
+}
+
+/// What a build wants in its output folder.
+pub(crate) struct Output {
+    pub(crate) files: Files,
+    /// The commands that push images, which must precede Terraform.
+    pub(crate) pushes: Vec<String>,
+}
+
+/// Makes the files of compiled programs, beside what `out` has already. Writes nothing.
+pub(crate) fn output(
+    programs: &mut Programs,
+    out: &Path,
+    options: &Options,
+    notes: &mut Vec<String>,
+) -> Result<Output, Trouble> {
+    settings::file_systems::check_names(programs)?;
+    notes.extend(add_moved(programs, out)?);
+
+    let all: Vec<_> = programs.workflows.iter().map(|workflow| &workflow.settings).collect();
+    notes.extend(notes::left(&all).filter(|_| options.prunes_all()));
+    notes.extend(notes::unused_roots(&all, out, modules::MODULE_FILE));
+
+    let (mut files, mut pushes) = (Files::default(), Vec::new());
+    files.add(settings::FILE, all[0].text.clone());
+    files.built_for = Some(BuiltFor {
+        package: programs.project.package.clone(),
+        platforms: programs.platforms(options.runtime),
+    });
+
+    let root = &programs.project.root;
+    for program in &programs.programs {
+        let parts = programs.parts(program);
+        for part in &parts {
+            part.described.check_backends(&program.bin)?;
+            notes.extend(quorum::check(*part, &program.bin)?);
+        }
+
+        notes.extend(match program.provider.row().storage {
+            _ if parts.is_empty() => Vec::new(),
+            Storage::Database => server::add(&mut files, (root, out), program, &parts, options.prunes_all())?,
+            _ => {
+                let image = containers::Container::of(root, program, &parts)?;
+                pushes.extend(image.iter().flat_map(|image| image.commands(out, program, &parts)));
+                modules::add(&mut files, out, (program, image.as_ref()), &parts, options)?
+            }
+        });
+    }
+
+    if programs.programs.iter().any(has_terraform) {
+        let written = settings::read(&out.join(IGNORE_FILE))?;
+        files.add(IGNORE_FILE, ignored::with_terraform(written.unwrap_or_default()));
+    }
+    Ok(Output { files, pushes })
+}
+
+fn has_terraform(program: &Program) -> bool {
+    program.provider.row().storage != Storage::Database
+}
+
+/// Completes the flags with the processor and the runtime image: those of the settings, or else those of the last build.
+pub(crate) fn with_platforms(
+    args: &CompileArgs,
+    project: &Project,
+    out: Option<&Path>,
+    stage: Option<&str>,
+) -> Result<CompileArgs, Trouble> {
+    let folder = folder_of(out, project, None);
+    let of_settings = SettingsFiles::read(&folder, project, stage)?.platforms();
+
+    // The default folder is named after the workflow, which is known only after the compilation.
+    let defaults = fs::read_dir(project.target_directory.join("jointlambda")).into_iter().flatten().flatten();
+    let defaults =
+        defaults.map(|entry| entry.path()).filter(|path| path.extension() == stage.map(AsRef::as_ref));
+    let folders = if out.is_some() { vec![folder] } else { defaults.collect() };
+    let mut recorded = folders.iter().filter_map(|folder| output::built_for(folder));
+    let last = recorded.find(|last| last.package == project.package).map(|last| last.platforms);
+
+    Ok(args.clone().or_platforms(&of_settings).or_platforms(&last.unwrap_or_default()))
 }
 
 /// Adds the tables that run rows have left to the settings of all workflows. Returns notes for the user.
@@ -177,6 +244,7 @@ pub(crate) fn shown(path: &Path) -> String {
 /// Reports what was done or, with `--dry-run`, what would be done. `pushes` are the commands that must precede Terraform.
 fn say(
     args: &BuildArgs,
+    options: &Options,
     programs: &Programs,
     out: &Path,
     changes: &[Change],
@@ -193,7 +261,7 @@ fn say(
         .filter(|(_, parts)| !parts.is_empty())
         .flat_map(|(program, parts)| match program.provider.row().storage {
             Storage::Database => server::next(out, &parts, &program.bin),
-            _ if modules::is_child(out, args) => Vec::new(),
+            _ if modules::is_child(out, options) => Vec::new(),
             _ => {
                 let folder = out.join(program.provider.id());
                 ["init", "apply"]

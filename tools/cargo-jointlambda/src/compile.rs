@@ -1,6 +1,7 @@
 //! Compiles the workflow's programs with cargo, finds them, and checks whether they are up to date.
 
 use std::{
+    collections::BTreeSet,
     env, fs,
     io::BufReader,
     path::{Path, PathBuf},
@@ -61,7 +62,39 @@ impl Compilation {
     /// How to compile `program`.
     pub(crate) fn of(project: &Project, program: &Program, args: &CompileArgs) -> Result<Self, Trouble> {
         let target = target(args, program.provider)?;
-        Ok(Compilation::plan(project, program, args, target.as_deref(), args.zigbuild))
+        Ok(Compilation::plan(
+            project,
+            program,
+            args,
+            target.as_deref(),
+            uses_zigbuild(args, program.provider),
+        ))
+    }
+
+    /// How to compile the package's CLI with the backends of all its clouds. It is compiled as `cargo run` would, so that
+    /// the two share one build.
+    pub(crate) fn of_cli(project: &Project, args: &CompileArgs) -> Result<Self, Trouble> {
+        let (bin, required) = project.cli.as_ref().ok_or_else(|| {
+            Trouble::new(format!(
+                "package `{}` has no CLI, through which this command reaches the accounts",
+                project.package
+            ))
+            .hint("write `jointlambda::main!(…);` into src/main.rs, and give jointlambda the feature `cli`")
+        })?;
+
+        let mut arguments =
+            Vec::from(["build", "--package", &project.package, "--bin", bin].map(str::to_owned));
+        if let Some(path) = &args.manifest_path {
+            arguments.extend(["--manifest-path".to_owned(), path.display().to_string()]);
+        }
+        let of_programs = project.programs.iter().flat_map(|program| &program.features);
+        for features in required.iter().chain(of_programs).chain(&args.features).collect::<BTreeSet<_>>() {
+            arguments.extend(["--features".to_owned(), features.clone()]);
+        }
+        arguments.extend(switches(args, args.no_default_features).map(str::to_owned));
+
+        let path = project.target_directory.join("debug").join(bin);
+        Ok(Compilation { bin: bin.clone(), arguments, path, runs_here: true, omits_jitter: false })
     }
 
     /// How to compile a program that describes the deployment. This is the deployed program, or one for this
@@ -112,13 +145,7 @@ impl Compilation {
             let others = project.defaults.iter().filter(|one| *one != COMMAND);
             others.for_each(|one| add("--features", Some(one)));
         }
-        let switches = [
-            ("--all-features", args.all_features),
-            ("--no-default-features", args.no_default_features || leaves_command),
-            ("--locked", args.locked),
-            ("--offline", args.offline),
-        ];
-        switches.iter().filter(|(_, on)| *on).for_each(|(flag, _)| add(flag, None));
+        switches(args, args.no_default_features || leaves_command).for_each(|flag| add(flag, None));
         // The profile `dev` has another folder name.
         let folder = if args.profile == "dev" { "debug" } else { args.profile.as_str() };
         let triple = target.map(triple);
@@ -193,6 +220,17 @@ impl Compilation {
     }
 }
 
+/// The flags of cargo that take no value.
+fn switches(args: &CompileArgs, no_default_features: bool) -> impl Iterator<Item = &'static str> {
+    let all = [
+        ("--all-features", args.all_features),
+        ("--no-default-features", no_default_features),
+        ("--locked", args.locked),
+        ("--offline", args.offline),
+    ];
+    all.into_iter().filter_map(|(flag, is_on)| is_on.then_some(flag))
+}
+
 /// The cargo that started this tool.
 pub(crate) fn cargo() -> Command {
     Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
@@ -220,18 +258,24 @@ fn sources(list: &str) -> Vec<PathBuf> {
     sources.split_whitespace().map(|source| PathBuf::from(source.replace('\0', " "))).collect()
 }
 
-/// The target to compile for. With `--zigbuild`, this is the platform's glibc unless the user names another.
-fn target(args: &CompileArgs, provider: Provider) -> Result<Option<String>, Trouble> {
-    if args.target.is_some() || !args.zigbuild {
+/// Whether `cargo zigbuild` compiles the program of a provider. Plain cargo cannot link for another processor.
+pub(crate) fn uses_zigbuild(args: &CompileArgs, provider: Provider) -> bool {
+    let is_foreign = args.architecture_on(provider).is_some_and(|wanted| wanted.word() != env::consts::ARCH);
+    args.zigbuild || is_foreign && args.target.is_none()
+}
+
+/// The target to compile for. With `cargo zigbuild`, this has the platform's glibc unless the user names another.
+pub(crate) fn target(args: &CompileArgs, provider: Provider) -> Result<Option<String>, Trouble> {
+    if args.target.is_some() || !uses_zigbuild(args, provider) {
         return Ok(args.target.clone());
     }
-    let platform = platform_with(provider, args.runtime)?;
-    let architecture = platform.default_architecture().word();
-    Ok(Some(format!("{architecture}-unknown-linux-gnu.{}", platform.glibc.min(OLDEST))))
+    let platform = platform_with(provider, args.runtime())?;
+    let architecture = args.architecture_on(provider).unwrap_or_else(|| platform.default_architecture());
+    Ok(Some(format!("{}-unknown-linux-gnu.{}", architecture.word(), platform.glibc.min(OLDEST))))
 }
 
 /// A target without the glibc version that `cargo zigbuild` accepts at its end.
-fn triple(target: &str) -> &str {
+pub(crate) fn triple(target: &str) -> &str {
     target.split_once('.').map_or(target, |(triple, _)| triple)
 }
 

@@ -168,6 +168,7 @@ mod tests {
             homes: Default::default(),
             scheduled: Vec::new(),
             regions: [(REGION.1.to_owned(), region)].into(),
+            signals: None,
         }
     }
 

@@ -2,10 +2,10 @@
 
 use crate::{
     args::DescribeArgs,
-    build::settings_of,
+    build::{settings_of, with_platforms},
     described::Described,
     program::Programs,
-    project::Project,
+    project::{self, Project},
     report,
     trouble::{Trouble, quoted},
 };
@@ -14,7 +14,9 @@ use crate::{
 pub(crate) fn run(args: &DescribeArgs) -> Result<(), Trouble> {
     let settings_of =
         |project: &Project, described: &Described| settings_of(args.out.as_deref(), project, described);
-    let programs = Programs::load(&args.compile, !args.dry_run, &settings_of)?;
+    let project = project::find(&args.compile)?;
+    let compile_args = with_platforms(&args.compile, &project, args.out.as_deref(), None)?;
+    let programs = Programs::load(project, &compile_args, !args.dry_run, &settings_of)?;
     if programs.workflows.is_empty() {
         let commands = programs.programs.iter().map(|program| program.command.as_str());
         return Err(Trouble::new("the workflow's binaries are not compiled yet")

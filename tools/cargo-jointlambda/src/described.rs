@@ -207,6 +207,7 @@ impl Described {
         }
         let mut own = vec![(SWEEPER, &self.sweeper)];
         own.extend(self.callbacks.iter().map(|callbacks| (CALLBACKS, callbacks)));
+        own.extend(self.lasting_callbacks.iter().map(|callbacks| (CALLBACKS, callbacks)));
         own.extend(self.http.iter().map(|http| (HTTP, http)));
         own.extend(self.events.iter().map(|events| (EVENTS, events)));
         let mut functions: BTreeMap<&str, &str> =
@@ -323,7 +324,20 @@ impl Described {
         home.is_some_and(|home| self.same.get(home).unwrap_or(home) == cloud)
     }
 
-    /// The function at the public address, where everyone with a ticket can answer, if it is on this cloud.
+    /// The function that accepts the signals of all versions, if it is on this cloud.
+    pub(crate) fn signals_on(&self, cloud: &str) -> Option<&OwnFunction> {
+        self.lasting_callbacks.as_ref().filter(|_| self.is_home(cloud))
+    }
+
+    /// The same description for a version that needs no URL for signals of its own, because no earlier release has deployed it.
+    pub(crate) fn without_own_url(mut self) -> Self {
+        if self.lasting_callbacks.is_some() {
+            self.callbacks = None;
+        }
+        self
+    }
+
+    /// The function that accepts the signals of this version alone, if it is on this cloud.
     pub(crate) fn callbacks_on(&self, cloud: &str) -> Option<&OwnFunction> {
         self.callbacks.as_ref().filter(|_| self.is_home(cloud))
     }

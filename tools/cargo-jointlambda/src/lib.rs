@@ -1,18 +1,21 @@
-//! `cargo jointlambda`: turns a workflow into files that Terraform applies, starting with `cargo build`.
+//! `cargo jointlambda`: turns a workflow into files that Terraform applies, and has Terraform apply them.
 //!
 //! The tool knows nothing about a workflow. It asks the program that `jointlambda::serve!` makes for a
-//! description of the deployment (`--describe`), inspects the program for its needs, and writes files. It
-//! connects to no cloud, and needs no credentials. For that, `verify` starts another binary.
+//! description of the deployment (`--describe`), inspects the program for its needs, and writes files. It has no
+//! cloud's SDK: `deploy` reaches the accounts through the package's own CLI, and `verify` through another binary.
 
 mod args;
 mod build;
 mod compile;
+#[cfg(unix)]
+mod deploy;
 mod deployments;
 mod describe;
 mod described;
 mod elf;
 mod ignored;
 mod image;
+mod names;
 mod new;
 mod notes;
 mod origin;
@@ -52,7 +55,19 @@ pub fn run() -> ExitCode {
     let cli = Cli::parse_from(arguments);
     let done = match &cli.command {
         Command::New(args) => new::run(args),
-        Command::Key { command: KeyCommand::New } => new_key(),
+        #[cfg(unix)]
+        Command::Init(args) => deploy::init::run(args),
+        #[cfg(unix)]
+        Command::Deploy(args) => deploy::run(args),
+        #[cfg(unix)]
+        Command::Destroy(args) => deploy::destroy::run(args),
+        #[cfg(not(unix))]
+        Command::Init(_) | Command::Deploy(_) | Command::Destroy(_) => {
+            Err(Trouble::new("this command runs on Linux and macOS").hint("use WSL"))
+        }
+        Command::Key { command: KeyCommand::New } => {
+            random_secret().and_then(|secret| print(&(secret + "\n")))
+        }
         Command::Build(args) => build::run(args),
         Command::Describe(args) => describe::run(args),
         Command::Verify(args) => verify::run(args),
@@ -63,11 +78,11 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// Prints a new secret.
-fn new_key() -> Result<(), Trouble> {
+/// Draws 64 hexadecimal digits.
+fn random_secret() -> Result<String, Trouble> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(|error| Trouble::of("draw a secret", &error))?;
-    print(&format!("{}\n", hex::encode(bytes)))
+    Ok(hex::encode(bytes))
 }
 
 /// Writes to stdout. It is no error if the reader has already gone.

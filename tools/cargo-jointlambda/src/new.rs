@@ -1,13 +1,17 @@
 //! `new`: creates a package that runs, has a test, and builds for its providers.
 
+mod github;
+
 use std::{fmt::Write as _, fs, path::Path};
 
+use jointlambda_settings::Declared;
 use jointlambda_text::shell_word;
 use toml::Value;
 
 use crate::{
     args::NewArgs,
     ignored::{self, IGNORE_FILE},
+    names,
     origin::{Origin, checkout},
     platform::Provider,
     print, settings,
@@ -27,6 +31,19 @@ const TAKEN: &str = "abstract alloc anyhow as async await become box break build
     override priv proc_macro pub ref return self serde static std struct super test tracing trait true try type typeof \
     unsafe unsized use virtual where while yield";
 
+/// Words that the template has for something else, so that neither the workflow's function nor its type can be named after them.
+const IN_TEMPLATE: &str = "answer answers box callback callbacks catch charge_card clone cloud conditions context copy debug \
+    default deserialize drop eq err error failed fan_out first_ok from future into items iterator join load_basket none now ok \
+    option ord price_item prices race result send serialize sized sleep sleep_until some string sync tests ticket timed_out \
+    topic try_fan_out try_join vec";
+
+const CARGO_CONFIG: &str = "\
+# Deployed binaries are compiled with this variable, which shortens their cold start. With the same value here, the CLI shares
+# their build of the clouds' SDKs.
+[env]
+AWS_LC_SYS_NO_JITTER_ENTROPY = \"1\"
+";
+
 /// Runs the command.
 pub(crate) fn run(args: &NewArgs) -> Result<(), Trouble> {
     let directory = &args.directory;
@@ -35,7 +52,7 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Trouble> {
     args.on
         .iter()
         .for_each(|&provider| providers.extend((!providers.contains(&provider)).then_some(provider)));
-    let files = files(name, &providers, &origin(args)?.manifest_keys());
+    let files = files(name, &providers, &origin(args)?)?;
     if directory.exists() && !fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none()) {
         return Err(
             Trouble::new(format!("{} exists already", directory.display())).hint("choose another name")
@@ -56,14 +73,13 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Trouble> {
         _ = writeln!(next, "  createdb {database}");
         _ = writeln!(
             next,
-            "  cargo run --features server -- run --target server --database postgres://$USER@localhost/{database}"
+            "  cargo run -- run --target server --database postgres://$USER@localhost/{database}"
         );
+        next.push_str("  cargo jointlambda build --out deploy\n");
+    } else {
+        next.push_str("  cargo jointlambda deploy\n  cargo run -- run --target clouds\n");
     }
-    let has_cloud = providers.iter().any(|provider| *provider != Provider::SERVER);
-    print(&format!(
-        "{next}  cargo jointlambda build{} --out deploy\n",
-        if has_cloud { " --zigbuild" } else { "" }
-    ))
+    print(&next)
 }
 
 /// The name of the package in a directory.
@@ -100,49 +116,123 @@ fn database(name: &str) -> String {
     name.replace('-', "_")
 }
 
-/// The files of the package, by their paths.
-fn files(name: &str, providers: &[Provider], source: &str) -> Vec<(String, String)> {
-    let cloud = |provider: &Provider| provider.id().to_uppercase();
-    let lines =
-        |line: &dyn Fn(&Provider) -> String| providers.iter().map(line).collect::<Vec<_>>().join("\n");
-    // Each program invokes the functions on the other clouds, so it needs all their features.
-    let all = Value::from(providers.iter().map(|provider| provider.id()).collect::<Vec<_>>());
-    let manifest = MANIFEST
-        .replace("$FEATURES", &lines(&|provider| format!("{provider} = [\"jointlambda/{provider}\"]")))
-        .replace(
-            "$PROGRAMS",
-            &lines(&|provider| format!("[[bin]]\nname = \"{name}-{provider}\"\nrequired-features = {all}\n")),
-        )
-        .replace("$NAME", name)
-        .replace("$SOURCE", source);
-    let declared = |provider: &Provider| {
-        format!("    const {}: Cloud = Cloud::{provider}(\"{}\");", cloud(provider), provider.row().region)
-    };
-    let placed = ["$FIRST", "$SECOND", "$THIRD"].into_iter().zip(providers.iter().cycle());
-    let library = placed.fold(LIBRARY.replace("$CLOUDS", &lines(&declared)), |text, (place, provider)| {
-        text.replace(place, &cloud(provider))
-    });
+/// The name of the workflow's function. Names in an account begin with it, so two packages do not collide there.
+fn workflow_of(name: &str) -> String {
+    let workflow = name.split(['-', '_']).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
+    let is_taken =
+        IN_TEMPLATE.split_whitespace().chain(TAKEN.split_whitespace()).any(|word| word == workflow);
+    if is_taken { workflow + "_workflow" } else { workflow }
+}
 
-    let workflow = format!("{}::orders::Order", name.replace('-', "_"));
+/// The name of the type that `#[workflow]` makes of a function.
+fn type_of(workflow: &str) -> String {
+    workflow.split('_').flat_map(|word| [word[..1].to_uppercase(), word[1..].to_owned()]).collect()
+}
+
+/// The name of a provider's cloud in the workflow.
+fn cloud_of(provider: Provider) -> String {
+    provider.id().to_uppercase()
+}
+
+/// The files of the package, by their paths.
+fn files(name: &str, providers: &[Provider], origin: &Origin) -> Result<Vec<(String, String)>, Trouble> {
+    let workflow = workflow_of(name);
+    let path_of_type = format!("{}::{}", name.replace('-', "_"), type_of(&workflow));
+
     let mut files = vec![
-        ("Cargo.toml".to_owned(), manifest),
+        ("Cargo.toml".to_owned(), manifest(name, providers, origin)),
         (IGNORE_FILE.to_owned(), ignored::with_terraform("/target\n".to_owned())),
-        ("orders.lock".to_owned(), String::new()),
-        ("src/lib.rs".to_owned(), library),
-        ("src/main.rs".to_owned(), format!("jointlambda::main!({workflow});\n")),
+        (format!("{name}.lock"), String::new()),
+        (settings::FILE.to_owned(), settings_of(name, providers)?),
+        ("src/lib.rs".to_owned(), library(name, providers)),
+        ("src/main.rs".to_owned(), format!("jointlambda::main!({path_of_type});\n")),
     ];
     for provider in providers {
         files.push((
             format!("src/bin/{name}-{provider}.rs"),
-            format!("jointlambda::serve!({workflow}, {provider});\n"),
+            format!("jointlambda::serve!({path_of_type}, {provider});\n"),
         ));
     }
-    let mut text = "deltas = true\n".to_owned();
-    if providers.contains(&Provider::SERVER) {
-        let (cloud, database) = (cloud(&Provider::SERVER), database(name));
-        text.push_str(CONCURRENCY);
-        _ = writeln!(text, "\n[clouds.{cloud}]\ndatabase = \"postgres://jl_run@localhost/{database}\"");
+
+    if providers != [Provider::SERVER] {
+        files.push((".cargo/config.toml".to_owned(), CARGO_CONFIG.to_owned()));
     }
-    files.push((settings::FILE.to_owned(), text));
-    files
+    files.extend(github::workflow(name, providers, origin).map(|text| (github::PATH.to_owned(), text)));
+    Ok(files)
+}
+
+fn manifest(name: &str, providers: &[Provider], origin: &Origin) -> String {
+    let ids: Vec<_> = providers.iter().map(|provider| provider.id()).collect();
+    let features = ids.iter().map(|id| format!("{id} = [\"jointlambda/{id}\"]"));
+    // Each binary invokes the functions on the other clouds, so it needs all their features.
+    let programs = ids.iter().map(|id| {
+        format!("[[bin]]\nname = \"{name}-{id}\"\nrequired-features = {}\n", Value::from(ids.clone()))
+    });
+
+    MANIFEST
+        .replace("$DEFAULTS", &Value::from([&["cli"], &ids[..]].concat()).to_string())
+        .replace("$FEATURES", &Vec::from_iter(features).join("\n"))
+        .replace("$PROGRAMS", &Vec::from_iter(programs).join("\n"))
+        .replace("$NAME", name)
+        .replace("$SOURCE", &origin.manifest_keys())
+}
+
+fn library(name: &str, providers: &[Provider]) -> String {
+    let clouds = providers.iter().map(|&provider| {
+        format!("    const {}: Cloud = Cloud::{provider}(\"{}\");", cloud_of(provider), provider.row().region)
+    });
+    let [first, second, third] = [0, 1, 2].map(|index| cloud_of(providers[index % providers.len()]));
+
+    let failover = match providers.len() {
+        1 => format!(
+            "    // With a second cloud, `failover = [OTHER]` runs this function there during an outage.\n    #[function(on = {first})]"
+        ),
+        _ => format!(
+            "    // A failover: while {second} is down, this function runs on {first}.\n    #[function(on = {second}, failover = [{first}])]"
+        ),
+    };
+
+    let workflow = workflow_of(name);
+    LIBRARY
+        .replace("$CLOUDS", &Vec::from_iter(clouds).join("\n"))
+        .replace("$FIRST", &first)
+        .replace("$FAILOVER", &failover)
+        .replace("$THIRD", &third)
+        .replace("$TYPE", &type_of(&workflow))
+        .replace("$WORKFLOW", &workflow)
+        .replace("$NAME", name)
+}
+
+/// The settings, with every name that a deployment needs. Those that must be unique in the world get random digits.
+fn settings_of(name: &str, providers: &[Provider]) -> Result<String, Trouble> {
+    let (workflow, random) = (workflow_of(name), crate::random_secret()?);
+    let has_workers = providers.contains(&Provider::SERVER);
+
+    let mut text = settings::header() + "deltas = true\n";
+    if has_workers {
+        text.push_str(CONCURRENCY);
+    }
+
+    let clouds: Vec<_> = providers.iter().map(|&provider| (cloud_of(provider), provider)).collect();
+    let declared = clouds.iter().map(|(name, provider)| Declared {
+        name,
+        provider: *provider,
+        region: provider.row().region,
+    });
+    let declared: Vec<_> = declared.collect();
+    for cloud in &declared {
+        let section = match cloud.provider {
+            Provider::SERVER => format!("database = \"postgres://jl_run@localhost/{}\"\n", database(name)),
+            _ => settings::written(&settings::fresh(&workflow, cloud, None, (&random, None))),
+        };
+        _ = write!(text, "\n[clouds.{}]\n{section}", cloud.name);
+    }
+
+    if providers != [Provider::SERVER] {
+        text += &names::build_section(&names::default_platforms(providers));
+    }
+    if !has_workers {
+        text += &names::deploy_section(&workflow, None, &declared[0], &random);
+    }
+    Ok(text)
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, io, path::Path};
 
 use jointlambda_providers::{
     Storage,
-    function_compute::{Card, IMAGE_REGIONS},
+    function_compute::{Card, IMAGE_REGIONS, LinkedRole, ROLE_FOR_IMAGES, ROLES_FOR_EVENTS},
 };
 use jointlambda_settings::EventSource;
 use jointlambda_text::typable;
@@ -235,6 +235,24 @@ fn of_uploads(settings: &Settings) -> impl Iterator<Item = String> {
     })
 }
 
+fn needs_role(what: &str, LinkedRole { name, command }: LinkedRole) -> String {
+    format!(
+        "{what} on Function Compute needs the service-linked role {name}: if your account lacks it, run `{command}`"
+    )
+}
+
+/// A note for Terraform by hand: one root cannot read the outputs of another.
+pub(crate) fn public_url_elsewhere(described: &Described) -> Option<String> {
+    let is_elsewhere = described.clouds().all(|(cloud, _)| described.signals_on(cloud).is_none());
+    (described.lasting_callbacks.is_some() && is_elsewhere).then(|| {
+        format!(
+            "if a function on {} calls `Ticket::url`, give its root the other root's output `public_urls`, as the variable of \
+             that name",
+            described.provider.name()
+        )
+    })
+}
+
 /// Notes about a function with an image or a GPU on Function Compute.
 fn of_container(function: &Function, settings: &Settings, cloud: &str, region: &str) -> Vec<String> {
     let name = &function.function;
@@ -250,6 +268,8 @@ fn of_container(function: &Function, settings: &Settings, cloud: &str, region: &
             regions.join(", ")
         ));
     }
+
+    notes.extend(needed.map(|_| needs_role("an image", ROLE_FOR_IMAGES)));
 
     let asked = (function.memory_mb, function.cpu_milli);
     if let Some((memory_mb, cpu_milli)) =
@@ -279,6 +299,9 @@ pub(crate) fn of_account(described: &Described, settings: &Settings) -> Vec<Stri
         if described.provider == Provider::AWS {
             notes.extend(of_aws_region(described, cloud, region));
             notes.extend(of_uploads(settings).filter(|_| described.events_on(cloud).is_some()));
+        }
+        if described.provider == Provider::ALIYUN && described.events_on(cloud).is_some() {
+            notes.extend(ROLES_FOR_EVENTS.map(|role| needs_role("`events`", role)));
         }
         for own @ Function { function, memory_mb, gpu_gb, .. } in described.functions_on(cloud) {
             if described.provider == Provider::ALIYUN {

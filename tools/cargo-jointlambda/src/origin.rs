@@ -72,6 +72,20 @@ impl Origin {
         }
     }
 
+    /// The flags with which `cargo install` finds the tool at this origin. `None` for a checkout, which other machines lack.
+    pub(crate) fn install_flags(&self) -> Option<Vec<String>> {
+        let flag = |name: &str, value: Option<&str>| value.map(|value| [name.to_owned(), value.to_owned()]);
+
+        let flags = match self {
+            Origin::Checkout(_) => return None,
+            Origin::Git { url, revision } => [flag("--git", Some(url)), flag("--rev", revision.as_deref())],
+            Origin::Registry { index } => {
+                [flag("--version", Some(VERSION)), flag("--index", index.as_deref())]
+            }
+        };
+        Some(flags.into_iter().flatten().flatten().collect())
+    }
+
     /// The origin of a tool that was compiled in `sources`, and is now in `root/bin`.
     fn from_installation(sources: &Path, root: Option<&Path>) -> Option<Self> {
         let recorded = root.and_then(Origin::from_record);

@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use jointlambda_settings::deploy::BuildSection;
 use serde::{Deserialize, Serialize};
 
 use crate::{package::sha256, settings::FILE as SETTINGS, trouble::Trouble};
@@ -29,6 +30,14 @@ pub(crate) struct Files {
     folders: Vec<String>,
     /// The name of the package's file of which the settings are a copy.
     pub(crate) settings_from: Option<String>,
+    pub(crate) built_for: Option<BuiltFor>,
+}
+
+/// What the functions of a package were compiled for. The next build keeps that, unless it is told otherwise.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct BuiltFor {
+    pub(crate) package: String,
+    pub(crate) platforms: BuildSection,
 }
 
 /// The change to one file.
@@ -67,6 +76,18 @@ struct Record {
     /// The name of the package's file of which the written settings are a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     settings_from: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    built_for: Option<BuiltFor>,
+}
+
+/// What the last build into `out` has compiled for, if it has recorded that.
+pub(crate) fn built_for(out: &Path) -> Option<BuiltFor> {
+    Record::read(out).ok()?.built_for
+}
+
+/// The paths of the files that builds have written into `out`, with the record itself.
+pub(crate) fn written(out: &Path) -> Result<Vec<String>, Trouble> {
+    Ok(Record::read(out)?.written.into_keys().chain([RECORD.to_owned()]).collect())
 }
 
 /// The name of the package's file from which the last build has copied the settings in `out`. `None` if the settings
@@ -83,6 +104,11 @@ impl Files {
         self.wanted.insert(path.into(), content.into());
     }
 
+    /// The content of a file that was added.
+    pub(crate) fn get(&self, path: &str) -> Option<&[u8]> {
+        self.wanted.get(path).map(Vec::as_slice)
+    }
+
     /// Adds an executable program.
     pub(crate) fn add_program(&mut self, path: impl Into<String>, content: impl Into<Vec<u8>>) {
         let path = path.into();
@@ -90,7 +116,7 @@ impl Files {
         self.add(path, content);
     }
 
-    /// Marks a file for removal.
+    /// Marks a file for removal, unless it is added too.
     pub(crate) fn remove(&mut self, path: impl Into<String>) {
         self.unwanted.push(path.into());
     }
@@ -119,7 +145,8 @@ impl Files {
         let is_left = |path: &&String| {
             !self.wanted.contains_key(*path) && self.folders.iter().any(|folder| path.starts_with(folder))
         };
-        for path in self.unwanted.iter().chain(record.written.keys().filter(is_left)) {
+        let unwanted = self.unwanted.iter().filter(|path| !self.wanted.contains_key(*path));
+        for path in unwanted.chain(record.written.keys().filter(is_left)) {
             match found(out, path)? {
                 None => {}
                 Some(found) if overwrite || record.is_ours(path, &found) => {
@@ -145,7 +172,8 @@ impl Files {
     /// crash. Each file is replaced as a whole.
     pub(crate) fn write(&self, out: &Path, changes: &[Change]) -> Result<(), Trouble> {
         fs::create_dir_all(out).map_err(|error| unwritable(out, &error))?;
-        let mut record = Record { settings_from: self.settings_from.clone(), ..Record::read(out)? };
+        let (settings_from, built_for) = (self.settings_from.clone(), self.built_for.clone());
+        let mut record = Record { settings_from, built_for, ..Record::read(out)? };
         for change in changes.iter().filter(|change| change.action != Action::Remove) {
             record.written.insert(change.path.clone(), change.sha256.clone());
         }

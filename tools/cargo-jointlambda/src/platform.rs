@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::ValueEnum;
 pub(crate) use jointlambda_providers::Provider;
+use jointlambda_settings::deploy::{self, Runtime};
 use serde::Serialize;
 
 use crate::trouble::Trouble;
@@ -52,6 +53,18 @@ pub(crate) enum Image {
     /// Debian 12, which some regions have: glibc 2.36
     #[value(name = DEBIAN_12)]
     Debian12,
+}
+
+impl From<Runtime> for Image {
+    fn from(runtime: Runtime) -> Self {
+        if runtime == Runtime::Debian12 { Image::Debian12 } else { Image::Debian11 }
+    }
+}
+
+impl From<Image> for Runtime {
+    fn from(image: Image) -> Self {
+        if image == Image::Debian12 { Runtime::Debian12 } else { Runtime::Debian11 }
+    }
 }
 
 /// The libraries of glibc and of the compiler's runtime.
@@ -141,6 +154,12 @@ pub(crate) fn platform_with(provider: Provider, image: Image) -> Result<&'static
 pub(crate) enum Architecture {
     X86_64,
     Aarch64,
+}
+
+impl From<deploy::Architecture> for Architecture {
+    fn from(architecture: deploy::Architecture) -> Self {
+        if architecture == deploy::Architecture::Arm64 { Architecture::Aarch64 } else { Architecture::X86_64 }
+    }
 }
 
 impl Architecture {

@@ -3,6 +3,7 @@
 use std::{env, fs, path::PathBuf};
 
 use jointlambda_providers::{Storage, nearest};
+use jointlambda_settings::deploy::BuildSection;
 use serde::Serialize;
 
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     described::{self, Described, DescribedProgram},
     elf,
     package::sha256,
-    platform::{Provider, Version, platform_with},
+    platform::{Image, Provider, Version, platform_with},
     project::{self, Project},
     rebuild::Rebuild,
     settings::{self, Settings},
@@ -88,15 +89,15 @@ pub(crate) struct Part<'p> {
 type SettingsOf<'s> = &'s dyn Fn(&Project, &Described) -> Result<Settings, Trouble>;
 
 impl Programs {
-    /// Finds the programs that `args` select, compiles them if `compile` is set, and asks each for the description
+    /// Compiles the programs of a project if `compile` is set, and asks each for the description
     /// of each workflow.
-    pub(crate) fn load(args: &CompileArgs, compile: bool, settings: SettingsOf<'_>) -> Result<Self, Trouble> {
-        let mut all = Programs {
-            project: project::find(args)?,
-            programs: Vec::new(),
-            workflows: Vec::new(),
-            notes: Vec::new(),
-        };
+    pub(crate) fn load(
+        project: Project,
+        args: &CompileArgs,
+        compile: bool,
+        settings: SettingsOf<'_>,
+    ) -> Result<Self, Trouble> {
+        let mut all = Programs { project, programs: Vec::new(), workflows: Vec::new(), notes: Vec::new() };
         all.ask(args, compile, None, settings)?;
         let app = all.described().and_then(|described| described.app.clone());
         for workflow in app.iter().flat_map(|app| app.workflows.iter().skip(1)) {
@@ -184,6 +185,18 @@ impl Programs {
         }
     }
 
+    /// What the programs are compiled for, as `[build]` would say it.
+    pub(crate) fn platforms(&self, runtime: Image) -> BuildSection {
+        let program_for = |provider| self.programs.iter().find(|program| program.provider == provider);
+        let on_lambda = program_for(Provider::AWS).and_then(|program| program.facts.as_ref());
+
+        let mut section = BuildSection::default();
+        section.architecture =
+            on_lambda.and_then(|facts| serde_json::from_value(facts.architecture.into()).ok());
+        section.runtime = program_for(Provider::ALIYUN).map(|_| runtime.into());
+        section
+    }
+
     /// The first description of the first workflow.
     pub(crate) fn described(&self) -> Option<&Described> {
         self.workflows.first()?.described.first()
@@ -216,7 +229,7 @@ fn load(
     settings: impl FnOnce(&DescribedProgram) -> Result<Settings, Trouble>,
 ) -> Result<Loaded, Trouble> {
     let project::Program { bin, provider, .. } = program.clone();
-    let platform = platform_with(provider, args.runtime)?;
+    let platform = platform_with(provider, args.runtime())?;
     let compilation = Compilation::of(project, program, args)?;
     let command = compilation.command_line();
     if compile {

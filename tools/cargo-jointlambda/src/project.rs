@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A package and its programs to deploy.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Project {
     pub(crate) package: String,
     /// The folder of the package's Cargo.toml.
@@ -25,6 +25,8 @@ pub(crate) struct Project {
     pub(crate) defaults: Vec<String>,
     /// The programs: one for each provider that the workflow has one for.
     pub(crate) programs: Vec<Program>,
+    /// The binary target with `jointlambda::main!`, and the features that cargo requires to compile it.
+    pub(crate) cli: Option<(String, Vec<String>)>,
     /// Whether the package also has programs for other workflows, which `--bin` would choose.
     pub(crate) has_other_workflows: bool,
 }
@@ -56,8 +58,18 @@ pub(crate) fn find(args: &CompileArgs) -> Result<Project, Trouble> {
         root: package.manifest_path.parent().map_or_else(PathBuf::new, |root| root.into()),
         target_directory: metadata.target_directory.clone().into(),
         defaults: package.features.get("default").cloned().unwrap_or_default(),
+        cli: cli(package, &programs[0]),
         programs,
     })
+}
+
+/// The CLI that belongs to a program: `orders` beside `orders-aws`, or else the binary of src/main.rs.
+fn cli(package: &Package, program: &Program) -> Option<(String, Vec<String>)> {
+    let bins = || package.targets.iter().filter(|target| target.kind.contains(&TargetKind::Bin));
+    let beside = bins().find(|bin| format!("{}-{}", bin.name, program.provider) == program.bin);
+
+    let bin = beside.or_else(|| bins().find(|bin| bin.src_path.ends_with("src/main.rs")))?;
+    Some((bin.name.clone(), bin.required_features.clone()))
 }
 
 fn not_a_project(error: cargo_metadata::Error) -> Trouble {

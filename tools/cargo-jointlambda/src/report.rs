@@ -66,7 +66,9 @@ fn of_workflow(Workflow { settings, described }: &Workflow, cloud: Option<&str>)
                     "timeout_s": own.timeout_s,
                 })
             };
-            callbacks.extend(described.callbacks_on(name).map(|own| public(CALLBACKS, own)));
+            callbacks.extend(
+                described.signals_on(name).or(described.callbacks_on(name)).map(|own| public(CALLBACKS, own)),
+            );
             http.extend(described.http_on(name).map(|own| public(HTTP, own)));
             events.extend(described.events_on(name).map(|own| public(EVENTS, own)));
         }
@@ -136,7 +138,7 @@ pub(crate) fn deployed_text(report: &Value, programs: &Programs) -> String {
     text
 }
 
-fn heading(described: &Described) -> String {
+pub(crate) fn heading(described: &Described) -> String {
     format!(
         "{}, deployment {}, definition {}, jointlambda {}\n\n",
         described.workflow(),

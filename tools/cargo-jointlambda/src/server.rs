@@ -84,6 +84,7 @@ pub(crate) fn add(
         homes: parts.iter().filter_map(|part| part.settings.named_home(part.described)).collect(),
         scheduled: parts.iter().filter_map(|part| part.described.scheduled()).collect(),
         regions: Default::default(),
+        signals: None,
     };
     let (name, workers) = (name_of(described.owner(), deployment), workers(parts));
     files.remove_rest_of(format!("{folder}/{PYTHON}"));

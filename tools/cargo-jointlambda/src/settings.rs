@@ -104,7 +104,8 @@ impl Settings {
             }
             match (sections.get(def.name), bucket) {
                 (None, _) => {
-                    let section = fresh(described, def, bucket, (place, stage.or(of_file.as_deref())));
+                    let section =
+                        fresh(described.owner(), def, bucket, (place, stage.or(of_file.as_deref())));
                     text.push_str(&format!("\n[clouds.{}]\n{}", def.name, written(&section)));
                     sections.insert(def.name.to_owned(), Section { functions, ..section });
                 }
@@ -172,6 +173,11 @@ impl Settings {
     /// The settings of a cloud.
     pub(crate) fn cloud(&self, name: &str) -> &CloudSettings {
         &self.clouds[name]
+    }
+
+    /// Where `deploy` keeps its state, if it manages this deployment.
+    pub(crate) fn state_bucket(&self) -> Option<CloudSettings> {
+        File::read(&self.text).ok()?.state_bucket()
     }
 
     /// The table and the bucket of a cloud, without the suffix of a quorum.
@@ -341,8 +347,8 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, Trouble> {
     }
 }
 
-fn header() -> String {
-    "# Where this workflow's clouds are: read by `cargo jointlambda build` and by the commands that operate\n\
+pub(crate) fn header() -> String {
+    "# Where this workflow's clouds are: read by `cargo jointlambda` and by the commands that operate\n\
      # runs. Keep it with the sources: another table or bucket does not know the runs of these. No secrets.\n"
         .to_owned()
 }
@@ -375,8 +381,8 @@ fn given<'a>(buckets: &'a [String], described: &'a Described) -> Result<Vec<(&'a
 }
 
 /// The default settings of a cloud. The names are valid for its services, whatever the workflow's name is.
-fn fresh(
-    described: &Described,
+pub(crate) fn fresh(
+    owner: &str,
     def: &Declared<'_>,
     bucket: Option<&str>,
     (place, stage): (&str, Option<&str>),
@@ -395,7 +401,7 @@ fn fresh(
         Some(stage) => format!("{name}{by}{stage}"),
         None => name,
     };
-    let workflow = of_stage(with_hyphens(described.owner()), '-');
+    let workflow = of_stage(with_hyphens(owner), '-');
     let digits = |text: String| hex::encode(sha256(text.as_bytes()))[..BUCKET_DIGITS].to_owned();
     let own = digits(format!("{place}\n{workflow}\n{provider}\n{region}"));
     // The fallback if the workflow's name is too long, or is not valid there.
@@ -411,7 +417,7 @@ fn fresh(
         // Names of instances have 3 to 16 bytes, and are unique in the region. Names of tables have no `-`.
         true => {
             let digits = digits(format!("{place}\n{workflow}\n{region}"));
-            let table = of_stage(described.owner().to_owned(), '_');
+            let table = of_stage(owner.to_owned(), '_');
             // The instance belongs to this workflow alone, so the table can have any name.
             let table = if row.table_name.takes(&table) { table } else { "rows".to_owned() };
             format!("jl-{digits}/{table}")
@@ -426,7 +432,7 @@ fn fresh(
 }
 
 /// The lines below the heading of a section.
-fn written(section: &impl serde::Serialize) -> String {
+pub(crate) fn written(section: &impl serde::Serialize) -> String {
     toml::to_string(section).expect("strings are TOML")
 }
 

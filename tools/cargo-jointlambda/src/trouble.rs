@@ -1,17 +1,27 @@
 //! The errors of the tool: one line on stderr that says what is wrong, and one that says what to do.
 
-use std::{error::Error as StdError, fmt, process::ExitCode};
+use std::{
+    error::Error as StdError,
+    fmt,
+    io::{self, Write as _},
+    process::ExitCode,
+};
 
 use jointlambda_settings::Mistake;
 
-/// The exit code of every error.
+/// The exit code of an error.
 const FAILED: u8 = 2;
+/// The exit code after Ctrl-C.
+const INTERRUPTED: u8 = 130;
 
 /// An error message, with a hint.
 #[derive(Debug)]
 pub(crate) struct Trouble {
     error: String,
+    /// Lines between the error and the hint, such as one for each of several problems.
+    details: Vec<String>,
     hint: Option<String>,
+    code: u8,
 }
 
 impl From<Mistake> for Trouble {
@@ -22,7 +32,7 @@ impl From<Mistake> for Trouble {
 
 impl Trouble {
     pub(crate) fn new(error: impl Into<String>) -> Self {
-        Trouble { error: error.into(), hint: None }
+        Trouble { error: error.into(), details: Vec::new(), hint: None, code: FAILED }
     }
 
     /// An error message that says what was tried, and names the error with all its causes.
@@ -46,9 +56,20 @@ impl Trouble {
         self
     }
 
+    pub(crate) fn details(mut self, details: impl IntoIterator<Item = String>) -> Self {
+        self.details.extend(details);
+        self
+    }
+
+    /// Gives the error the exit code of a process that was interrupted.
+    pub(crate) fn after_interruption(self) -> Self {
+        Trouble { code: INTERRUPTED, ..self }
+    }
+
     /// The lines for stderr.
     pub(crate) fn lines(&self) -> String {
         let mut lines = format!("error: {}\n", one_line(&self.error));
+        self.details.iter().for_each(|detail| lines.push_str(&format!("  - {}\n", one_line(detail))));
         if let Some(hint) = &self.hint {
             lines.push_str(&format!("hint: {}\n", one_line(hint)));
         }
@@ -57,8 +78,9 @@ impl Trouble {
 
     /// Prints the error to stderr, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
-        eprint!("{}", self.lines());
-        ExitCode::from(FAILED)
+        // The terminal may be closed.
+        _ = io::stderr().write_all(self.lines().as_bytes());
+        ExitCode::from(self.code)
     }
 }
 

@@ -1,3 +1,3 @@
 //! The workers of the tutorial.
 
-jointlambda::serve!(orders::orders::Order, server);
+jointlambda::serve!(orders::Orders, server);

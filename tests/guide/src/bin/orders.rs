@@ -1,3 +1,3 @@
 //! The command of the tutorial.
 
-jointlambda::main!(orders::orders::Order);
+jointlambda::main!(orders::Orders);

@@ -2,13 +2,12 @@
 //!
 //! This is one test, so that its packages share one build of their dependencies.
 
-use std::{
-    env, fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, path::Path};
 
-use jointlambda_test_support::postgres::{Disk, Postgres};
+use jointlambda_test_support::{
+    newcomer::{commit_checkout, empty_cargo_home},
+    postgres::{Disk, Postgres},
+};
 
 use crate::{Shell, follow_tutorial};
 
@@ -27,23 +26,16 @@ $ rm -rf "$KEPT"/target/debug/{.fingerprint,deps}/*{jointlambda,aliyun}*
 $ cargo install --debug --locked --root root --git "file://$KEPT/jointlambda.git" --branch copy cargo-jointlambda
 "#;
 
-/// A new package optimises these crates for its tests. That takes minutes, and its few tests here gain seconds.
-const UNOPTIMISED: &str = "
-[profile.test.package]
-jointlambda-local.opt-level = 0
-jointlambda-runtime.opt-level = 0
-jointlambda-testkit.opt-level = 0
-";
-
 /// The package works without an edit. Its command has `ui`, and its workers lack it.
 const UNEDITED: &str = r#"console
 $ cargo jointlambda new tea-shop --on server --on aws && cd tea-shop
 $ grep -F "rev = \"$(git --git-dir "$KEPT/jointlambda.git" rev-parse HEAD)\"" Cargo.toml
 jointlambda = { git = "file://…/jointlambda.git", rev
 $ cargo run -- run
-… call=charge …
-shipped a teapot
+… call=charge_card …
+charged 1500 cents for 3 items
 $ cargo build 2> messages && ! grep warning messages
+$ ls "$CARGO_TARGET_DIR"/debug/tea-shop-{server,aws}
 $ cargo run -- ui --help
 $ cargo test
 … 2 passed …
@@ -88,38 +80,4 @@ fn object_days(root: &Path) -> Option<u64> {
     let root = fs::read_to_string(root).expect("it is written");
     let root: serde_json::Value = serde_json::from_str(&root).expect("it is JSON");
     root["module"].as_object()?.values().find_map(|module| module["object_days"].as_u64())
-}
-
-/// Leaves nothing in `home` but [`UNOPTIMISED`], and the user's configuration, which may name a mirror of the registry.
-fn empty_cargo_home(home: &Path) {
-    if home.exists() {
-        fs::remove_dir_all(home).expect("it can be removed");
-    }
-    fs::create_dir_all(home).expect("a directory");
-
-    let configuration = env::var_os("CARGO_HOME").map(|own| PathBuf::from(own).join("config.toml"));
-    let own = configuration.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
-    fs::write(home.join("config.toml"), own + UNOPTIMISED).expect("it can be written");
-}
-
-/// Commits the checkout as it is into a repository of its own.
-fn commit_checkout(repository: &Path) {
-    _ = fs::remove_dir_all(repository);
-    run(Command::new("git").args(["init", "--quiet", "--bare", "--initial-branch", "copy"]).arg(repository));
-
-    for args in [&["add", "--all"][..], &["commit", "--quiet", "--no-gpg-sign", "--message", "A copy"]] {
-        let mut git = Command::new("git");
-        for who in ["AUTHOR", "COMMITTER"] {
-            let fixed = [("NAME", "test"), ("EMAIL", "test@localhost")];
-            git.envs(fixed.map(|(key, value)| (format!("GIT_{who}_{key}"), value)));
-        }
-
-        git.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).arg("--git-dir").arg(repository);
-        run(git.args(["--work-tree", "."]).args(args));
-    }
-}
-
-fn run(command: &mut Command) {
-    let done = command.output().expect("it starts");
-    assert!(done.status.success(), "{command:?}: {}", String::from_utf8_lossy(&done.stderr));
 }

@@ -24,12 +24,12 @@ pub(super) fn lead_to(folder: &Path, entry: &Entry) -> bool {
     let functions = format!("module.functions-{}-", entry.short());
 
     let calls = root["module"].as_object().into_iter().flatten();
-    calls.filter_map(|(_, call)| call["role"].as_str()).any(|role| role.contains(&functions))
+    calls.filter_map(|(_, call)| call["depends_on"][0].as_str()).any(|module| module.starts_with(&functions))
 }
 
 /// Refuses settings in which a section takes over the source of another. Terraform would remove one trigger while it adds the other,
 /// and nothing keeps the events in between.
-pub(super) fn check_renaming(programs: &Programs, out: &Path) -> Result<(), Trouble> {
+pub(crate) fn check_renaming(programs: &Programs, out: &Path) -> Result<(), Trouble> {
     let first = &programs.workflows[0];
     let now =
         sections(File::read(&first.settings.text)?, first.described.first().map(|one| &one.definition.name));

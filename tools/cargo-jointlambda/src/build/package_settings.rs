@@ -10,7 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jointlambda_settings::{File, Section};
+use jointlambda_settings::{
+    File, Section,
+    deploy::{BuildSection, file_name},
+};
 
 use super::shown;
 use crate::{
@@ -23,7 +26,7 @@ use crate::{
 };
 
 /// The two places that may have the settings of a deployment.
-pub(super) struct SettingsFiles {
+pub(crate) struct SettingsFiles {
     /// The name of the package's file: `jointlambda.toml`, or `jointlambda.STAGE.toml`.
     name: String,
     package_path: PathBuf,
@@ -44,15 +47,14 @@ pub(super) struct Saved {
 }
 
 impl SettingsFiles {
-    pub(super) fn read(out: &Path, project: &Project, stage: Option<&str>) -> Result<Self, Trouble> {
+    pub(crate) fn read(out: &Path, project: &Project, stage: Option<&str>) -> Result<Self, Trouble> {
         let in_output = settings::read(&out.join(FILE))?;
         let copied_from = output::source_of_settings(out)?;
 
         // A folder keeps its stage without the flag. The stage then has a file of its own, unless the main file has that stage.
         let of_main_file = stage_in(settings::read(&project.root.join(FILE))?.as_deref());
         let of_folder = stage_in(in_output.as_deref()).filter(|stage| Some(stage) != of_main_file.as_ref());
-        let of_stage = stage.or(of_folder.as_deref()).map(|stage| format!("jointlambda.{stage}.toml"));
-        let name = of_stage.unwrap_or_else(|| FILE.to_owned());
+        let name = file_name(stage.or(of_folder.as_deref()));
 
         // A folder outside the workspace that comes with settings is somebody's own record, such as a repository for
         // infrastructure. And one file cannot name the stores of several programs.
@@ -72,7 +74,7 @@ impl SettingsFiles {
     }
 
     /// The settings that count. `None` before the first build of a package that has none.
-    pub(super) fn text(&self, described: &Described) -> Option<&str> {
+    pub(crate) fn text(&self, described: &Described) -> Option<&str> {
         let (Some(in_package), Some(in_output)) = (&self.in_package, &self.in_output) else {
             return self.in_output.as_deref().or(self.in_package.as_deref());
         };
@@ -84,6 +86,13 @@ impl SettingsFiles {
         let has_lost_names = described.all_declared().iter().any(|cloud| has_lost(cloud.name));
 
         Some(if self.is_copy && !has_lost_names { in_package } else { in_output })
+    }
+
+    /// The section `[build]` of the settings that count. A mistake in them gets its error later.
+    pub(super) fn platforms(&self) -> BuildSection {
+        let edited = self.in_output.as_ref().filter(|_| !self.is_copy);
+        let file = edited.or(self.in_package.as_ref()).and_then(|text| File::read(text).ok());
+        file.unwrap_or_default().build
     }
 
     /// Appends to the package's file what the `complete` settings have beyond it. The file is never changed otherwise.

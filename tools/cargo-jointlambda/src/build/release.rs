@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Refuses a lock file that fails its check, and fills an empty one. Returns notes for the user.
-pub(super) fn locks(programs: &Programs, is_dry_run: bool) -> Result<Vec<String>, Trouble> {
+pub(crate) fn locks(programs: &Programs, is_dry_run: bool) -> Result<Vec<String>, Trouble> {
     let mut notes = Vec::new();
     for Lock { path, first } in
         programs.workflows.iter().filter_map(|workflow| workflow.described.first()?.lock.as_ref())
@@ -106,7 +106,8 @@ pub(super) fn check_pruning(programs: &Programs, out: &Path, changes: &[Change])
 }
 
 /// What to ask about a deployment: one question for each of its workflows.
-fn parts_of(entry: Entry, name: &str, has_functions: bool) -> Result<Vec<Pruned>, String> {
+pub(crate) fn parts_of(entry: Entry, name: &str, has_functions: bool) -> Result<Vec<Pruned>, String> {
+    let has_own_url = entry.has_own_url();
     let Entry { deployment: Some(deployment), home: Some(home), homes, scheduled, .. } = entry else {
         return Err(format!("the version that built {name} did not record its table"));
     };
@@ -119,6 +120,7 @@ fn parts_of(entry: Entry, name: &str, has_functions: bool) -> Result<Vec<Pruned>
         home,
         has_functions,
         scheduled: scheduled.clone(),
+        has_own_url,
     };
     Ok(match homes.is_empty() {
         true => vec![part(None, home)],

@@ -21,6 +21,8 @@ impl Settings {
 
         let key = entrance.key();
         let warning = match entrance {
+            // It starts no run, and passes the signals of other tables to their versions.
+            Entrance::Signals => return Ok(()),
             Entrance::Http => "",
             Entrance::Events => {
                 "; that destroys its queue and its triggers, so first send the events to a queue of your own"

@@ -58,7 +58,7 @@ impl OfEvents {
 }
 
 /// A name for something that belongs to a function. One that would be too long ends with a digest.
-pub(super) fn name_beside(function: &str, what: &str) -> String {
+pub(crate) fn name_beside(function: &str, what: &str) -> String {
     let whole = format!("{function}-{what}");
     if whole.len() <= LONGEST_NAME {
         return whole;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::{literal, require};
+use super::{identity::key_variables, literal, require};
 use crate::{platform::Provider, settings::FILE};
 
 /// The built-in provider of Terraform, and its resource.
@@ -141,17 +141,8 @@ fn marker_of(module: &str) -> String {
     format!("the-output-folder-must-have-{module}")
 }
 
-/// The environment variables with the access key of a provider. A server has none.
-fn key_variables(provider: Provider) -> Option<[&'static str; 2]> {
-    match provider {
-        Provider::AWS => Some(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
-        Provider::ALIYUN => Some(["ALIBABA_CLOUD_ACCESS_KEY_ID", "ALIBABA_CLOUD_ACCESS_KEY_SECRET"]),
-        _ => None,
-    }
-}
-
 /// The names of the root's modules that have a prefix.
-fn modules(root: &Value, prefix: &str) -> Vec<String> {
+pub(crate) fn modules(root: &Value, prefix: &str) -> Vec<String> {
     let names = root["module"].as_object().into_iter().flat_map(Map::keys);
     names.filter(|name| name.starts_with(prefix)).cloned().collect()
 }

@@ -8,10 +8,11 @@ use std::{
     path::Path,
 };
 
+use jointlambda_settings::deploy::SIGNING_SECRET;
 use serde_json::{Value, json};
 
 use super::{OfChild, Writer, events::Permissions, from_literal};
-use crate::{output::Files, program::Part};
+use crate::{build::Options, output::Files, program::Part};
 
 /// The file with the policy for functions and workers on other clouds.
 pub(crate) const OF_FUNCTIONS: &str = "key-policy.json";
@@ -40,6 +41,8 @@ pub(crate) struct Language {
     pub(crate) of_functions: fn(&Reached<'_>) -> Vec<Statement>,
     /// What the command needs beyond that.
     pub(crate) of_command: fn(&Reached<'_>) -> Vec<Statement>,
+    /// Allows reading one object.
+    pub(crate) reading: fn(region: &str, bucket: &str, key: &str) -> Statement,
 }
 
 /// Patterns for a name in all generations of a quorum. With a single `*`, they would also match the stage `qa`.
@@ -55,9 +58,9 @@ pub(crate) fn add(
     writer: &Writer,
     child: Option<OfChild>,
     parts: &[Part<'_>],
-    prunes: bool,
+    options: &Options,
 ) -> Vec<String> {
-    let Language { version, of_functions, of_command } = writer.key_policies;
+    let Language { version, of_functions, of_command, reading } = writer.key_policies;
     let provider = parts[0].described.provider;
     let old_tables: Vec<_> = parts.iter().flat_map(|part| part.settings.old_tables(provider)).collect();
     let old = old_tables.iter().map(|old| Reached {
@@ -87,17 +90,21 @@ pub(crate) fn add(
     for (file, statements) in wanted {
         let path = format!("{top}/{file}");
         let before = Policy::read(&out.join(&path));
-        let mut policy = before.clone().filter(|_| !prunes).unwrap_or_default();
+        let mut policy = before.clone().filter(|_| !options.prunes_all()).unwrap_or_default();
         policy.extend(statements.iter().flat_map(|statements| reached.iter().flat_map(statements)));
         if file != OF_COMMAND {
             policy.add_events(&of_events);
+        } else if let Some(state) =
+            parts[0].settings.state_bucket().filter(|state| state.provider == provider)
+        {
+            policy.extend(std::iter::once(reading(&state.region, &state.bucket, SIGNING_SECRET)));
         }
         let document = policy.document(version);
 
-        // Terraform reads the policy of a role itself.
-        if let Some(change) =
-            before.filter(|_| file != OF_ROLE).and_then(|before| policy.change_from(&before))
-        {
+        // Terraform reads the policy of a role itself, and that of a key which `deploy` has made.
+        let has_identity = options.managed.as_ref().is_some_and(|managed| managed.identity.is_some());
+        let is_applied = file == OF_ROLE || file == OF_FUNCTIONS && has_identity;
+        if let Some(change) = before.filter(|_| !is_applied).and_then(|before| policy.change_from(&before)) {
             notes.push(format!("{path} {change}: update the policy of its key before you apply"));
         }
         if document.to_string().len() > LONGEST {

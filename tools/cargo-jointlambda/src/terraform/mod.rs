@@ -6,12 +6,13 @@ pub(crate) mod child;
 pub(crate) mod entrance;
 pub(crate) mod events;
 pub(crate) mod guards;
+pub(crate) mod identity;
 pub(crate) mod key_policies;
 pub(crate) mod overrides;
 pub(crate) mod root;
 pub(crate) mod yaml;
 
-use jointlambda_providers::deployed::{CALLBACKS, EVENTS, KEYS, SECRET, SWEEPER};
+use jointlambda_providers::deployed::{CALLBACKS, EVENTS, KEYS, PUBLIC_URL, SECRET, SWEEPER};
 use serde_json::{Map, Value, json};
 
 use self::{entrance::Entrance, root::Spec};
@@ -29,6 +30,8 @@ pub(crate) enum Naming {
     Each,
     /// One pattern with the prefix that all names share.
     Prefix,
+    /// One pattern for the functions of all versions.
+    AllVersions,
 }
 
 /// The first policy that has at most `longest` characters: one that names each function, or else one that
@@ -85,6 +88,8 @@ pub(crate) struct Writer {
     pub(crate) function_arguments: fn(&str, &[&str]) -> Value,
     /// The module of the function that serves the HTTP API.
     pub(crate) http: entrance::Resources,
+    /// The module of the function that accepts signals.
+    pub(crate) signals: entrance::Resources,
     pub(crate) events: events::OfEvents,
     pub(crate) key_policies: key_policies::Language,
     /// What a child module has beyond a root, if anything.
@@ -117,6 +122,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             functions: aws::functions::module,
             function_arguments: |_, all| aws::functions::arguments(all.iter().copied()),
             http: aws::functions::http,
+            signals: aws::functions::signals,
             events: aws::events::OF_EVENTS,
             key_policies: aws::policy::OF_KEYS,
             child: Some(OfChild {
@@ -134,6 +140,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
             functions: alicloud::functions::module,
             function_arguments: |own, _| alicloud::functions::arguments(own),
             http: alicloud::functions::http,
+            signals: alicloud::functions::signals,
             events: alicloud::events::OF_EVENTS,
             key_policies: alicloud::policy::OF_KEYS,
             child: None,
@@ -161,7 +168,7 @@ pub(crate) fn text(document: &Value) -> String {
 }
 
 /// Escapes a string for Terraform, where `${` and `%{` would begin an expression.
-fn literal(text: &str) -> String {
+pub(crate) fn literal(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }
 
@@ -182,6 +189,21 @@ pub(crate) fn environment(settings: &Settings, cloud: &str, function: &str) -> V
     all.map(|(key, value)| (format!("JOINTLAMBDA_{key}"), Value::from(value))).collect::<Map<_, _>>().into()
 }
 
+/// Gives the functions in the module of a deployment the URL for signals, from a variable.
+pub(crate) fn tell_public_url(module: &mut Value) {
+    module["variable"][entrance::PUBLIC_URL] =
+        json!({ "type": "string", "description": "The URL that accepts the workflow's signals." });
+    add_to_environments(module, PUBLIC_URL, &format!("${{var.{}}}", entrance::PUBLIC_URL));
+}
+
+fn add_to_environments(module: &mut Value, name: &str, value: &str) {
+    for environment in module["locals"]["environment"].as_object_mut().into_iter().flat_map(Map::values_mut) {
+        environment[name] = value.into();
+    }
+}
+
+/// How many bytes to allow for the URL for signals, which only Terraform knows.
+const PUBLIC_URL_BYTES: usize = 100;
 /// How many digits a secret has that signs events.
 const KEY_DIGITS: usize = 64;
 /// How many bytes to allow for the ARN of a secret, which only Terraform knows.
@@ -200,10 +222,13 @@ pub(crate) fn check_environment(
         let mut told = environment(settings, cloud, function);
         told[KEYS] = "0".repeat(2 * KEY_DIGITS + 1).into();
         told[SECRET] = "0".repeat(SECRET_ARN_BYTES).into();
+        if described.lasting_callbacks.is_some() {
+            told[PUBLIC_URL] = "0".repeat(PUBLIC_URL_BYTES).into();
+        }
         told.to_string().len()
     };
     let functions = described.functions_on(cloud).map(|function| function.function.as_str());
-    let callbacks = described.callbacks_on(cloud).map(|_| CALLBACKS);
+    let callbacks = described.signals_on(cloud).map(|_| CALLBACKS);
     let events = described.events_on(cloud).map(|_| EVENTS);
     let bytes = functions.chain([SWEEPER]).chain(callbacks).chain(events).map(told).max().unwrap_or_default();
     if bytes <= most {
@@ -223,7 +248,7 @@ pub(crate) fn check_environment(
 pub(crate) fn names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());
     [
-        named(functions.chain([described.sweeper.name.as_str()]).collect(), naming),
+        named(described, functions.chain([described.sweeper.name.as_str()]).collect(), naming),
         described.other_sweepers.clone(),
     ]
     .concat()
@@ -240,17 +265,22 @@ pub(crate) fn invoked_names(described: &Described, cloud: &str, naming: Naming) 
 pub(crate) fn all_names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());
     let callbacks = described.callbacks_on(cloud).map(|callbacks| callbacks.name.as_str());
-    let mut all =
-        named(functions.chain([described.sweeper.name.as_str()]).chain(callbacks).collect(), naming);
+    let mut all = named(
+        described,
+        functions.chain([described.sweeper.name.as_str()]).chain(callbacks).collect(),
+        naming,
+    );
 
     let entrances = Entrance::ALL.iter().filter_map(|entrance| entrance.on(described, cloud));
     all.extend(entrances.map(|function| function.name.clone()));
     all
 }
 
-fn named(names: Vec<&str>, naming: Naming) -> Vec<String> {
-    if naming == Naming::Each {
-        return names.into_iter().map(str::to_owned).collect();
+fn named(described: &Described, names: Vec<&str>, naming: Naming) -> Vec<String> {
+    match naming {
+        Naming::Each => return names.into_iter().map(str::to_owned).collect(),
+        Naming::AllVersions => return vec![described.all_versions.clone()],
+        Naming::Prefix => {}
     }
     let common = names.iter().copied().reduce(|one, other| {
         let same = one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();

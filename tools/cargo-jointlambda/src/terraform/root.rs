@@ -14,6 +14,9 @@ use crate::{deployments::is_one_store, described::short, settings::HomeTable};
 /// The versions of Terraform that the documents are written for.
 const TERRAFORM: &str = ">= 1.5.0";
 
+/// The default of the variable `log_retention_days`.
+pub(crate) const LOG_RETENTION_DAYS: u32 = 30;
+
 /// The differences between the roots of two providers.
 pub(crate) struct Spec {
     /// The name of Terraform's provider.
@@ -53,6 +56,17 @@ pub(crate) struct Entry {
     pub(crate) scheduled: Vec<String>,
     /// The calls of its modules, by region.
     pub(crate) regions: BTreeMap<String, Region>,
+    /// The function for signals whose URL it hands out, if that is in this root.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) signals: Option<Signals>,
+}
+
+/// The function that accepts the signals of all versions of a workflow.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Signals {
+    pub(crate) workflow: String,
+    /// The name of its module.
+    pub(crate) module: String,
 }
 
 /// The module calls of a deployment in one region.
@@ -65,7 +79,7 @@ pub(crate) struct Region {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) store_module: Option<String>,
     pub(crate) functions: Map<String, Value>,
-    /// Whether the public address for answers is in this region.
+    /// Whether the deployment has a URL for signals of its own in this region, as those of earlier releases do.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_callbacks: bool,
 }
@@ -79,6 +93,10 @@ impl Entry {
         } else {
             self.homes.remove(workflow)
         }
+    }
+
+    pub(crate) fn has_own_url(&self) -> bool {
+        self.regions.values().any(|region| region.has_callbacks)
     }
 
     /// The id in the names of its functions, in full.
@@ -148,7 +166,13 @@ impl Spec {
             "log_retention_days": {
                 "type": "number",
                 "description": "How many days the functions' logs are kept.",
-                "default": 30,
+                "default": LOG_RETENTION_DAYS,
+            },
+            "public_urls": {
+                "type": "map(string)",
+                "description": "By workflow, the URL that `Ticket::url` gives its functions. On the provider of the workflow's home, \
+                                the default is the output `public_urls`.",
+                "default": {},
             },
             "secret_arns": {
                 "type": "map(string)",
@@ -192,6 +216,9 @@ impl Spec {
                 modules.insert(module, Value::Object(calls.functions.clone()));
                 add_to_store(stores.entry(calls.store_module(region)).or_default(), &calls.store);
                 regions.insert(region.clone());
+            }
+            if let Some(Signals { module, .. }) = &entry.signals {
+                callbacks.entry(deployment).or_insert(format!("${{module.{module}.url}}").into());
             }
             functions.insert(deployment.to_owned(), Value::Object(names));
             roles.insert(deployment.to_owned(), Value::Object(own_roles));
@@ -310,6 +337,13 @@ impl Left {
     }
 }
 
+/// Keeps `apply` from printing the policies, which take hundreds of lines. `terraform output NAME` still shows them.
+pub(crate) fn hide_policies(root: &mut Value) {
+    for name in ["command_policies", "policies"] {
+        root["output"][name]["sensitive"] = true.into();
+    }
+}
+
 /// The regions for which a root has a provider, or for which a child module takes one.
 pub(crate) fn regions_of(document: &Value, provider: &str) -> BTreeSet<String> {
     let own = document["provider"][provider].as_array().into_iter().flatten();
@@ -377,6 +411,7 @@ mod tests {
             homes: Default::default(),
             scheduled: Vec::new(),
             regions: regions.iter().map(calls).collect(),
+            signals: None,
         }
     }
 

@@ -30,10 +30,6 @@ fn with_tides(project: &Project, provider: &str) {
     project.write(&format!("src/bin/two-seas-{provider}.rs"), &main);
 }
 
-fn modules(project: &Project) -> Vec<String> {
-    project.json("aws/main.tf.json")["module"].as_object().unwrap().keys().cloned().collect()
-}
-
 #[test]
 fn the_workflows_of_an_application_share_one_root_and_one_store() {
     let project = Project::new();
@@ -44,16 +40,16 @@ fn the_workflows_of_an_application_share_one_root_and_one_store() {
     assert!(!report["notes"].to_string().contains("earlier deployments stay"), "{report}");
     let both =
         ["functions-01234567-ap-northeast-1", "functions-7777aaaa-ap-northeast-1", "store-ap-northeast-1"];
-    assert_eq!(modules(&project), both);
+    assert_eq!(project.modules(), both);
     let told = &project.json("aws/7777aaaa/main.tf.json")["locals"]["environment"]["cut"];
     assert_eq!((&told["JOINTLAMBDA_WORKFLOW"], &told["JOINTLAMBDA_CLOUDS"]), (&json!("tides"), &json!("{}")));
 
     // A new version of one workflow replaces only that one.
     project.replace("src/tides.json", "7777aaaa", "8888bbbb");
     project.build(&[]);
-    assert_eq!(modules(&project).len(), 4);
+    assert_eq!(project.modules().len(), 4);
     project.build(&["--prune"]);
-    assert_eq!(modules(&project), both.map(|module| module.replace("7777aaaa", "8888bbbb")));
+    assert_eq!(project.modules(), both.map(|module| module.replace("7777aaaa", "8888bbbb")));
 }
 
 #[test]

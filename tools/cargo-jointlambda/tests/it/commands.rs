@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read as _};
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::harness::{Project, files};
 
@@ -146,22 +146,54 @@ fn deployments_stay_until_they_are_pruned() {
     project.redefine();
     let report = project.build(&[]);
     assert!(report["notes"].to_string().contains("earlier deployments stay"), "{report}");
-    let modules = |project: &Project| {
-        let root = project.json("aws/main.tf.json");
-        root["module"].as_object().unwrap().keys().cloned().collect::<Vec<_>>()
-    };
     let (old, new) = ("functions-01234567-ap-northeast-1", "functions-12345678-ap-northeast-1");
-    assert_eq!(modules(&project), [old, new, "store-ap-northeast-1"]);
+    assert_eq!(project.modules(), [old, new, "store-ap-northeast-1"]);
 
-    let dry = project.build(&["--prune", "--dry-run"]);
-    assert!(project.path(OUT).join("aws/01234567/bootstrap.zip").exists());
-    let pruned = project.build(&["--prune"]);
-    assert_eq!(dry["files"], pruned["files"]);
-    let removed =
-        pruned["files"].as_array().unwrap().iter().filter(|file| file["action"] == "remove").count();
-    assert_eq!(removed, 4);
-    assert_eq!(modules(&project), [new, "store-ap-northeast-1"]);
-    assert!(!project.path(OUT).join("aws/01234567").exists());
+    let actions = |report: Value| {
+        let files = report["files"].as_array().unwrap().iter();
+        Vec::from_iter(files.map(|file| (file["path"].clone(), file["action"].clone())))
+    };
+    let (folder, planned) =
+        (project.path(OUT).join("aws/01234567"), project.build(&["--prune", "--dry-run"]));
+    assert!(folder.join("bootstrap.zip").exists());
+    assert_eq!(actions(planned), actions(project.build(&["--prune"])));
+    assert_eq!(project.modules(), [new, "store-ap-northeast-1"]);
+    assert!(!folder.join("bootstrap.zip").exists());
+
+    // Its logs stay, at the addresses that they had.
+    project.build(&[]);
+    let resources = project.json("aws/01234567/main.tf.json")["resource"].take();
+    assert_eq!(Vec::from_iter(resources.as_object().unwrap().keys()), ["aws_cloudwatch_log_group"]);
+    assert!(project.json("aws/main.tf.json")["module"][old].is_object());
+
+    project.build(&["--prune-stores"]);
+    assert!(project.json("aws/main.tf.json")["module"][old].is_null() && !folder.exists());
+}
+
+#[test]
+fn a_build_keeps_the_runtime_of_the_last_one_unless_the_settings_name_another() {
+    let project = Project::with_aliyun();
+    let runtime = |flags: &[&str]| {
+        project.build(flags);
+        project.json("aliyun/01234567/main.tf.json")["resource"]["alicloud_fcv3_function"]["sweeper"]["runtime"].take()
+    };
+    assert_eq!(runtime(&["--runtime", "custom.debian12"]), "custom.debian12");
+    assert_eq!(runtime(&[]), "custom.debian12");
+
+    let settings = project.read("jointlambda.toml");
+    project.write("jointlambda.toml", &format!("{settings}\n[build]\nruntime = \"custom.debian11\"\n"));
+    assert_eq!(runtime(&[]), "custom.debian11");
+}
+
+#[test]
+fn the_settings_choose_the_processor_whatever_this_machine_has() {
+    let project = Project::new();
+    let (other, triple) =
+        if cfg!(target_arch = "aarch64") { ("x86_64", "x86_64") } else { ("arm64", "aarch64") };
+    project.write("jointlambda.toml", &format!("[build]\narchitecture = \"{other}\"\n"));
+
+    let command = project.build(&["--dry-run"])["programs"][0]["command"].to_string();
+    assert!(command.contains("zigbuild") && command.contains(&format!("--target {triple}-")), "{command}");
 }
 
 #[test]
@@ -232,16 +264,17 @@ fn a_table_moves_beside_the_old_one() {
     let pruned = project.build(&["--prune"])["notes"].to_string();
     let note = "names the table `two-seas` (aws, ap-northeast-1), which no deployment has any more";
     assert!(pruned.contains(note), "{pruned}");
-    let modules = || {
-        project.json("aws/main.tf.json")["module"].as_object().unwrap().keys().cloned().collect::<Vec<_>>()
-    };
     let (functions, store) = ("functions-12345678-ap-northeast-1", "store-ap-northeast-1-12345678");
-    assert_eq!(modules(), [functions, "store-ap-northeast-1", store], "rows stay until that is asked for");
+    assert_eq!(
+        project.modules(),
+        [functions, "store-ap-northeast-1", store],
+        "rows stay until that is asked for"
+    );
     let order = "no deployment uses store-ap-northeast-1: to remove the data, apply with `-var keep_data=false`, then";
     assert!(pruned.contains(order), "{pruned}");
     let removed = project.build(&["--prune-stores"])["notes"].to_string();
     assert!(removed.contains("no deployment uses store-ap-northeast-1: Terraform destroys"), "{removed}");
-    assert_eq!(modules(), [functions, store]);
+    assert_eq!(project.modules(), [functions, store]);
 }
 
 #[test]

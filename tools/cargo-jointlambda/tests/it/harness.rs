@@ -119,6 +119,18 @@ impl Project {
         self.run(&[&["build", "--profile", "dev", "--json"], args].concat()).json()
     }
 
+    /// The modules of the root for AWS, without those that only keep the logs of a pruned version.
+    pub(crate) fn modules(&self) -> Vec<String> {
+        let root = self.json("aws/main.tf.json");
+        let is_pruned = |call: &Value| {
+            let folder = self.path("target/jointlambda/two-seas/aws").join(call["source"].as_str().unwrap());
+            folder.join("pruned.json").exists()
+        };
+
+        let calls = root["module"].as_object().expect("it has modules").iter();
+        calls.filter(|(_, call)| !is_pruned(call)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// A file below the output directory, as JSON.
     pub(crate) fn json(&self, path: &str) -> Value {
         let path = self.path("target/jointlambda/two-seas").join(path);

@@ -76,7 +76,7 @@ fn each_deployment_keeps_its_own_image_until_it_is_pruned() {
     assert!(image_of(&project, "01234567") == second && image_of(&project, "12345678") != second);
     check_dockerfile(&folder.join("image"));
     project.build(&["--prune", "--force"]);
-    assert!(!folder.exists());
+    assert!(!folder.join("image").exists());
 }
 
 /// A registry in a file.

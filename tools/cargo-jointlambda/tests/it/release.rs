@@ -24,7 +24,7 @@ fn prune_asks_each_deployment_in_its_own_table_and_refuses_if_it_cannot_tell() {
     let refusal = |obstacle: &str| {
         project.write("obstacle.json", obstacle);
         let ran = project.run(&["build", "--profile", "dev", "--prune"]);
-        assert!(project.path(old).exists());
+        assert!(project.path(old).join("bootstrap.zip").exists());
         ran.error().to_owned()
     };
     assert!(
@@ -50,7 +50,7 @@ fn prune_asks_each_deployment_in_its_own_table_and_refuses_if_it_cannot_tell() {
         assert!(refusal(&obstacle.to_string()).contains(expected), "{obstacle}");
     }
     project.build(&["--prune", "--force"]);
-    assert!(!project.path(old).exists());
+    assert!(!project.path(old).join("bootstrap.zip").exists());
 }
 
 #[test]

@@ -211,6 +211,11 @@ fn documents_for_alibaba_cloud_are_as_the_schema_says() {
     assert_eq!(functions["cut"]["runtime"], "custom-container");
     assert_eq!(functions["sweeper"]["runtime"], "custom.debian11");
 
+    // The objects of runs expire, and the zips do not.
+    let rule = &documents[2].1["resource"]["alicloud_oss_bucket"]["objects"]["lifecycle_rule"][0];
+    let zip = &documents[1].1["resource"]["alicloud_oss_bucket_object"]["program"]["key"];
+    assert!(zip.as_str().unwrap().starts_with(rule["filter"][0]["not"][0]["prefix"].as_str().unwrap()));
+
     let yaml = std::fs::read_to_string(out.join("aliyun/01234567/s.yaml")).unwrap();
     let document = yaml::parse(&yaml).unwrap();
     assert_eq!(complaints(&document, "s.yaml"), Vec::<String>::new());
@@ -312,6 +317,52 @@ fn the_http_api_has_a_module_without_a_version_on_the_home_cloud() {
             json!({ "two_seas": format!("${{module.http-two-seas-{region}.url}}") })
         );
     }
+}
+
+#[test]
+fn the_url_for_signals_and_its_role_are_the_same_for_all_versions() {
+    const NEEDS: &str = r#""lasting_callbacks": { "name": "two-seas-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
+  "retention_s""#;
+    let project = Project::with_aliyun();
+    for program in ["src/aws.json", "src/aliyun.json"] {
+        project.replace(program, "\"retention_s\"", NEEDS);
+    }
+    let out = project.path("target/jointlambda/two-seas");
+    let module = || project.json("aws/callbacks-two-seas-ap-northeast-1/main.tf.json");
+
+    assert!(
+        project.build(&[])["notes"].to_string().contains("`public_urls`"),
+        "the other root needs the URL"
+    );
+    let root = check_all(&out.join("aws"), "aws").remove(0).1;
+    assert_eq!(
+        root["output"]["public_urls"]["value"]["two_seas"],
+        "${module.callbacks-two-seas-ap-northeast-1.url}"
+    );
+    check_all(&out.join("aliyun"), "alicloud");
+
+    // Terraform withdraws these permissions when the URL requires IAM, and grants them when it no longer does.
+    let before = module();
+    for permission in before["resource"]["aws_lambda_permission"].as_object().unwrap().values() {
+        assert!(permission["count"].as_str().unwrap().contains("var.url_authorization"), "{permission}");
+    }
+
+    project.redeploy();
+    project.replace("src/aliyun.json", "01234567", "12345678");
+    project.replace("src/aliyun.json", "1234567889abcdef", "123456789abcdef0");
+    project.build(&[]);
+    let after = module();
+    assert_eq!(
+        (&after["resource"]["aws_iam_role"], &after["data"]),
+        (&before["resource"]["aws_iam_role"], &before["data"])
+    );
+
+    for program in ["src/aws.json", "src/aliyun.json"] {
+        project.replace(program, "\"home\": 0", "\"home\": 1");
+    }
+    project.build(&["--out", "other"]);
+    let documents = check_all(&project.path("other/aliyun"), "alicloud");
+    assert!(documents[0].1["output"]["public_urls"]["value"]["two_seas"].is_string());
 }
 
 #[test]

@@ -7,13 +7,16 @@ use serde_json::{Map, Value, json};
 use super::{
     AT_ONCE, CALLBACKS, COMMAND, DISK_MB, EVENT_AGE_S, HANDLER, HTTP, OwnFunction, PORT, QUALIFIER,
     REDELIVERIES, SWEEPER, VPCS, ZIP_PREFIX, address, alarms, cpu, deployed, has_destination,
-    policy::{command_policy, policy},
+    policy::{command_policy, policy, policy_naming},
     timer,
 };
 use crate::{
     described::{Described, Function},
     settings::Settings,
-    terraform::{Place, environment, literal, replace_with, require, require_image, require_vpc, role_name},
+    terraform::{
+        Naming, Place, entrance, environment, literal, replace_with, require, require_image, require_vpc,
+        role_name,
+    },
 };
 
 /// How many requests one instance of an entrance takes. They mostly wait, and an account has only 100 instances.
@@ -21,7 +24,7 @@ use crate::{
 const REQUESTS_AT_ONCE: u32 = 16;
 /// A policy has at most five versions, and without this its fifth change fails. Source: the page `ram_policy` of
 /// Terraform's provider.
-pub(super) const ROTATE: &str = "DeleteOldestNonDefaultVersionWhenLimitExceeded";
+pub(crate) const ROTATE: &str = "DeleteOldestNonDefaultVersionWhenLimitExceeded";
 
 /// The arguments that the root passes to the module, besides its own variables.
 pub(crate) fn arguments(store: &str) -> Value {
@@ -85,47 +88,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         },
         "locals": { "environment": environments },
         "resource": {
-            "alicloud_ram_role": {
-                "function": {
-                    "role_name": role,
-                    "assume_role_policy_document": trust("fc.aliyuncs.com").to_string(),
-                    "tags": "${var.tags}",
-                },
-            },
-            "alicloud_ram_policy": {
-                "function": {
-                    "policy_name": role,
-                    "policy_document": policy(described, settings).to_string(),
-                    "rotate_strategy": ROTATE,
-                    "tags": "${var.tags}",
-                },
-                "secret": on_demand(&role, "secret_arn", "kms:GetSecretValue"),
-                "secret_key": on_demand(&role, "secret_key_arn", "kms:Decrypt"),
-            },
-            "alicloud_ram_role_policy_attachment": {
-                "function": {
-                    "role_name": "${alicloud_ram_role.function.role_name}",
-                    "policy_name": "${alicloud_ram_policy.function.policy_name}",
-                    "policy_type": "Custom",
-                },
-                "own": {
-                    "for_each": "${toset(var.policies)}",
-                    "role_name": "${alicloud_ram_role.function.role_name}",
-                    "policy_name": "${each.value}",
-                    "policy_type": "Custom",
-                },
-                "secret": attached("secret", "secret_arn"),
-                "secret_key": attached("secret_key", "secret_key_arn"),
-            },
-            // Terraform passes at most 4 MB to its provider, which is less than a program may have. So the
-            // program goes through the bucket.
-            "alicloud_oss_bucket_object": {
-                "program": {
-                    "bucket": "${var.bucket}",
-                    "key": zip_key(described, place),
-                    "source": format!("${{path.module}}/{}", place.zip),
-                },
-            },
+            "alicloud_oss_bucket_object": { "program": zip_object(described.short_deployment(), place) },
             "alicloud_cms_alarm": alarms::all(&names, containers, place.region),
             "alicloud_fcv3_function": functions,
             "alicloud_fcv3_async_invoke_config": events,
@@ -145,22 +108,63 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
             "command_policy": { "value": command_policy(described, settings).to_string() },
             "functions": { "value": names },
             "policy": { "value": "${alicloud_ram_policy.function.policy_document}" },
-            "role": { "value": "${alicloud_ram_role.function.arn}" },
         },
     });
+    add_role(&mut module, &role, &policy(described, settings));
+
     if described.callbacks_on(place.cloud).is_some() {
-        module["resource"]["alicloud_fcv3_trigger"]["callbacks"] = json!({
-            "function_name": format!("${{alicloud_fcv3_function.{CALLBACKS}.function_name}}"),
-            "qualifier": QUALIFIER,
-            "trigger_name": "callbacks",
-            "trigger_type": "http",
-            "trigger_config": address().to_string(),
-            "depends_on": configured(CALLBACKS),
-        });
-        let url = "${alicloud_fcv3_trigger.callbacks.http_trigger[0].url_internet}";
-        module["output"]["callbacks"] = json!({ "value": url });
+        module["output"]["callbacks"]["value"] = add_url(&mut module, CALLBACKS, "callbacks", &address());
     }
     module
+}
+
+/// Adds the role of a module's functions, with this policy and the user's own.
+fn add_role(module: &mut Value, name: &str, policy: &Value) {
+    let resources = &mut module["resource"];
+    resources["alicloud_ram_role"]["function"] = json!({
+        "role_name": name,
+        "assume_role_policy_document": trust("fc.aliyuncs.com").to_string(),
+        "tags": "${var.tags}",
+    });
+    resources["alicloud_ram_policy"] = json!({
+        "function": {
+            "policy_name": name,
+            "policy_document": policy.to_string(),
+            "rotate_strategy": ROTATE,
+            "tags": "${var.tags}",
+        },
+        "secret": on_demand(name, "secret_arn", "kms:GetSecretValue"),
+        "secret_key": on_demand(name, "secret_key_arn", "kms:Decrypt"),
+    });
+    resources["alicloud_ram_role_policy_attachment"] = json!({
+        "function": {
+            "role_name": "${alicloud_ram_role.function.role_name}",
+            "policy_name": "${alicloud_ram_policy.function.policy_name}",
+            "policy_type": "Custom",
+        },
+        "own": {
+            "for_each": "${toset(var.policies)}",
+            "role_name": "${alicloud_ram_role.function.role_name}",
+            "policy_name": "${each.value}",
+            "policy_type": "Custom",
+        },
+        "secret": attached("secret", "secret_arn"),
+        "secret_key": attached("secret_key", "secret_key_arn"),
+    });
+    module["output"]["role"]["value"] = "${alicloud_ram_role.function.arn}".into();
+}
+
+/// Gives the function with this `label` an HTTP trigger. Returns the expression for its URL.
+fn add_url(module: &mut Value, label: &str, name: &str, config: &Value) -> Value {
+    module["resource"]["alicloud_fcv3_trigger"][name] = json!({
+        "function_name": format!("${{alicloud_fcv3_function.{label}.function_name}}"),
+        "qualifier": QUALIFIER,
+        "trigger_name": name,
+        "trigger_type": "http",
+        "trigger_config": config.to_string(),
+        "depends_on": configured(label),
+    });
+    format!("${{alicloud_fcv3_trigger.{name}.http_trigger[0].url_internet}}").into()
 }
 
 /// The resources of the HTTP API.
@@ -175,15 +179,19 @@ pub(crate) fn http(
     trigger["methods"] = json!(["GET", "HEAD", "OPTIONS", "POST", "PUT"]);
 
     let mut module = entrance(described, settings, place, &super::own(HTTP, own, place.cloud));
-    module["resource"]["alicloud_fcv3_trigger"]["http"] = json!({
-        "function_name": format!("${{alicloud_fcv3_function.{HTTP}.function_name}}"),
-        "qualifier": QUALIFIER,
-        "trigger_name": "http",
-        "trigger_type": "http",
-        "trigger_config": trigger.to_string(),
-        "depends_on": configured(HTTP),
-    });
-    module["output"]["url"]["value"] = "${alicloud_fcv3_trigger.http.http_trigger[0].url_internet}".into();
+    module["output"]["url"]["value"] = add_url(&mut module, HTTP, "http", &trigger);
+    module
+}
+
+/// The resources of the function that accepts signals.
+pub(crate) fn signals(
+    described: &Described,
+    settings: &Settings,
+    place: &Place<'_>,
+    own: &OwnFunction,
+) -> Value {
+    let mut module = entrance(described, settings, place, &super::own(CALLBACKS, own, place.cloud));
+    module["output"]["url"]["value"] = add_url(&mut module, CALLBACKS, "callbacks", &address());
     module
 }
 
@@ -200,28 +208,34 @@ pub(super) fn entrance(
     told[SECRET] = "${var.secret_arn}".into();
 
     let mut function = resource(described, settings, place, own);
-    function["role"] = "${var.role}".into();
     function["instance_concurrency"] = REQUESTS_AT_ONCE.into();
-    function.as_object_mut().and_then(|keys| keys.remove("depends_on"));
-    function["code"][0]["oss_bucket_name"] = "${var.bucket}".into();
-    function["code"][0]["oss_object_name"] = zip_key(described, place).into();
 
     let names = Map::from_iter([(label.to_owned(), own.name.as_str().into())]);
-    json!({
+    let mut module = json!({
         "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
         "locals": { "environment": { label: told } },
         "resource": {
+            "alicloud_oss_bucket_object": { "program": zip_object(&own.name, place) },
             "alicloud_cms_alarm": alarms::all(&names, [], place.region),
             "alicloud_fcv3_function": { label: function },
             "alicloud_fcv3_async_invoke_config": { label: event_config(label) },
             "alicloud_fcv3_concurrency_config": { label: reserved(label) },
         },
-    })
+    });
+
+    let policy = policy_naming(described, settings, Naming::AllVersions);
+    add_role(&mut module, &entrance::role_name(&own.name, place.region), &policy);
+    module
 }
 
-/// Only one deployment uses the file, so it is removed together with the deployment.
-fn zip_key(described: &Described, place: &Place<'_>) -> String {
-    format!("{ZIP_PREFIX}{}-{}.zip", described.short_deployment(), hex::encode(place.zip_sha256))
+/// Terraform passes at most 4 MB to its provider, which is less than a binary may have. So the zip goes through the bucket. Each
+/// module has its own object, which is named after its `owner`, and is removed with the module.
+fn zip_object(owner: &str, place: &Place<'_>) -> Value {
+    json!({
+        "bucket": "${var.bucket}",
+        "key": format!("{ZIP_PREFIX}{owner}-{}.zip", hex::encode(place.zip_sha256)),
+        "source": format!("${{path.module}}/{}", place.zip),
+    })
 }
 
 fn resource(described: &Described, settings: &Settings, place: &Place<'_>, function: &Function) -> Value {

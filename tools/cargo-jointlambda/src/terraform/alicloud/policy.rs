@@ -23,7 +23,8 @@ const ROWS: [&str; 6] =
 const OBJECTS: [&str; 3] = ["oss:DeleteObject", "oss:GetObject", "oss:PutObject"];
 
 /// The policies of access keys.
-pub(crate) const OF_KEYS: Language = Language { version: "1", of_functions: of_other_clouds, of_command };
+pub(crate) const OF_KEYS: Language =
+    Language { version: "1", of_functions: of_other_clouds, of_command, reading };
 
 /// The permissions of the functions: exactly what the backend and the platform do in their name.
 pub(super) fn policy(described: &Described, settings: &Settings) -> Value {
@@ -38,7 +39,7 @@ pub(super) fn command_policy(described: &Described, settings: &Settings) -> Valu
     policy
 }
 
-fn policy_naming(described: &Described, settings: &Settings, naming: Naming) -> Value {
+pub(super) fn policy_naming(described: &Described, settings: &Settings, naming: Naming) -> Value {
     let allow = |actions: &[&str], resources: Vec<String>| json!({ "Effect": "Allow", "Action": actions, "Resource": resources });
     let (mut tables, mut objects, mut buckets) = (Vec::new(), Vec::new(), Vec::new());
     let (mut functions, mut logs) = (Vec::new(), Vec::new());
@@ -104,4 +105,8 @@ fn of_command(Reached { region, deployment, .. }: &Reached<'_>) -> Vec<Statement
     let projects = [bucket.to_owned()].into_iter().chain(generations(bucket, "-q"));
     let logs = projects.map(|project| format!("acs:log:{region}:*:project/{project}/logstore/{LOG_STORE}"));
     vec![(&["log:GetLogStoreLogs"], logs.collect())]
+}
+
+fn reading(_region: &str, bucket: &str, key: &str) -> Statement {
+    (&["oss:GetObject"], vec![format!("acs:oss:*:*:{bucket}/{key}")])
 }

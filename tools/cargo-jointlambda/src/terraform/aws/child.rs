@@ -26,7 +26,7 @@ pub(crate) fn adapt_top(module: &mut Value) {
     }
 }
 
-/// Adapts the module of a deployment's functions, and the arguments of its call.
+/// Adapts the module of a deployment's functions or of an entrance, and the arguments of its call.
 pub(crate) fn adapt_functions(module: &mut Value, arguments: &mut Value) {
     let arn = format!("${{{HAS_OWN_ROLE} ? one(aws_iam_role.function[*].arn) : var.role.arn}}");
     arguments["role"] = "${var.role}".into();
@@ -52,7 +52,7 @@ pub(crate) fn adapt_functions(module: &mut Value, arguments: &mut Value) {
         attachments["for_each"] = format!("${{toset({HAS_OWN_ROLE} ? var.policy_arns : [])}}").into();
     }
 
-    let functions = resources["aws_lambda_function"].as_object_mut().expect("it has a sweeper");
+    let functions = resources["aws_lambda_function"].as_object_mut().expect("it has a function");
     for function in functions.values_mut() {
         function["role"] = arn.clone().into();
     }

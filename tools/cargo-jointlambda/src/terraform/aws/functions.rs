@@ -18,7 +18,8 @@ use crate::{
     package::ENTRY,
     settings::Settings,
     terraform::{
-        Place, environment, literal, replace_with, require_image, require_vpc, role_name, root::of_stores,
+        Naming, Place, entrance, environment, literal, replace_with, require_image, require_vpc, role_name,
+        root::of_stores,
     },
 };
 
@@ -27,6 +28,8 @@ const REDELIVERIES: u32 = Provider::AWS.limits().redeliveries;
 const EVENT_AGE_S: u32 = Provider::AWS.limits().event_age_s;
 /// The size of `/tmp` that costs nothing more, in MB.
 const DISK_MB: u32 = 512;
+/// The first version of Terraform's provider that knows both permissions that a public URL needs since October 2025.
+const WITH_URLS: &str = ">= 6.29.0";
 /// How often the sweeper runs.
 const SWEEP: &str = "rate(1 minute)";
 
@@ -113,49 +116,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
             "without_recursion_config": { "type": "list(string)", "description": "The regions without that API." },
         },
         "locals": { "environment": functions.environment },
-        "data": {
-            "aws_caller_identity": { "current": {} },
-            "aws_partition": { "current": {} },
-            "aws_iam_policy_document": {
-                "assume": {
-                    "statement": [{
-                        "actions": ["sts:AssumeRole"],
-                        "principals": [{ "type": "Service", "identifiers": ["lambda.amazonaws.com"] }],
-                    }],
-                },
-                "function": {
-                    "statement": policy::statements(described, settings, place.region),
-                    "dynamic": { "statement": policy::statements_on_demand((!images.is_empty()).then_some(place.region)) },
-                },
-                "command": {
-                    "source_policy_documents": ["${data.aws_iam_policy_document.function.json}"],
-                    "statement": policy::statements_of_command(described),
-                },
-            },
-        },
         "resource": {
-            "aws_iam_role": {
-                "function": {
-                    "name": name,
-                    "path": "${var.role_path}",
-                    "permissions_boundary": "${var.permissions_boundary}",
-                    "assume_role_policy": "${data.aws_iam_policy_document.assume.json}",
-                },
-            },
-            "aws_iam_role_policy": {
-                "function": {
-                    "name": "jointlambda",
-                    "role": "${aws_iam_role.function.id}",
-                    "policy": "${data.aws_iam_policy_document.function.json}",
-                },
-            },
-            "aws_iam_role_policy_attachment": {
-                "own": {
-                    "for_each": "${toset(var.policy_arns)}",
-                    "role": "${aws_iam_role.function.name}",
-                    "policy_arn": "${each.value}",
-                },
-            },
             "aws_cloudwatch_log_group": functions.logs,
             "aws_cloudwatch_metric_alarm": alarms::all(&functions.names, &images),
             "aws_lambda_function": functions.functions,
@@ -176,9 +137,16 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
             "command_policy": { "value": "${data.aws_iam_policy_document.command.json}" },
             "functions": { "value": functions.names },
             "policy": { "value": "${data.aws_iam_policy_document.function.json}" },
-            "role": { "value": "${aws_iam_role.function.arn}" },
         },
     });
+
+    let on_demand = policy::statements_on_demand((!images.is_empty()).then_some(place.region));
+    add_role(&mut module, &name, policy::statements(described, settings, place.region), on_demand);
+    module["data"]["aws_iam_policy_document"]["command"] = json!({
+        "source_policy_documents": ["${data.aws_iam_policy_document.function.json}"],
+        "statement": policy::statements_of_command(described),
+    });
+
     if functions.alias.is_some() {
         module["resource"]["aws_lambda_alias"] = functions.aliases.into();
     }
@@ -192,9 +160,81 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         waits::add_queue(&mut module, &described.sweeper, &sweeper_arn);
     }
     if described.callbacks_on(place.cloud).is_some() {
-        waits::add_address(&mut module);
+        module["output"]["callbacks"]["value"] =
+            add_url(&mut module, CALLBACKS, "callbacks", &configured(CALLBACKS));
     }
     module
+}
+
+/// Adds the role of a module's functions, with these statements and the user's own policies.
+fn add_role(module: &mut Value, name: &str, statements: Vec<Value>, on_demand: Vec<Value>) {
+    module["data"] = json!({
+        "aws_caller_identity": { "current": {} },
+        "aws_partition": { "current": {} },
+        "aws_iam_policy_document": {
+            "assume": {
+                "statement": [{
+                    "actions": ["sts:AssumeRole"],
+                    "principals": [{ "type": "Service", "identifiers": ["lambda.amazonaws.com"] }],
+                }],
+            },
+            "function": { "statement": statements, "dynamic": { "statement": on_demand } },
+        },
+    });
+
+    let resources = &mut module["resource"];
+    resources["aws_iam_role"]["function"] = json!({
+        "name": name,
+        "path": "${var.role_path}",
+        "permissions_boundary": "${var.permissions_boundary}",
+        "assume_role_policy": "${data.aws_iam_policy_document.assume.json}",
+    });
+    resources["aws_iam_role_policy"]["function"] = json!({
+        "name": "jointlambda",
+        "role": "${aws_iam_role.function.id}",
+        "policy": "${data.aws_iam_policy_document.function.json}",
+    });
+    resources["aws_iam_role_policy_attachment"]["own"] = json!({
+        "for_each": "${toset(var.policy_arns)}",
+        "role": "${aws_iam_role.function.name}",
+        "policy_arn": "${each.value}",
+    });
+    module["output"]["role"]["value"] = "${aws_iam_role.function.arn}".into();
+}
+
+/// Gives the function with this `label` a URL, after the resource `previous`. Returns the expression for the URL.
+fn add_url(module: &mut Value, label: &str, name: &str, previous: &str) -> Value {
+    let function = format!("${{aws_lambda_function.{label}.function_name}}");
+    module["terraform"]["required_providers"]["aws"]["version"] = WITH_URLS.into();
+
+    let resources = &mut module["resource"];
+    resources["aws_lambda_function_url"][name] = json!({
+        "function_name": function,
+        "authorization_type": "${var.url_authorization}",
+        "depends_on": [previous],
+    });
+
+    // The provider grants everyone these two permissions only when it creates a URL, and not when a URL becomes public later
+    // (github.com/hashicorp/terraform-provider-aws/issues/28817).
+    let public = |statement: &str, action: &str, previous: String| {
+        json!({
+            "count": "${var.url_authorization == \"NONE\" ? 1 : 0}",
+            "statement_id": statement,
+            "action": action,
+            "function_name": function,
+            "principal": "*",
+            "depends_on": [previous],
+        })
+    };
+    let permissions = &mut resources["aws_lambda_permission"];
+    permissions["url"] =
+        public("public-url", "lambda:InvokeFunctionUrl", format!("aws_lambda_function_url.{name}"));
+    permissions["url"]["function_url_auth_type"] = "NONE".into();
+    permissions["through-url"] =
+        public("through-public-url", "lambda:InvokeFunction", "aws_lambda_permission.url".into());
+    permissions["through-url"]["invoked_via_function_url"] = true.into();
+
+    format!("${{aws_lambda_function_url.{name}.function_url}}").into()
 }
 
 /// The resources of the HTTP API.
@@ -205,14 +245,21 @@ pub(crate) fn http(
     own: &OwnFunction,
 ) -> Value {
     let mut module = entrance(described, settings, place, &Deployed::own(HTTP, own));
-    module["terraform"]["required_providers"]["aws"]["version"] = waits::WITH_ADDRESSES.into();
+    module["output"]["url"]["value"] =
+        add_url(&mut module, HTTP, "http", &format!("aws_lambda_function.{HTTP}"));
+    module
+}
 
-    module["resource"]["aws_lambda_function_url"]["http"] = json!({
-        "function_name": format!("${{aws_lambda_function.{HTTP}.function_name}}"),
-        "authorization_type": "${var.url_authorization}",
-        "depends_on": [format!("aws_lambda_function.{HTTP}")],
-    });
-    module["output"]["url"]["value"] = "${aws_lambda_function_url.http.function_url}".into();
+/// The resources of the function that accepts signals.
+pub(crate) fn signals(
+    described: &Described,
+    settings: &Settings,
+    place: &Place<'_>,
+    own: &OwnFunction,
+) -> Value {
+    let mut module = entrance(described, settings, place, &Deployed::own(CALLBACKS, own));
+    let function = format!("aws_lambda_function.{CALLBACKS}");
+    module["output"]["url"]["value"] = add_url(&mut module, CALLBACKS, "callbacks", &function);
     module
 }
 
@@ -225,8 +272,6 @@ pub(super) fn entrance(
 ) -> Value {
     let mut parts = Functions::default();
     parts.add(described, settings, place, of);
-    parts.functions[of.label]["role"] = "${var.role}".into();
-    parts.functions[of.label]["depends_on"] = json!([format!("aws_cloudwatch_log_group.{}", of.label)]);
 
     let mut module = json!({
         "terraform": { "required_providers": { "aws": { "source": super::ROOT.source } } },
@@ -237,6 +282,15 @@ pub(super) fn entrance(
             "aws_lambda_function": parts.functions,
         },
     });
+
+    let statements = policy::statements_naming(described, settings, place.region, Naming::AllVersions);
+    add_role(
+        &mut module,
+        &entrance::role_name(of.name, place.region),
+        statements,
+        policy::statements_on_demand(None),
+    );
+
     if of.on_failure.is_some() {
         module["resource"]["aws_lambda_function_event_invoke_config"] = parts.events.into();
         module["resource"]["aws_lambda_function_recursion_config"] = parts.recursion.into();

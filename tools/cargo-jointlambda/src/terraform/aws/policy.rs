@@ -46,7 +46,7 @@ const OBJECTS: [&str; 3] = ["s3:DeleteObject", "s3:GetObject", "s3:PutObject"];
 
 /// The policies of access keys.
 pub(crate) const OF_KEYS: Language =
-    Language { version: "2012-10-17", of_functions: of_other_clouds, of_command };
+    Language { version: "2012-10-17", of_functions: of_other_clouds, of_command, reading };
 
 /// The permissions of the functions: exactly what the backend and the platform do in their name.
 pub(super) fn statements(described: &Described, settings: &Settings, region: &str) -> Vec<Value> {
@@ -103,7 +103,14 @@ pub(super) fn statements_on_demand(images_in: Option<&str>) -> Vec<Value> {
     all
 }
 
-fn statements_naming(described: &Described, settings: &Settings, region: &str, naming: Naming) -> Vec<Value> {
+/// The statements of a role. Those for events are also in the role of a version, because the function for events of an earlier
+/// release keeps that role until Terraform reaches the function.
+pub(super) fn statements_naming(
+    described: &Described,
+    settings: &Settings,
+    region: &str,
+    naming: Naming,
+) -> Vec<Value> {
     let mut invoked = Vec::new();
     for (cloud, region) in described.clouds() {
         let arn = |name: String| format!("arn:{PARTITION}:lambda:{region}:{ACCOUNT}:function:{name}");
@@ -131,9 +138,17 @@ fn statements_naming(described: &Described, settings: &Settings, region: &str, n
         allow("Functions", &["lambda:InvokeFunction"], invoked.into()),
         allow("Logs", &LOGS, logs.into()),
     ];
-    if let Some((_, home)) = described.clouds().find(|(cloud, _)| described.delays_events_on(cloud)) {
-        let queue = format!("arn:{PARTITION}:sqs:{home}:{ACCOUNT}:{}", described.sweeper.name);
-        statements.push(allow("Queue", &WAKES, json!([queue])));
+
+    // Any version may have precise waits. A queue has the name of its sweeper.
+    let is_for_all = naming == Naming::AllVersions;
+    let has_queue = |cloud: &str| described.delays_events_on(cloud) || is_for_all && cloud == here;
+    if let Some((_, home)) = described.clouds().find(|(cloud, _)| has_queue(cloud)) {
+        let name = if is_for_all { &described.all_versions } else { &described.sweeper.name };
+        statements.push(allow(
+            "Queue",
+            &WAKES,
+            json!([format!("arn:{PARTITION}:sqs:{home}:{ACCOUNT}:{name}")]),
+        ));
     }
     if let Some(function) = described.events_on(here) {
         let own = format!("arn:{PARTITION}:sqs:{region}:{ACCOUNT}:{}", function.name);
@@ -178,7 +193,9 @@ pub(crate) fn of_role(reached: &Reached<'_>) -> Vec<Statement> {
     // Each queue has the name of the function that reads it.
     let events = described.events.as_ref().map(|function| &function.name);
     let readers = [&described.all_versions].into_iter().chain(events);
-    let functions = readers.clone().chain(described.http.as_ref().map(|function| &function.name));
+    let functions = readers
+        .clone()
+        .chain(described.http.iter().chain(&described.lasting_callbacks).map(|function| &function.name));
 
     let groups = functions.map(|name| arn(reached, "logs", &format!("log-group:{LOG_GROUPS}{name}:*")));
     let queues = readers.map(|name| arn(reached, "sqs", name));
@@ -201,6 +218,10 @@ fn of_command(reached: &Reached<'_>) -> Vec<Statement> {
         (&["logs:FilterLogEvents"][..], vec![arn(reached, "logs", &group)])
     });
     logs.into_iter().chain([(&["dynamodb:Scan"][..], tables(reached))]).collect()
+}
+
+fn reading(region: &str, bucket: &str, key: &str) -> Statement {
+    (&["s3:GetObject"], vec![format!("arn:{}:s3:::{bucket}/{key}", Provider::AWS.partition_of(region).name)])
 }
 
 /// A table with its index, in all generations.

@@ -1,18 +1,12 @@
-//! The resources for waits: a queue that delays events, for workflows with precise waits; and a public
-//! address for answers, for workflows that ask for one.
+//! The queue that delays events, for workflows with precise waits.
 
-use jointlambda_providers::deployed::CALLBACKS;
 use serde_json::{Value, json};
 
-use super::functions::configured;
 use crate::described::OwnFunction;
 
 /// How long the queue keeps messages, in seconds: longer than the longest delay. If a message is lost, a
 /// sweep does its work.
 const MESSAGE_AGE_S: u32 = 3600;
-/// The first version of Terraform's provider that grants both permissions that a public function URL needs
-/// since October 2025. Earlier versions grant one of them.
-pub(super) const WITH_ADDRESSES: &str = ">= 6.29.0";
 
 /// Adds the queue. Lambda passes its messages to the sweeper.
 pub(super) fn add_queue(module: &mut Value, sweeper: &OwnFunction, sweeper_arn: &str) {
@@ -34,17 +28,4 @@ pub(super) fn add_queue(module: &mut Value, sweeper: &OwnFunction, sweeper_arn: 
             "depends_on": ["aws_iam_role_policy.function", "aws_lambda_permission.sweep"],
         },
     });
-}
-
-/// Adds the URL of the function that accepts answers, and tells the function its own URL.
-pub(super) fn add_address(module: &mut Value) {
-    module["terraform"]["required_providers"]["aws"]["version"] = WITH_ADDRESSES.into();
-    module["resource"]["aws_lambda_function_url"] = json!({
-        "callbacks": {
-            "function_name": format!("${{aws_lambda_function.{CALLBACKS}.function_name}}"),
-            "authorization_type": "${var.url_authorization}",
-            "depends_on": [configured(CALLBACKS)],
-        },
-    });
-    module["output"]["callbacks"] = json!({ "value": "${aws_lambda_function_url.callbacks.function_url}" });
 }

@@ -1,0 +1,383 @@
+//! `deploy --adopt`: takes over a deployment that somebody has applied by hand, from the output folder of `build`.
+//!
+//! Terraform's state does not record the values of variables, and a forgotten variable could open a URL or leave a VPC. So the
+//! adoption first plans the folder as it is, with the user's own variables. If that plan is empty, the values are the deployed
+//! ones, and they move into the settings or, if they may be secret, into the account.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use jointlambda_providers::deployed::{KEYS, SWEEPER};
+use jointlambda_settings::deploy::BuildSection;
+use serde_json::{Map, Value, json};
+
+use super::{
+    folder::{self, STATE_FILE, failed_to, providers_in},
+    init,
+    record::{CloudKeys, Record, Secrets, Version, is_cloud_key},
+    roots::PROVIDER_LOCK_FILE,
+    say,
+    session::Session,
+};
+use crate::{
+    build::{
+        Options,
+        modules::{is_child, module_in},
+        shown,
+    },
+    deployments::Earlier,
+    names, notes, output,
+    platform::Provider,
+    settings::{self, FILE},
+    trouble::Trouble,
+};
+
+/// The resources that may differ in every plan, whatever the variables are.
+const ALWAYS_DRIFTING: [&str; 4] = [
+    "alicloud_fcv3_trigger",
+    "alicloud_oss_bucket_object",
+    "aws_s3_bucket_server_side_encryption_configuration",
+    "terraform_data",
+];
+/// How many differences an error lists.
+const MOST_DIFFERENCES: usize = 10;
+
+/// A deployment whose folder and variables explain all that is deployed.
+pub(super) struct Adoption {
+    folder: PathBuf,
+    roots: BTreeMap<Provider, Root>,
+    /// A copy of the user's own Terraform files, in a folder for each provider.
+    own_files: tempfile::TempDir,
+}
+
+struct Root {
+    state: Vec<u8>,
+    signing_secret: String,
+    /// The variables of the generated root that differ from their defaults, and are no secrets.
+    public: Map<String, Value>,
+    secrets: Secrets,
+}
+
+/// The settings with which a folder was built.
+pub(super) fn settings_in(folder: &Path) -> Result<String, Trouble> {
+    if is_child(folder, &Options::default()) {
+        return Err(Trouble::new(format!(
+            "{} has child modules, whose state belongs to your own Terraform",
+            shown(folder)
+        ))
+        .hint("keep using `cargo jointlambda build` for this deployment"));
+    }
+
+    let text = settings::read(&folder.join(FILE))?.filter(|_| !providers_in(folder).is_empty());
+    text.ok_or_else(|| {
+        Trouble::new(format!("{} is no output folder of `cargo jointlambda build`", shown(folder)))
+            .hint("name the folder that has jointlambda.toml, and the Terraform in aws/ or aliyun/")
+    })
+}
+
+/// What the functions in a folder were compiled for.
+pub(super) fn platforms_in(folder: &Path) -> BuildSection {
+    let of_sweepers = |provider: Provider, pointer: &str| {
+        let root = folder.join(provider.id());
+        let document = module_in(&root);
+        let calls = document["module"].as_object().into_iter().flat_map(Map::values);
+        let mut modules =
+            calls.map(|call| module_in(&root.join(call["source"].as_str().unwrap_or_default())));
+        modules.find_map(|module| module.pointer(pointer).cloned())
+    };
+    let platforms = json!({
+        "architecture": of_sweepers(Provider::AWS, "/resource/aws_lambda_function/sweeper/architectures/0"),
+        "runtime": of_sweepers(Provider::ALIYUN, "/resource/alicloud_fcv3_function/sweeper/runtime"),
+    });
+    output::built_for(folder)
+        .map_or_else(|| serde_json::from_value(platforms).unwrap_or_default(), |last| last.platforms)
+}
+
+impl Adoption {
+    /// Reads the states and the variables of a folder, and gives the session the settings that `deploy` needs for them.
+    pub(super) fn prepare(session: &mut Session, folder: &Path) -> Result<Self, Trouble> {
+        let folder = std::path::absolute(folder).map_err(|error| failed_to("find", folder, &error))?;
+        check_package_settings(session, &folder)?;
+
+        let own_files =
+            tempfile::tempdir().map_err(|error| Trouble::of("create a temporary folder", &error))?;
+        let mut roots = BTreeMap::new();
+        for provider in providers_in(&folder) {
+            say(&format!("Comparing {} with what is deployed", shown(&folder.join(provider.id()))));
+            roots.insert(provider, Root::read(session, &folder.join(provider.id()))?);
+            copy_own_files(&folder, provider, own_files.path())?;
+        }
+
+        let adoption = Adoption { folder, roots, own_files };
+        let text = adoption.settings(session)?;
+        session.use_settings(text)?;
+        Ok(adoption)
+    }
+
+    pub(super) fn own_terraform(&self) -> PathBuf {
+        self.own_files.path().to_owned()
+    }
+
+    /// Copies the folder and its states into the work folder. Returns the record that describes them.
+    pub(super) fn take_over(&self, session: &Session) -> Result<Record, Trouble> {
+        let mut secrets = self.roots.values().map(|root| &root.signing_secret);
+        let signing_secret = secrets.next().expect("the folder has a root");
+        if secrets.any(|other| other != signing_secret) {
+            return Err(Trouble::new("the clouds have different signing secrets")
+                .hint("apply the same `keys` on both, and adopt then"));
+        }
+
+        let mut record = Record::new(signing_secret.clone());
+        if self.roots.len() > 1 {
+            record.cloud_keys = CloudKeys::Adopted;
+        }
+
+        for name in output::written(&self.folder)?.iter().filter(|name| self.folder.join(name).exists()) {
+            folder::copy(&self.folder.join(name), &session.folder.path().join(name))?;
+        }
+        for (&provider, root) in &self.roots {
+            let file = session.folder.root(provider).join(STATE_FILE);
+            fs::write(&file, &root.state).map_err(|error| failed_to("write", &file, &error))?;
+            record.secrets.insert(provider, root.secrets.clone());
+
+            let entries = Earlier::read(&self.folder.join(provider.id()), "")?.others;
+            record.versions.extend(entries.iter().map(|entry| (entry.id().to_owned(), Version::default())));
+        }
+        Ok(record)
+    }
+
+    /// Writes the settings and the user's own Terraform into the package. Returns notes for the user.
+    pub(super) fn write_package(&self, session: &Session) -> Result<Vec<String>, Trouble> {
+        let path = &session.settings_path;
+        fs::write(path, &session.text).map_err(|error| failed_to("write", path, &error))?;
+
+        let mut written = vec![shown(path)];
+        for file in walkdir::WalkDir::new(&self.own_files)
+            .into_iter()
+            .flatten()
+            .filter(|entry| entry.file_type().is_file())
+        {
+            let copy =
+                session.own_terraform().join(file.path().strip_prefix(&self.own_files).expect("it is below"));
+            folder::copy(file.path(), &copy)?;
+            written.push(shown(&copy));
+        }
+
+        Ok(vec![
+            format!("commit {}", written.join(", ")),
+            format!(
+                "the account has the state now: never apply {} again, and delete that folder with its state",
+                shown(&self.folder)
+            ),
+        ])
+    }
+
+    /// The settings of the folder, with the sections that say what was given by flags and variables.
+    fn settings(&self, session: &Session) -> Result<String, Trouble> {
+        let mut text = session.text.clone();
+        if !init::has_table(&text, "build") {
+            text += &names::build_section(&platforms_in(&self.folder));
+        }
+        if session.file.deploy.is_some() {
+            return Err(Trouble::new(format!("{} has a section `[deploy]`", shown(&self.folder.join(FILE))))
+                .hint("remove that section: the adoption writes it, with the variables that are deployed"));
+        }
+
+        // An adoption that was interrupted has named the state bucket already.
+        let earlier = settings::read(&session.settings_path)?.filter(|earlier| earlier.starts_with(&text));
+        let earlier = earlier.and_then(|earlier| jointlambda_settings::File::read(&earlier).ok()?.deploy);
+        let section = init::deploy_section(&session.described, &session.file, session.stage.as_deref())?;
+        text += &match earlier {
+            Some(earlier) => format!(
+                "{}bucket = \"{}\"\n",
+                section.rsplit_once("bucket = ").expect("it has one").0,
+                earlier.bucket
+            ),
+            None => section,
+        };
+
+        for (provider, root) in &self.roots {
+            let secrets = Vec::from_iter(root.secrets.environment.keys().filter(|name| !is_cloud_key(name)));
+            let mut lines = root.public.clone();
+            lines.extend((!secrets.is_empty()).then(|| ("secrets".to_owned(), json!(secrets))));
+
+            text += &format!("\n[deploy.{provider}]\n");
+            for (name, value) in lines {
+                let value = toml::Value::try_from(value)
+                    .map_err(|error| Trouble::of(format!("write `{name}` as TOML"), &error))?;
+                text += &format!("{name} = {value}\n");
+            }
+        }
+        Ok(text)
+    }
+}
+
+impl Root {
+    fn read(session: &Session, root: &Path) -> Result<Self, Trouble> {
+        let terraform = || session.terraform.as_the_user(root);
+        run(terraform().args(["init", "-no-color"]), root)?;
+
+        let state = run(terraform().args(["state", "pull"]), root)?;
+        let deployed = deployed_variables(root, &serde_json::from_slice(&state).unwrap_or_default())?;
+
+        // The plan has secrets, and only its owner can read a temporary folder.
+        let temporary =
+            tempfile::tempdir().map_err(|error| Trouble::of("create a temporary folder", &error))?;
+        let (variables, plan) =
+            (temporary.path().join("deployed.tfvars.json"), temporary.path().join("plan"));
+        fs::write(&variables, json!(deployed).to_string())
+            .map_err(|error| failed_to("write", &variables, &error))?;
+
+        let flags = [format!("-var-file={}", variables.display()), format!("-out={}", plan.display())];
+        run(terraform().args(["plan", "-no-color"]).args(flags), root)?;
+        let plan: Value = serde_json::from_slice(&run(terraform().args(["show", "-json"]).arg(plan), root)?)
+            .unwrap_or_default();
+        refuse_differences(root, &plan)?;
+
+        let mut adopted = Root {
+            state,
+            signing_secret: deployed["keys"].as_str().unwrap_or_default().to_owned(),
+            public: Map::new(),
+            secrets: Secrets::default(),
+        };
+        adopted.secrets.environment =
+            serde_json::from_value(deployed["environment"].clone()).unwrap_or_default();
+        adopted.sort_variables(&plan, &module_in(root)["variable"]);
+        Ok(adopted)
+    }
+
+    /// Only the variables that are `generated` are known to be no secrets.
+    fn sort_variables(&mut self, plan: &Value, generated: &Value) {
+        for (name, given) in plan["variables"].as_object().into_iter().flatten() {
+            let value = typed(&given["value"], &generated[name]["type"]);
+            let default = &plan["configuration"]["root_module"]["variables"][name]["default"];
+            if ["keys", "environment"].contains(&name.as_str()) || value == *default || value.is_null() {
+                continue;
+            }
+
+            let kept =
+                if generated.get(name).is_some() { &mut self.public } else { &mut self.secrets.variables };
+            kept.insert(name.clone(), value);
+        }
+    }
+}
+
+/// A plan has a number or a flag from the environment as text.
+fn typed(value: &Value, kind: &Value) -> Value {
+    let text = value.as_str().filter(|_| *kind == "bool" || *kind == "number");
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(|| value.clone())
+}
+
+/// The variables that the state shows: the secrets, which nobody should have to type again, and who may call the URLs.
+fn deployed_variables(root: &Path, state: &Value) -> Result<Map<String, Value>, Trouble> {
+    let resources = || state["resources"].as_array().into_iter().flatten();
+    let is_sweeper = |resource: &&Value| {
+        resource["name"] == SWEEPER
+            && ["aws_lambda_function", "alicloud_fcv3_function"].map(Value::from).contains(&resource["type"])
+    };
+    let sweeper = resources().find(is_sweeper).ok_or_else(|| {
+        Trouble::new(format!("Terraform's state in {} has no functions", shown(root)))
+            .hint("adopt the folder in which you run `terraform apply`")
+    })?;
+
+    let attributes = &sweeper["instances"][0]["attributes"];
+    let environment =
+        attributes.get("environment_variables").unwrap_or(&attributes["environment"][0]["variables"]);
+    let mut environment = environment.as_object().cloned().unwrap_or_default();
+    let keys = environment.get(KEYS).cloned().unwrap_or("".into());
+
+    // The module sets some variables itself.
+    let module = sweeper["module"].as_str().unwrap_or_default().trim_start_matches("module.");
+    let module =
+        module_in(&root.join(module_in(root)["module"][module]["source"].as_str().unwrap_or_default()));
+    environment.retain(|name, _| module["locals"]["environment"][SWEEPER].get(name).is_none());
+
+    let mut variables =
+        Map::from_iter([("keys".to_owned(), keys), ("environment".to_owned(), environment.into())]);
+    let mut urls = resources().filter(|resource| resource["type"] == "aws_lambda_function_url");
+    if urls.any(|url| url["instances"][0]["attributes"]["authorization_type"] == "AWS_IAM") {
+        variables.insert("url_authorization".to_owned(), "AWS_IAM".into());
+    }
+    Ok(variables)
+}
+
+/// Fails unless a plan is empty. The error names attributes, and no values.
+fn refuse_differences(root: &Path, plan: &Value) -> Result<(), Trouble> {
+    let mut differences = Vec::new();
+
+    for resource in plan["resource_changes"].as_array().into_iter().flatten() {
+        let change = &resource["change"];
+        let action = change["actions"][0].as_str().unwrap_or_default();
+        if ["no-op", "read"].contains(&action) || ALWAYS_DRIFTING.iter().any(|kind| resource["type"] == *kind)
+        {
+            continue;
+        }
+
+        let after = change["after"].as_object().into_iter().flatten().filter(|_| action == "update");
+        let attributes: Vec<_> = after
+            .filter(|(name, value)| change["before"][name] != **value)
+            .map(|(name, _)| name.as_str())
+            .collect();
+        differences.push(format!(
+            "{action} {} {}",
+            resource["address"].as_str().unwrap_or_default(),
+            attributes.join(", ")
+        ));
+    }
+
+    if differences.is_empty() && plan.get("format_version").is_some() {
+        return Ok(());
+    }
+    Err(Trouble::new(format!("Terraform would change the deployment of {}, so its variables are not all known", shown(root)))
+        .details(differences.into_iter().take(MOST_DIFFERENCES))
+        .hint("set the variables of your last `apply`, as TF_VAR_NAME or in terraform.tfvars; if you have built since, apply first"))
+}
+
+/// The adoption replaces the package's settings by those of the folder, and must lose nothing by that.
+fn check_package_settings(session: &Session, folder: &Path) -> Result<(), Trouble> {
+    let Some(text) = settings::read(&session.settings_path)? else { return Ok(()) };
+    if text.starts_with(&session.text) {
+        return Ok(());
+    }
+
+    match notes::unused_settings(&session.settings_path, &session.text, folder) {
+        Some(difference) => {
+            Err(Trouble::new(difference).hint("copy that file over the package's, and adopt then"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Copies the Terraform files that the user has put beside a generated root. A backend is of no use any more.
+fn copy_own_files(folder: &Path, provider: Provider, to: &Path) -> Result<(), Trouble> {
+    let (root, generated) = (folder.join(provider.id()), output::written(folder)?);
+
+    for entry in fs::read_dir(&root).map_err(|error| failed_to("read", &root, &error))?.flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_terraform = name.ends_with(".tf") || name.ends_with(".tf.json") || name == PROVIDER_LOCK_FILE;
+
+        if is_terraform && name != "backend.tf" && !generated.contains(&format!("{provider}/{name}")) {
+            folder::copy(&entry.path(), &to.join(provider.id()).join(name))?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs Terraform in the user's folder, and returns its output.
+fn run(command: &mut Command, root: &Path) -> Result<Vec<u8>, Trouble> {
+    let output = command.output().map_err(|error| Trouble::of("run Terraform", &error))?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+
+    Err(Trouble::new(format!(
+        "Terraform has failed in {}: {}",
+        shown(root),
+        String::from_utf8_lossy(&output.stderr)
+    ))
+    .hint("make `terraform plan` work there, with the variables of your last `apply`"))
+}

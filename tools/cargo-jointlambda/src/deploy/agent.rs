@@ -1,0 +1,82 @@
+//! Starts the package's CLI as the agent that reaches the accounts, and sends it [requests](jointlambda_settings::agent).
+
+use std::{
+    cell::RefCell,
+    io::{self, BufRead as _, BufReader, PipeWriter, Write as _},
+    os::unix::process::CommandExt as _,
+    path::Path,
+    process::{Child, ChildStdout, Command, Stdio},
+};
+
+use jointlambda_providers::deployed::{QUORUM, WORKFLOW};
+use jointlambda_settings::agent::{FLAG, RESPONSE, Request};
+use serde::de::DeserializeOwned;
+
+use crate::trouble::Trouble;
+
+/// A running agent. Dropping it gives the lease back.
+pub(super) struct Agent {
+    /// `None` only while this is dropped.
+    requests: Option<PipeWriter>,
+    responses: RefCell<BufReader<ChildStdout>>,
+    process: Child,
+}
+
+impl Agent {
+    pub(super) fn start(cli: &Path, settings: &Path) -> Result<Self, Trouble> {
+        let start = || {
+            let (stdin, requests) = io::pipe()?;
+            let mut command = Command::new(cli);
+            command.arg(FLAG).arg(settings).env_remove(WORKFLOW).env_remove(QUORUM);
+
+            // In a group of its own, the agent does not get the terminal's Ctrl-C, and so can save the last state.
+            let mut process = command.stdin(stdin).stdout(Stdio::piped()).process_group(0).spawn()?;
+            let responses = RefCell::new(BufReader::new(process.stdout.take().expect("it is piped")));
+            Ok(Agent { requests: Some(requests), responses, process })
+        };
+        start().map_err(|error: io::Error| Trouble::of(format!("start {}", cli.display()), &error))
+    }
+
+    /// Sends a request, and waits for its response.
+    pub(super) fn ask<T: DeserializeOwned>(&self, request: &Request) -> Result<T, Trouble> {
+        let has_ended = || {
+            Trouble::new("the package's CLI has ended without a response").hint(
+                "its `main` must be `jointlambda::main!`, from the same version of jointlambda as this tool, with a feature \
+                 for each cloud",
+            )
+        };
+
+        let line =
+            serde_json::to_string(request).map_err(|error| Trouble::of("write a request", &error))? + "\n";
+        self.pipe().write_all(line.as_bytes()).map_err(|_| has_ended())?;
+
+        let mut responses = self.responses.borrow_mut();
+        let mut lines = (&mut *responses).split(b'\n').map_while(Result::ok);
+        let response = lines.find(|line| line.starts_with(RESPONSE.as_bytes())).ok_or_else(has_ended)?;
+
+        // Serde's message could quote a secret.
+        let response = serde_json::from_slice::<Result<T, String>>(&response[RESPONSE.len()..]);
+        response.map_err(|_| has_ended())?.map_err(Trouble::new)
+    }
+
+    /// Sends a request whose response has no value.
+    pub(super) fn tell(&self, request: &Request) -> Result<(), Trouble> {
+        self.ask(request)
+    }
+
+    /// A stdin for another process, which keeps the agent and its lease alive until that process has ended.
+    pub(super) fn keep_alive(&self) -> io::Result<Stdio> {
+        Ok(self.pipe().try_clone()?.into())
+    }
+
+    fn pipe(&self) -> &PipeWriter {
+        self.requests.as_ref().expect("the agent is not dropped")
+    }
+}
+
+impl Drop for Agent {
+    fn drop(&mut self) {
+        self.requests = None;
+        _ = self.process.wait();
+    }
+}

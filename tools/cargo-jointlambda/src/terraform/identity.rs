@@ -1,0 +1,102 @@
+//! The module with the user whose access key the functions of the other provider get. Only `deploy` writes it.
+//!
+//! Sources: the pages `iam_access_key` of Terraform's provider for AWS, and `ram_access_key` of that for Alibaba Cloud.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{Writer, literal, root::regions_of};
+use crate::platform::Provider;
+
+/// The name of the module, and of its folder.
+pub(crate) const MODULE: &str = "identity";
+/// The output of the root with the key: its `generation`, and its `variables` for the environment of a function.
+pub(crate) const OUTPUT: &str = "key_for_other_clouds";
+
+/// Which keys a user has. Both clouds allow two keys for a user, so the retired one works until every function has its successor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Generations {
+    pub(crate) current: u32,
+    pub(crate) retired: Option<u32>,
+}
+
+/// The environment variables with the id and the secret of a provider's access key. A server has none.
+pub(crate) fn key_variables(provider: Provider) -> Option<[&'static str; 2]> {
+    match provider {
+        Provider::AWS => Some(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
+        Provider::ALIYUN => Some(["ALIBABA_CLOUD_ACCESS_KEY_ID", "ALIBABA_CLOUD_ACCESS_KEY_SECRET"]),
+        _ => None,
+    }
+}
+
+/// Calls the module in a root, and returns the module. The user and its policy get this `name`.
+pub(crate) fn add(
+    root: &mut Value,
+    (provider, writer): (Provider, &Writer),
+    name: &str,
+    policy: &str,
+    generations: Generations,
+) -> Value {
+    let (mut resources, kind, key) = match provider {
+        Provider::AWS => {
+            (on_aws(name, policy), "aws_iam_access_key", json!({ "user": "${aws_iam_user.key.name}" }))
+        }
+        _ => (
+            on_alicloud(name, policy),
+            "alicloud_ram_access_key",
+            json!({ "user_name": "${alicloud_ram_user.key.name}" }),
+        ),
+    };
+    for generation in generations.retired.into_iter().chain([generations.current]) {
+        resources[kind][format!("key-{generation}")] = key.clone();
+    }
+
+    let attribute = |name: &str| Value::from(format!("${{{kind}.key-{}.{name}}}", generations.current));
+    let names = key_variables(provider).expect("it is a cloud").map(str::to_owned);
+    let variables = Map::from_iter(names.into_iter().zip([attribute("id"), attribute("secret")]));
+
+    // Users belong to the account, so the provider of any region will do.
+    let spec = writer.root;
+    let region = regions_of(root, spec.name).pop_first().unwrap_or_default();
+    root["module"][MODULE] = json!({ "source": format!("./{MODULE}"), "providers": { spec.name: format!("{}.{region}", spec.name) } });
+    root["output"][OUTPUT] = json!({ "value": format!("${{module.{MODULE}.key}}"), "sensitive": true });
+
+    json!({
+        "//": super::note(),
+        "terraform": { "required_providers": { spec.name: { "source": spec.source } } },
+        "resource": resources,
+        "output": { "key": { "value": { "generation": generations.current, "variables": variables }, "sensitive": true } },
+    })
+}
+
+/// The inline policies of a user may have only 2,048 characters, so the policy is a managed one.
+fn on_aws(name: &str, policy: &str) -> Value {
+    json!({
+        "aws_iam_user": { "key": { "name": name } },
+        "aws_iam_policy": { "key": { "name": name, "policy": literal(policy) } },
+        "aws_iam_user_policy_attachment": {
+            "key": { "user": "${aws_iam_user.key.name}", "policy_arn": "${aws_iam_policy.key.arn}" },
+        },
+    })
+}
+
+fn on_alicloud(name: &str, policy: &str) -> Value {
+    json!({
+        "alicloud_ram_user": { "key": { "name": name, "force": true } },
+        "alicloud_ram_policy": {
+            "key": {
+                "policy_name": name,
+                "policy_document": literal(policy),
+                "rotate_strategy": super::alicloud::functions::ROTATE,
+                "force": true,
+            },
+        },
+        "alicloud_ram_user_policy_attachment": {
+            "key": {
+                "user_name": "${alicloud_ram_user.key.name}",
+                "policy_name": "${alicloud_ram_policy.key.policy_name}",
+                "policy_type": "Custom",
+            },
+        },
+    })
+}
