@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 
 /// The folders of the target folder into which programs are installed. Their `bin` joins the `PATH` of each command.
-const PROGRAM_FOLDERS: [&str; 4] = ["mdbook", "nextest", "promtool", "terraform"];
+const PROGRAM_FOLDERS: [&str; 5] = ["actionlint", "mdbook", "nextest", "promtool", "terraform"];
 
 /// `cargo run` sets variables with these prefixes for this program. They must not reach our commands: some build
 /// scripts run again when one of them changes, and `.cargo/config.toml` sets the last one again where it is wanted.
@@ -121,7 +121,7 @@ pub(crate) fn export_of_path() -> String {
     format!("export PATH=$PATH:{}", shlex::try_quote(&folders).expect("a path has no NUL"))
 }
 
-fn program_folders() -> [String; 4] {
+fn program_folders() -> [String; 5] {
     PROGRAM_FOLDERS.map(|folder| target(&format!("{folder}/bin")))
 }
 

@@ -142,6 +142,13 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::browser,
     },
     Suite {
+        name: "deploy",
+        about: "`cargo jointlambda deploy` on both clouds: releases, interruptions, a rollback, an adoption, `destroy`",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, PS, GIT, HISTORY, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6],
+        steps: steps::deploy,
+    },
+    Suite {
         name: "deployments",
         about: "the guide's deployments on emulators, with Terraform, enforced permissions and releases",
         ci: Ci::InTurn,
@@ -161,6 +168,13 @@ pub(crate) const SUITES: &[Suite] = &[
         ci: Ci::InTurn,
         tools: &[],
         steps: steps::features,
+    },
+    Suite {
+        name: "github",
+        about: "a new package, deployed to both clouds by the commands of its GitHub workflow; downloads crates and Zig",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, PS, GIT, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6, ACTIONLINT],
+        steps: steps::github,
     },
     Suite {
         name: "inference",

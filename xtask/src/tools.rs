@@ -103,6 +103,9 @@ pub(crate) const MDBOOK: Tool = in_target(
     },
 );
 
+pub(crate) const ACTIONLINT: Tool =
+    in_target("actionlint", || is_on_path("actionlint"), || conda("actionlint", &target("actionlint")));
+
 pub(crate) const POSTGRES_18: Tool = in_target(
     "PostgreSQL 18",
     || exists(&target("postgres/bin/postgres")),

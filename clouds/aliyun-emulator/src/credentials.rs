@@ -53,9 +53,11 @@ struct Issued {
     by_id: HashMap<String, Credentials>,
     /// The last credentials of each role, and when they were issued.
     of_roles: BTreeMap<String, (Credentials, Timestamp)>,
-    /// The role of each key that has one.
+    /// The keys of RAM users, by their ids. They do not expire.
+    of_users: BTreeMap<String, AccessKey>,
+    /// The role or the user of each key that has one.
     roles: HashMap<String, String>,
-    /// The functions that a role may invoke, if that is restricted. One `*` stands for any text.
+    /// The functions that a role may invoke, if that is restricted. A `*` stands for any text.
     invocable: HashMap<String, Vec<String>>,
 }
 
@@ -83,25 +85,38 @@ impl Keys {
         next
     }
 
+    pub(crate) fn create_for_user(&self, user: &str) -> AccessKey {
+        let (key, mut issued) = (new_key(), self.lock());
+        issued.of_users.insert(key.id.clone(), key.clone());
+        issued.roles.insert(key.id.clone(), user.to_owned());
+        key
+    }
+
+    pub(crate) fn delete_of_user(&self, id: &str) {
+        let mut issued = self.lock();
+        issued.of_users.remove(id);
+        issued.roles.remove(id);
+    }
+
+    pub(crate) fn ids_of_users(&self) -> Vec<String> {
+        self.lock().of_users.keys().cloned().collect()
+    }
+
     pub(crate) fn restrict(&self, role: &str, functions: Vec<String>) {
         self.lock().invocable.insert(role.to_owned(), functions);
     }
 
     /// Whether the key with this id may invoke a function.
     pub(crate) fn may_invoke(&self, id: &str, function: &str) -> bool {
-        let is_named = |pattern: &String| match pattern.split_once('*') {
-            Some((start, end)) => function.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
-            None => pattern == function,
-        };
-
         let issued = self.lock();
         let invocable = issued.roles.get(id).and_then(|role| issued.invocable.get(role));
-        invocable.is_none_or(|patterns| patterns.iter().any(is_named))
+        invocable.is_none_or(|patterns| patterns.iter().any(|pattern| matches(pattern, function)))
     }
 
     /// The key with this id, if `token` is the right one for it.
     pub(crate) fn find(&self, id: &str, token: Option<&str>, now: Timestamp) -> Result<AccessKey, Denied> {
-        if let Some(key) = self.lasting.iter().find(|key| key.id == id) {
+        let issued = self.lock();
+        if let Some(key) = self.lasting.iter().find(|key| key.id == id).or(issued.of_users.get(id)) {
             return match (&key.token, token) {
                 (None, None) => Ok(key.clone()),
                 (None, Some(_)) => Err(Denied::NotTemporary),
@@ -110,7 +125,6 @@ impl Keys {
                 (Some(_), Some(_)) => Err(Denied::OtherToken),
             };
         }
-        let issued = self.lock();
         let Credentials { key, expires_ms } = issued.by_id.get(id).ok_or(Denied::Unknown)?;
         let token = token.ok_or(Denied::NoToken)?;
         if key.token.as_deref() != Some(token) {
@@ -122,6 +136,13 @@ impl Keys {
     fn lock(&self) -> MutexGuard<'_, Issued> {
         self.issued.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether a name fits a pattern of a policy.
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((start, rest_of_pattern)) = pattern.split_once('*') else { return pattern == name };
+    let Some(rest) = name.strip_prefix(start) else { return false };
+    (0..=rest.len()).filter_map(|skipped| rest.get(skipped..)).any(|rest| matches(rest_of_pattern, rest))
 }
 
 /// A new key that does not expire. It is random, because its owner can run programs on this machine.

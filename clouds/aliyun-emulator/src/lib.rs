@@ -137,9 +137,24 @@ impl Emulator {
         self.world.faults.add(rule, self.world.clock.now())
     }
 
-    /// Lets a role invoke only these functions. One `*` in a name stands for any text. Other permissions are not checked.
+    /// Lets a role or a user invoke only these functions. A `*` in a name stands for any text. Other permissions are not checked.
     pub fn restrict_role(&self, role: &str, functions: Vec<String>) {
         self.world.keys.restrict(role, functions);
+    }
+
+    /// Creates an access key for a RAM user.
+    pub fn create_user_key(&self, user: &str) -> aliyun_wire::AccessKey {
+        self.world.keys.create_for_user(user)
+    }
+
+    /// Deletes such a key.
+    pub fn delete_user_key(&self, id: &str) {
+        self.world.keys.delete_of_user(id);
+    }
+
+    /// The ids of the keys of all RAM users.
+    pub fn user_keys(&self) -> Vec<String> {
+        self.world.keys.ids_of_users()
     }
 
     /// Removes all faults.

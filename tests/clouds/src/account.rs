@@ -208,6 +208,8 @@ macro_rules! serve_selected {
                 $crate::approval::$provider::Approval, $crate::lasting::Lasting, $crate::lasting::Crowd, $crate::pair::Pair,
                 $crate::waits::both::Waits,
                 $crate::shop::first::Shop, $crate::shop::second::Shop,
+                $crate::desk::first::Desk, $crate::desk::second::Desk, $crate::desk::reverted::Desk,
+                $crate::retyped::$provider::old::Retyped, $crate::retyped::$provider::new::Retyped,
                 $crate::studio::first::Studio, $crate::studio::second::Studio,
                 $crate::studio::first::archive::Archive, $crate::studio::second::archive::Archive,
                 iot_pipeline::IotPipeline, monte_carlo::MonteCarlo, question_answering::QuestionAnswering,

@@ -200,6 +200,17 @@ impl AliyunAccount {
         all.filter_map(|function| Some(function["functionName"].as_str()?.to_owned())).collect()
     }
 
+    /// The environment variables of a function.
+    ///
+    /// # Panics
+    /// If it is not deployed.
+    pub async fn environment_of(&self, function: &str) -> BTreeMap<String, String> {
+        let response = self.ask("GET", "GetFunction", &format!("functions/{function}"), &Json::Null).await;
+        let mut function: Json =
+            serde_json::from_str(&response.expect("it is deployed")).expect("it is JSON");
+        serde_json::from_value(function["environmentVariables"].take()).expect("they are texts")
+    }
+
     /// Deletes a function.
     ///
     /// # Errors

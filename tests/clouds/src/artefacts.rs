@@ -7,12 +7,14 @@ mod fields;
 mod plan;
 mod provider;
 pub mod serverless_devs;
+pub mod terraform;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
 };
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 pub use plan::Resource;
@@ -25,7 +27,7 @@ pub struct Plan {
 }
 
 /// The result of a deployment.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Deployed {
     /// The functions, by their names in Function Compute.
     pub functions: BTreeSet<String>,
@@ -37,6 +39,8 @@ pub struct Deployed {
     pub actions: BTreeSet<String>,
     /// The public URLs, by function.
     pub urls: BTreeMap<String, String>,
+    /// The id and the secret of each access key, by its address.
+    keys: BTreeMap<String, [String; 2]>,
     /// What Terraform would have in its state.
     state: Vec<Resource>,
 }
@@ -47,7 +51,7 @@ impl Plan {
     /// # Errors
     /// If a document contains something unknown, or refers to something missing.
     pub fn of(folder: &Path, variables: &Map<String, Value>) -> Result<Self, String> {
-        Ok(Plan { resources: plan::resources(folder, variables)? })
+        Ok(Plan { resources: plan::evaluate(folder, variables, &Deployed::default())?.resources })
     }
 
     /// The resources.

@@ -1,5 +1,6 @@
 //! An AWS account on an emulator. Creates what a deployment needs, through the services' own APIs.
 
+mod inspection;
 mod stored;
 mod waits;
 

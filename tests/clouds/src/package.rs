@@ -89,12 +89,14 @@ pub fn build((package, own): (&str, &str), name: &str, out: &Path, settings: &st
     fs::remove_dir_all(&target).expect("it is ours");
 }
 
+/// The binary of `cargo jointlambda`.
+pub fn tool() -> PathBuf {
+    made_of("cargo-jointlambda", &["tools/cargo-jointlambda/src", "base/text/src", "base/providers/src"])
+}
+
 /// `cargo jointlambda build` in a folder, with a debug build in `target`.
 pub fn build_command(folder: &Path, target: &Path) -> Command {
-    let mut command = Command::new(made_of(
-        "cargo-jointlambda",
-        &["tools/cargo-jointlambda/src", "base/text/src", "base/providers/src"],
-    ));
+    let mut command = Command::new(tool());
     for (variable, _) in std::env::vars().filter(|(variable, _)| variable.starts_with("CARGO_")) {
         if variable != "CARGO_HOME" {
             command.env_remove(variable);

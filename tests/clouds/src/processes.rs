@@ -42,6 +42,12 @@ pub fn signal(pid: u32, signal: Signal) -> bool {
     Pid::from_raw(pid.cast_signed()).is_some_and(|pid| kill_process(pid, signal).is_ok())
 }
 
+/// Sends a signal to a process group. Returns whether the group exists.
+pub fn signal_group(leader: u32, signal: Signal) -> bool {
+    let leader = i32::try_from(leader).ok().and_then(rustix::process::Pid::from_raw);
+    leader.is_some_and(|leader| rustix::process::kill_process_group(leader, signal).is_ok())
+}
+
 /// Runs a command to its end. Returns its exit code, its stdout and its stderr.
 pub fn output(command: &mut Command) -> (Option<i32>, String, String) {
     let output = command.output().expect("it starts");

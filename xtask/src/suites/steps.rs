@@ -22,6 +22,12 @@ const WITH_SDKS: &str = "-p aliyun-emulator -p jointlambda-aliyun -p jointlambda
 /// The filter for those of their tests that wait for Terraform for minutes.
 const WITH_TERRAFORM: &str = "test(/^(guide|aws::examples)::/)";
 
+/// The filter for the tests of `cargo jointlambda deploy` that do so too.
+const OF_DEPLOY: &str = "test(/^deploy::(adoption|interruption|releases)::/)";
+
+/// The filter for the test that also compiles a package from nothing.
+const ON_GITHUB: &str = "test(/^deploy::github::/)";
+
 const VERIFY_FEATURES: &str = "jointlambda-verify/driver,jointlambda-verify/aws,jointlambda-verify/aliyun";
 
 /// The Python module of the example question-answering.
@@ -139,7 +145,10 @@ pub(super) fn compat(_: Sample) -> Vec<Step> {
 pub(super) fn clouds(sample: Sample) -> Vec<Step> {
     vec![
         deployed_binaries(),
-        Step::new("the tests", on_emulators(sample, &format!("not {WITH_TERRAFORM}"))),
+        Step::new(
+            "the tests",
+            on_emulators(sample, &format!("not ({WITH_TERRAFORM} or {OF_DEPLOY} or {ON_GITHUB})")),
+        ),
         Step::new("the doctests", sample.doctests(WITH_SDKS)),
     ]
 }
@@ -156,6 +165,10 @@ pub(super) fn browser(_: Sample) -> Vec<Step> {
         ),
         Step::new("the scenarios", python.args(["tests/browser/scenarios.py", &target("heavy")])),
     ]
+}
+
+pub(super) fn deploy(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, OF_DEPLOY))]
 }
 
 pub(super) fn deployments(sample: Sample) -> Vec<Step> {
@@ -175,6 +188,10 @@ pub(super) fn features(_: Sample) -> Vec<Step> {
     let check = Command::new("cargo check --locked -p jointlambda --no-default-features");
     let each = names.map(|name| Step::new(name, check.clone().args(["--features", name])));
     [Step::new("no feature", check.clone())].into_iter().chain(each).collect()
+}
+
+pub(super) fn github(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, ON_GITHUB))]
 }
 
 pub(super) fn inference(sample: Sample) -> Vec<Step> {

@@ -89,6 +89,7 @@ impl FunctionCompute {
             "DeleteFunction" => {
                 let function = self.function(name)?;
                 lock(&self.functions).remove(name);
+                self.delete_triggers_of(name);
                 self.retire(&function);
                 Ok(Response::new(204, ""))
             }

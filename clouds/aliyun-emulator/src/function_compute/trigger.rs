@@ -104,6 +104,10 @@ impl FunctionCompute {
         found.map(|trigger| trigger.described.clone())
     }
 
+    pub(super) fn delete_triggers_of(&self, function: &str) {
+        lock(&self.triggers).retain(|_, trigger| trigger.function != function);
+    }
+
     /// The trigger that the request's `host` header names.
     pub(super) fn trigger_of(&self, request: &Request) -> Option<Trigger> {
         let id = request.header("host")?.split('.').next()?;

@@ -9,18 +9,24 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::evaluate::{self, Scope};
+use super::{
+    Deployed,
+    evaluate::{self, Scope},
+};
 use crate::aliyun::ACCOUNT;
 
+/// The value of an attribute that the provider has not computed yet.
+pub(super) const UNKNOWN: &str = "(known after apply)";
 /// The longest chain of references. A longer one is a cycle.
 const DEEPEST: u32 = 64;
 /// Fields of a resource that belong to Terraform, not to the provider.
 const OF_TERRAFORM: [&str; 4] = ["count", "depends_on", "for_each", "lifecycle"];
 
 /// A resource, with all expressions evaluated.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Resource {
     /// Its address in the documents.
     pub address: String,
@@ -30,6 +36,29 @@ pub struct Resource {
     pub fields: Value,
     /// The least version of the provider that the root allows.
     pub provider_version: (u32, u32),
+}
+
+impl Resource {
+    /// The address of its module, and its name there.
+    pub(super) fn module_and_name(&self) -> (&str, &str) {
+        self.address.split_once(&format!(".{}.", self.kind)).unwrap_or_default()
+    }
+
+    /// Whether nothing has to change. Terraform has the path of a zip relative to the root, and its key has its digest.
+    pub(super) fn is_same_as(&self, other: &Resource) -> bool {
+        let without_path = |resource: &Resource| {
+            let mut fields = resource.fields.clone();
+            fields["source"] = Value::Null;
+            fields
+        };
+        without_path(self) == without_path(other)
+    }
+}
+
+/// A root, with all expressions evaluated.
+pub(super) struct Evaluated {
+    pub(super) resources: Vec<Resource>,
+    pub(super) outputs: Map<String, Value>,
 }
 
 /// A module: its document, its address, and its inputs.
@@ -42,13 +71,24 @@ struct Module<'r> {
     region: Option<String>,
     /// The index of the resource that is being evaluated.
     count: Cell<Option<u64>>,
-    depth: &'r Cell<u32>,
+    shared: &'r Shared<'r>,
 }
 
-/// All resources of the root in `folder`.
-pub(super) fn resources(folder: &Path, variables: &Map<String, Value>) -> Result<Vec<Resource>, String> {
-    let depth = Cell::new(0);
-    let root = Module::read("root".to_owned(), folder, variables.clone(), None, &depth)?;
+/// What all modules of a root have in common.
+struct Shared<'d> {
+    depth: Cell<u32>,
+    /// Has the attributes that the provider has computed.
+    deployed: &'d Deployed,
+}
+
+/// Evaluates the root in `folder`, after what is `deployed`.
+pub(super) fn evaluate(
+    folder: &Path,
+    variables: &Map<String, Value>,
+    deployed: &Deployed,
+) -> Result<Evaluated, String> {
+    let shared = Shared { depth: Cell::new(0), deployed };
+    let root = Module::read("root".to_owned(), folder, variables.clone(), None, &shared)?;
     let mut found = Vec::new();
     let versions =
         root.document["terraform"]["required_providers"]["alicloud"]["version"].as_str().unwrap_or_default();
@@ -64,10 +104,12 @@ pub(super) fn resources(folder: &Path, variables: &Map<String, Value>) -> Result
     if root.section("resource").keys().any(|kind| kind != "terraform_data") {
         return Err("the root has resources of its own".to_owned());
     }
+
+    let mut outputs = Map::new();
     for name in root.section("output").keys() {
-        root.value_at(&["output", name, "value"])?;
+        outputs.insert(name.clone(), root.value_at(&["output", name, "value"])?);
     }
-    Ok(found)
+    Ok(Evaluated { resources: found, outputs })
 }
 
 impl<'r> Module<'r> {
@@ -76,14 +118,14 @@ impl<'r> Module<'r> {
         folder: &Path,
         given: Map<String, Value>,
         region: Option<String>,
-        depth: &'r Cell<u32>,
+        shared: &'r Shared<'r>,
     ) -> Result<Self, String> {
         let path = folder.join("main.tf.json");
         let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let document: Value =
             serde_json::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?;
         let folder = folder.to_owned();
-        let module = Module { address, document, folder, given, region, count: Cell::new(None), depth };
+        let module = Module { address, document, folder, given, region, count: Cell::new(None), shared };
         module.check()?;
         Ok(module)
     }
@@ -120,12 +162,12 @@ impl<'r> Module<'r> {
         let at = || format!("{} of {}", path.join("."), self.address);
         let found = path.iter().try_fold(&self.document, |value, key| value.get(key));
         let found = found.ok_or_else(|| format!("there is no {}", at()))?;
-        if self.depth.get() >= DEEPEST {
+        if self.shared.depth.get() >= DEEPEST {
             return Err(format!("{} refers to itself", at()));
         }
-        self.depth.set(self.depth.get() + 1);
+        self.shared.depth.set(self.shared.depth.get() + 1);
         let value = evaluate::value(found, self);
-        self.depth.set(self.depth.get() - 1);
+        self.shared.depth.set(self.shared.depth.get() - 1);
         value
     }
 
@@ -148,7 +190,7 @@ impl<'r> Module<'r> {
             region.or(alias.filter(|_| taken.is_some_and(|all| all.contains(&providers["alicloud"]))));
         let region = region.ok_or_else(|| format!("module.{name} has a provider that is not there"))?;
         let folder = self.folder.join(source.as_str().unwrap_or_default());
-        Module::read(format!("module.{name}"), &folder, call, Some(region.to_owned()), self.depth)
+        Module::read(format!("module.{name}"), &folder, call, Some(region.to_owned()), self.shared)
     }
 
     fn resources(&self) -> Result<Vec<Resource>, String> {
@@ -243,7 +285,12 @@ impl<'r> Module<'r> {
                 Ok(format!("acs:fc:{region}:{ACCOUNT}:functions/{}", of("function_name")?).into())
             }
             ("alicloud_fcv3_trigger", "http_trigger") => {
-                Ok(json!([{ "url_internet": "(known after apply)" }]))
+                let url = self.shared.deployed.urls.get(&of("function_name")?);
+                Ok(json!([{ "url_internet": url.map_or(UNKNOWN, String::as_str) }]))
+            }
+            ("alicloud_ram_access_key", "id" | "secret") => {
+                let key = self.shared.deployed.keys.get(&format!("{}.{kind}.{name}", self.address));
+                Ok(key.map_or(UNKNOWN, |[id, secret]| if attribute == "id" { id } else { secret }).into())
             }
             _ => Err(format!("{kind}.{name} has no `{attribute}`")),
         }

@@ -1,7 +1,7 @@
 //! Does what Terraform's provider for Alibaba Cloud does with a resource: sends a request with its fields. If
 //! the emulator lacks the service, this only checks the fields.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aliyun_wire::tablestore::message::PrimaryKeyType;
 use serde_json::{Map, Value, json};
@@ -14,9 +14,12 @@ use crate::{
 };
 
 /// The types in the order of creation: each comes after those that it refers to.
-const KINDS: [&str; 15] = [
+const KINDS: [&str; 18] = [
     "alicloud_ram_role",
+    "alicloud_ram_user",
     "alicloud_ram_policy",
+    "alicloud_ram_user_policy_attachment",
+    "alicloud_ram_access_key",
     "alicloud_ram_role_policy_attachment",
     "alicloud_message_service_queue",
     "alicloud_log_project",
@@ -46,7 +49,14 @@ pub(super) async fn apply(
     if let Some(other) = resources.iter().find(|one| !KINDS.contains(&one.kind.as_str())) {
         return Err(format!("{}: there is no resource of the kind `{}`", other.address, other.kind));
     }
-    let deployed = Deployed { urls: earlier.urls, state: resources.to_vec(), ..Deployed::default() };
+
+    let (keys, deleted_keys) = earlier
+        .keys
+        .into_iter()
+        .partition(|(address, _)| resources.iter().any(|one| one.address == *address));
+    BTreeMap::into_values(deleted_keys).for_each(|[id, _]| account.emulator.delete_user_key(&id));
+
+    let deployed = Deployed { urls: earlier.urls, keys, state: resources.to_vec(), ..Deployed::default() };
     let mut made = Made { account, names: BTreeSet::new(), deployed, before: None };
     for kind in KINDS {
         for resource in resources.iter().filter(|resource| resource.kind == kind) {
@@ -59,6 +69,7 @@ pub(super) async fn apply(
             let done = match kind.rsplit('_').next() {
                 Some("function" | "config" | "trigger") => made.function(resource, &mut fields).await,
                 _ if kind.contains("_ots_") || kind.contains("_oss_") => made.store(kind, &mut fields).await,
+                _ if kind.contains("_user") || kind.ends_with("_key") => made.user(resource, &mut fields),
                 _ => made.around(kind, &mut fields),
             };
             done.and_then(|()| fields.end()).map_err(|why| format!("{}: {why}", resource.address))?;
@@ -66,6 +77,7 @@ pub(super) async fn apply(
     }
     for gone in earlier.functions.difference(&made.deployed.functions) {
         account.delete(gone).await?;
+        made.deployed.urls.remove(gone);
     }
     Ok(made.deployed)
 }
@@ -100,6 +112,29 @@ impl Made<'_> {
                 .emulator
                 .restrict_role(&format!("acs:ram::{ACCOUNT}:role/{name}"), functions.collect());
         }
+    }
+
+    /// Checks a user, and creates its keys. The user has the name of its policy, as a role has.
+    fn user(&mut self, resource: &Resource, fields: &mut Fields) -> Result<(), String> {
+        if resource.kind == "alicloud_ram_user" {
+            fields.is("force", true)?;
+            let name = fields.text("name")?;
+            self.add("user", &name);
+            return Ok(());
+        }
+
+        let user = fields.text("user_name")?;
+        self.has("user", &user)?;
+        if resource.kind == "alicloud_ram_user_policy_attachment" {
+            fields.is("policy_type", "Custom")?;
+            return self.has("policy", &fields.text("policy_name")?);
+        }
+
+        if self.before.is_none() {
+            let key = self.account.emulator.create_user_key(&format!("acs:ram::{ACCOUNT}:role/{user}"));
+            self.deployed.keys.insert(resource.address.clone(), [key.id, key.secret]);
+        }
+        Ok(())
     }
 
     /// Checks roles, queues and logs, which the emulator does not have.
@@ -141,7 +176,8 @@ impl Made<'_> {
                         self.add("permission for", &queue.replace('*', ACCOUNT));
                     }
                 }
-                fields.take("tags")?;
+                // The policy of a user has no tags, and is destroyed with all its versions.
+                fields.take(if fields.has("force") { "force" } else { "tags" })?;
                 fields.take("rotate_strategy")?;
                 let name = fields.text("policy_name")?;
                 self.restrict_invocations(&name, &policy);
@@ -236,11 +272,14 @@ impl Made<'_> {
                 rule.text("id")?;
                 rule.is("enabled", true)?;
                 rule.is("prefix", "")?;
-                let mut filter = rule.block("filter")?;
-                let mut exception = filter.block("not")?;
-                exception.is("prefix", ZIP_PREFIX)?;
-                exception.end()?;
-                filter.end()?;
+                // The rule of 419de30 has no exception, and `deploy` adopts such deployments.
+                if rule.has("filter") {
+                    let mut filter = rule.block("filter")?;
+                    let mut exception = filter.block("not")?;
+                    exception.is("prefix", ZIP_PREFIX)?;
+                    exception.end()?;
+                    filter.end()?;
+                }
                 let mut expiration = rule.block("expiration")?;
                 expiration.number("days")?;
                 expiration.end()?;
@@ -261,8 +300,10 @@ impl Made<'_> {
                     return Err(format!("the bucket's rule would let the zip `{key}` expire"));
                 }
                 let source = fields.text("source")?;
-                let bytes = std::fs::read(&source).map_err(|error| format!("{source}: {error}"))?;
-                self.account.put_object(&bucket, &key, bytes).await;
+                if self.before.as_ref().is_none_or(|before| before["key"] != key) {
+                    let bytes = std::fs::read(&source).map_err(|error| format!("{source}: {error}"))?;
+                    self.account.put_object(&bucket, &key, bytes).await;
+                }
                 self.add("object", &format!("{bucket}/{key}"));
             }
             _ => {
@@ -306,7 +347,10 @@ impl Made<'_> {
                 body.insert("logConfig".to_owned(), log);
                 let mut code = fields.block("code")?;
                 let (bucket, key) = (code.text("oss_bucket_name")?, code.text("oss_object_name")?);
-                self.has("object", &format!("{bucket}/{key}"))?;
+                // A function that stays as it is has its code already.
+                if self.before.as_ref() != Some(&resource.fields) {
+                    self.has("object", &format!("{bucket}/{key}"))?;
+                }
                 // The emulator refuses a checksum that is not the zip's.
                 let checksum = code.text("checksum")?;
                 let place = json!({ "ossBucketName": bucket, "ossObjectName": key, "checksum": checksum });

@@ -4,6 +4,7 @@
 
 mod aliyun;
 mod aws;
+mod deploy;
 mod examples;
 mod figures;
 mod guide;

@@ -8,7 +8,7 @@ use std::{env, process::ExitCode};
 
 use jointlambda::private::{PLATFORMS, server::serve};
 use jointlambda_cloud_tests::{
-    WORKFLOW,
+    WORKFLOW, desk,
     imaged::Imaged,
     mixed::{Mixed, Workers},
     pair::Pair,
@@ -29,6 +29,15 @@ fn main() -> ExitCode {
         }
         Ok(selected) if selected == select::<second::Shop>().1 => {
             return jointlambda::__program!(second::Shop).main();
+        }
+        Ok(selected) if selected == select::<desk::first::Desk>().1 => {
+            return jointlambda::__program!(desk::first::Desk).main();
+        }
+        Ok(selected) if selected == select::<desk::second::Desk>().1 => {
+            return jointlambda::__program!(desk::second::Desk).main();
+        }
+        Ok(selected) if selected == select::<desk::reverted::Desk>().1 => {
+            return jointlambda::__program!(desk::reverted::Desk).main();
         }
         Ok(selected) if selected == select::<Studio>().1 => return jointlambda::__program!(Studio).main(),
         Ok(selected) if selected == select::<Rights>().1 => return jointlambda::__program!(Rights).main(),

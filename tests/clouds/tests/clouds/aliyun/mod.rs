@@ -23,6 +23,7 @@ use jointlambda_cloud_tests::{
     approval::aliyun::Approval,
     golden::{orders::aliyun as orders, stages::aliyun::Stages},
     receiver::workflow::aliyun::Received,
+    retyped::aliyun as retyped,
     served::aliyun::Served,
     steps::aliyun::Steps,
     waits::aliyun::Waits,

@@ -21,6 +21,7 @@ use jointlambda_cloud_tests::{
     approval::aws::Approval,
     golden::{orders::aws as orders, stages::aws::Stages},
     receiver::workflow::aws::Received,
+    retyped::aws as retyped,
     served::aws::Served,
     steps::aws::Steps,
     waits::aws::Waits,

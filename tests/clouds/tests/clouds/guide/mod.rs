@@ -43,20 +43,20 @@ struct Project {
 
 /// How a command has ended.
 #[derive(Debug)]
-struct Ended {
-    code: Option<i32>,
-    said: String,
+pub(crate) struct Ended {
+    pub(crate) code: Option<i32>,
+    pub(crate) said: String,
 }
 
 impl Ended {
     #[track_caller]
-    fn ok(self) -> String {
+    pub(crate) fn ok(self) -> String {
         assert_eq!(self.code, Some(0), "{}", self.said);
         self.said
     }
 
     #[track_caller]
-    fn fails_with(self, part: &str) {
+    pub(crate) fn fails_with(self, part: &str) {
         assert!(
             self.code != Some(0) && self.said.contains(part),
             "{:?}, without `{part}`: {}",

@@ -10,7 +10,7 @@ mod waits;
 
 use jointlambda_cloud_tests::Address;
 
-use super::{Approval, Chain, Cloud, OPERATIONS, Received, Served, Stages, Steps, Waits, orders};
+use super::{Approval, Chain, Cloud, OPERATIONS, Received, Served, Stages, Steps, Waits, orders, retyped};
 
 fn request(address: &Address, method: &str, path: &str, body: &str) -> reqwest::RequestBuilder {
     let mut request =

@@ -9,7 +9,7 @@ use jointlambda_providers::deployed::KEYS;
 use jointlambda_runtime::keys::Keys;
 use jointlambda_test_support::in_time;
 
-use super::{Cloud, Waits, request};
+use super::{Cloud, Waits, request, retyped};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_goes_on_at_its_time_and_with_answers_from_outside() {
@@ -51,4 +51,21 @@ async fn a_run_goes_on_at_its_time_and_with_answers_from_outside() {
     let late = client.signal(&third, 1_u64).await;
     assert!(matches!(late, Err(SignalError::TooLate)), "{late:?}");
     assert_eq!(ask("POST", third.as_str(), "1").await, 410);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_newest_url_takes_the_signal_of_an_earlier_version_whose_type_it_lacks() {
+    let (account, secret) = (Cloud::start().await, Keys::secret_from(b"one"));
+    account.deploy::<retyped::old::Retyped>(Deploy::with([(KEYS, &secret)])).await;
+    let client = account.client::<retyped::old::Retyped>(&secret);
+    let run = client.start("old", ()).await.expect("it starts");
+    let ticket = account.executions().ticket("asked").await;
+
+    account.deploy::<retyped::new::Retyped>(Deploy::with([(KEYS, &secret)])).await;
+    let address = account.open_address::<retyped::new::Retyped>(CALLBACKS).await;
+    for (body, status) in [("true", 400), ("35", 200), ("36", 409)] {
+        let response = request(&address, "POST", ticket.as_str(), body).send().await.expect("it responds");
+        assert_eq!(response.status(), status, "{body}: {:?}", response.text().await);
+    }
+    assert_eq!(in_time(client.result(&run)).await.expect("it returns"), "35");
 }

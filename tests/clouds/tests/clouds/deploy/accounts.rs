@@ -1,0 +1,190 @@
+//! A team's two accounts, and the commands that reach them. AWS is ministack, which enforces permissions, under the real
+//! Terraform. Alibaba Cloud is our emulator, under [our stand-in](jointlambda_cloud_tests::artefacts::terraform).
+
+use std::{
+    collections::BTreeMap,
+    env, fs,
+    os::unix::fs::PermissionsExt as _,
+    panic::AssertUnwindSafe,
+    path::{Path, PathBuf},
+    process::Command,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::FutureExt as _;
+use jointlambda_cloud_tests::{
+    AliyunAccount, AwsAccount, Variables, artefacts, exchange, executions::Executions, variables,
+};
+use jointlambda_test_support::{
+    emulator::Emulator,
+    terraform::{AWS_6, Terraform},
+};
+use serde_json::{Map, Value, json};
+
+pub(super) const REGION: &str = "ap-northeast-1";
+
+/// Runs Terraform for AWS. For Alibaba Cloud it leaves a request, and waits until the test has served it, also after Ctrl-C.
+const TERRAFORM: &str = r#"#!/bin/sh
+here=$(dirname "$0")
+case "$1" in
+-chdir=*/aliyun) ;;
+*) . "$here/aws.sh" && exec terraform "$@" ;;
+esac
+trap '' INT
+{ printf '%s\n' "$@"; env | grep ^TF_VAR_; } >"$here/$$.draft"
+mv "$here/$$.draft" "$here/$$.request"
+while [ -e "$here/$$.request" ]; do sleep 0.1; done
+cat "$here/$$".output
+[ ! -e "$here/$$.failed" ]
+"#;
+
+/// The variables of the test that its commands need. The credentials of a developer must not reach them.
+const KEPT: [&str; 6] = ["PATH", "HOME", "CARGO", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"];
+
+pub(super) struct Accounts {
+    pub(super) aws: AwsAccount,
+    pub(super) ali: Arc<AliyunAccount>,
+    pub(super) executions: Executions,
+    /// Whether the services of Alibaba Cloud say that the account has not activated them.
+    pub(super) is_inactive: Arc<Mutex<bool>>,
+    /// The credentials of an administrator, and the endpoints.
+    environment: Variables,
+    stand_in: tokio::task::JoinHandle<()>,
+    _ministack: Emulator,
+}
+
+impl Accounts {
+    pub(super) async fn new() -> Self {
+        let ministack = Emulator::ministack(&[("AUTH", "true")]);
+        let (aws, ali) = (
+            AwsAccount::in_region(&ministack.url, REGION),
+            Arc::new(AliyunAccount::empty(REGION, |_| {}).await),
+        );
+        let executions = Executions::default();
+
+        let is_inactive = Arc::<Mutex<bool>>::default();
+        let others = serve_account_apis(is_inactive.clone());
+        let others =
+            ["ACCOUNT", "LOG"].map(|name| (format!("ALIBABA_CLOUD_{name}_ENDPOINT"), others.clone()));
+        let mut environment = [aws.variables(), ali.variables(), others.into()].concat();
+        environment.extend(variables([("AWS_EC2_METADATA_DISABLED", "true"), ("CHECKPOINT_DISABLE", "1")]));
+
+        let folder = executions.folder().join("terraform");
+        write_terraform(&folder, &ministack);
+        let stand_in = tokio::spawn(serve_terraform(folder, ali.clone()));
+        Accounts { aws, ali, executions, is_inactive, environment, stand_in, _ministack: ministack }
+    }
+
+    /// A command with the credentials of both accounts.
+    pub(super) fn command(&self, program: impl AsRef<Path>) -> Command {
+        let mut command = Command::new(program.as_ref());
+        command.env_clear().envs(env::vars().filter(|(name, _)| KEPT.contains(&name.as_str())));
+        command.envs(self.environment.clone());
+        command
+    }
+
+    pub(super) fn terraform(&self) -> PathBuf {
+        self.executions.folder().join("terraform/terraform")
+    }
+
+    /// What the functions of a provider need to reach the emulators. ministack gives its functions its own address.
+    pub(super) fn environment_on(&self, provider: &str) -> BTreeMap<String, String> {
+        let all = self
+            .ali
+            .variables()
+            .into_iter()
+            .chain(self.aws.variables().into_iter().filter(|_| provider != "aws"));
+        all.filter(|(name, _)| name.contains("_ENDPOINT")).chain([self.executions.variable()]).collect()
+    }
+
+    /// The names of all functions, tables and buckets on AWS, and of the functions on Alibaba Cloud.
+    pub(super) async fn contents(&self) -> Vec<String> {
+        [self.aws.contents().await, self.ali.functions().await].concat()
+    }
+
+    /// Where a function's URL is on this machine. The host of one on Lambda would resolve to AWS.
+    pub(super) fn on_loopback(&self, url: &str) -> String {
+        let (host, path) = url
+            .split_once("://")
+            .and_then(|(_, rest)| rest.split_once('/'))
+            .unwrap_or_else(|| panic!("{url}"));
+        if host.starts_with("127.0.0.1:") {
+            return url.to_owned();
+        }
+        format!("{}/_aws/lambda-url/{}/{path}", self.aws.url, host.split('.').next().unwrap())
+    }
+
+    /// Runs each sweeper once, as its timer would.
+    pub(super) async fn sweep(&self) {
+        self.aws.sweep_all().await;
+        for sweeper in self.ali.functions().await.iter().filter(|name| name.ends_with("-sweeper")) {
+            _ = self.ali.fire(sweeper).await;
+        }
+    }
+}
+
+impl Drop for Accounts {
+    fn drop(&mut self) {
+        self.stand_in.abort();
+    }
+}
+
+/// Answers for STS, RAM, the management of TableStore, and Log Service.
+fn serve_account_apis(is_inactive: Arc<Mutex<bool>>) -> String {
+    exchange::serve(move |asked| {
+        let is_identity = asked.header("x-acs-action") == Some("GetCallerIdentity");
+        let (status, body) = match *is_inactive.lock().unwrap() && !is_identity {
+            true => (403, json!({ "Code": "UserDisable", "Message": "The service is not enabled." })),
+            false => (
+                200,
+                json!({ "AccountId": "1234567890123456", "Arn": "acs:ram::1234567890123456:user/admin" }),
+            ),
+        };
+        Some(exchange::http(status, &[], body.to_string().as_bytes()))
+    })
+}
+
+fn write_terraform(folder: &Path, ministack: &Emulator) {
+    fs::create_dir_all(folder).unwrap();
+    let mut variables = Vec::from_iter(Terraform::new(folder, Some(AWS_6)).on(ministack).variables());
+    // A test may put this folder on the `PATH`, and the script must not find itself there.
+    variables.push(("PATH".into(), env::var("PATH").unwrap()));
+    let exports = variables.iter().map(|(name, value)| format!("export {name}='{value}'\n"));
+
+    fs::write(folder.join("aws.sh"), exports.collect::<Vec<_>>().concat()).unwrap();
+    fs::write(folder.join("terraform"), TERRAFORM).unwrap();
+    fs::set_permissions(folder.join("terraform"), fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+async fn serve_terraform(folder: PathBuf, account: Arc<AliyunAccount>) {
+    loop {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        let mut files = fs::read_dir(&folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let Some(request) = files.find(|path| path.extension().is_some_and(|end| end == "request")) else {
+            continue;
+        };
+
+        let text = fs::read_to_string(&request).unwrap();
+        let (variables, words): (Vec<_>, Vec<_>) = text.lines().partition(|line| line.starts_with("TF_VAR_"));
+        let variable = |line: &str| {
+            let (name, value) = line.trim_start_matches("TF_VAR_").split_once('=').unwrap();
+            (
+                name.to_owned(),
+                serde_json::from_str(value).ok().filter(Value::is_object).unwrap_or(value.into()),
+            )
+        };
+
+        let variables = Map::from_iter(variables.into_iter().map(variable));
+
+        // After a panic, the script must not wait for ever.
+        let run = AssertUnwindSafe(artefacts::terraform::run(&account, &words, variables));
+        let output =
+            run.catch_unwind().await.unwrap_or_else(|_| Err("the stand-in has panicked\n".to_owned()));
+        if output.is_err() {
+            fs::write(request.with_extension("failed"), "").unwrap();
+        }
+        fs::write(request.with_extension("output"), output.unwrap_or_else(|output| output)).unwrap();
+        fs::remove_file(request).unwrap();
+    }
+}
