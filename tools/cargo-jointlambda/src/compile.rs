@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::{
     args::CompileArgs,
-    platform::{GLIBC_OF_DEBIAN_12, Platform, Provider, Version, platform_with},
+    platform::{Platform, Provider, Version, platform_with},
     project::{Program, Project},
     rebuild::{Rebuild, install_zigbuild},
     trouble::Trouble,
@@ -25,8 +25,9 @@ use crate::{
 /// cloud are compiled without it.
 const COMMAND: &str = "cli";
 
-/// The version of glibc to link against if machines may have any version: that of Debian 12.
-const OLDEST: Version = GLIBC_OF_DEBIAN_12;
+/// The version of glibc to link against: that of Debian 11, the oldest of all platforms. With a version for each platform, cargo
+/// would compile all dependencies again for each binary of each release.
+const OLDEST: Version = Version(2, 31);
 
 /// The variable that builds aws-lc without its entropy source from CPU jitter. Seeding that source takes tens of
 /// milliseconds of processor time at the first TLS handshake, so at each cold start. The system's entropy remains.
@@ -264,7 +265,7 @@ pub(crate) fn uses_zigbuild(args: &CompileArgs, provider: Provider) -> bool {
     args.zigbuild || is_foreign && args.target.is_none()
 }
 
-/// The target to compile for. With `cargo zigbuild`, this has the platform's glibc unless the user names another.
+/// The target to compile for. With `cargo zigbuild`, this has an old glibc unless the user names another.
 pub(crate) fn target(args: &CompileArgs, provider: Provider) -> Result<Option<String>, Trouble> {
     if args.target.is_some() || !uses_zigbuild(args, provider) {
         return Ok(args.target.clone());

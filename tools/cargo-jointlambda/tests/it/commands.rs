@@ -186,6 +186,16 @@ fn a_build_keeps_the_runtime_of_the_last_one_unless_the_settings_name_another() 
 }
 
 #[test]
+fn zig_compiles_all_binaries_for_one_target_so_that_they_share_their_dependencies() {
+    let report = Project::with_aliyun().build(&["--dry-run", "--zigbuild"]);
+    let target = |index: usize| {
+        let command = report["programs"][index]["command"].as_str().unwrap();
+        command.split(' ').skip_while(|word| *word != "--target").nth(1).unwrap()
+    };
+    assert_eq!(target(0), target(1));
+}
+
+#[test]
 fn the_settings_choose_the_processor_whatever_this_machine_has() {
     let project = Project::new();
     let (other, triple) =
