@@ -15,7 +15,7 @@ pub struct AccountApi {
     /// Looks for the service-linked roles that a deployment needs. Returns a remedy for each one that is missing.
     pub missing_roles: fn(CloudSettings, Features) -> BoxFuture<'static, Vec<String>>,
     /// Sends a request for the bucket with the state of `deploy`.
-    pub state_bucket: state_bucket::Send,
+    pub state_bucket: state_bucket::Transport,
     /// The credentials of this process, as variables for functions on another cloud.
     pub credentials: fn() -> Result<Variables, String>,
     /// The URLs that the settings of a user can turn on, and of which it is unverified that functions reach them.

@@ -24,7 +24,7 @@ const PAUSES: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4), jitter_percent: 50 };
 
 /// Signs a request for the bucket of these settings, and sends it once. Returns the response, whatever its status.
-pub type Send = fn(CloudSettings, Request) -> BoxFuture<'static, Result<Response, String>>;
+pub type Transport = fn(CloudSettings, Request) -> BoxFuture<'static, Result<Response, String>>;
 
 /// The status and the body of a response.
 pub type Response = (StatusCode, Bytes);
@@ -57,7 +57,7 @@ pub struct BucketError {
 #[derive(Clone, Debug)]
 pub struct StateBucket {
     settings: CloudSettings,
-    send: Send,
+    send: Transport,
 }
 
 /// The body of a response with a successful status, or else the service's error code, which the caller has expected.
@@ -65,7 +65,7 @@ type Outcome = Result<Bytes, &'static str>;
 
 impl StateBucket {
     /// The bucket that these settings name.
-    pub fn new(settings: CloudSettings, send: Send) -> Self {
+    pub fn new(settings: CloudSettings, send: Transport) -> Self {
         StateBucket { settings, send }
     }
 
