@@ -170,13 +170,6 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::features,
     },
     Suite {
-        name: "github",
-        about: "a new package, deployed to both clouds by the commands of its GitHub workflow; downloads crates and Zig",
-        ci: Ci::InTurn,
-        tools: &[NEXTEST, PS, GIT, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6, ACTIONLINT],
-        steps: steps::github,
-    },
-    Suite {
         name: "inference",
         about: "the examples with DistilBERT and ResNet-50; downloads 360 MB of models",
         ci: Ci::InTurn,
@@ -285,6 +278,13 @@ pub(crate) const SUITES: &[Suite] = &[
         ci: Ci::Nightly,
         tools: &[NEXTEST, TERRAFORM, ALIBABA_PROVIDER],
         steps: steps::alicloud,
+    },
+    Suite {
+        name: "github",
+        about: "a new package, deployed to both clouds by the commands of its GitHub workflow; downloads crates and Zig",
+        ci: Ci::Nightly,
+        tools: &[NEXTEST, PS, GIT, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6, ACTIONLINT],
+        steps: steps::github,
     },
     Suite {
         name: "images",

@@ -22,7 +22,11 @@ pub async fn run(
     let flag = |name: &'static str| words.iter().filter_map(move |word| word.strip_prefix(name));
     let root = Path::new(flag("-chdir=").next().ok_or("there is no `-chdir`")?);
 
+    // Terraform ignores an environment variable that the root does not declare.
     let mut variables = of_environment;
+    let declared = read(&root.join("main.tf.json"))["variable"].take();
+    variables.retain(|name, _| declared.get(name).is_some());
+
     for file in [root.join("deploy.auto.tfvars.json")].into_iter().chain(flag("-var-file=").map(Into::into)) {
         variables.extend(read(&file).as_object().cloned().unwrap_or_default());
     }
