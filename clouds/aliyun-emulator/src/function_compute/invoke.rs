@@ -21,6 +21,9 @@ use crate::{
 pub(super) const MAX_SYNC: usize = 32 * 1024 * 1024;
 const MAX_DELAY_S: u64 = 3600;
 const MAX_TASK_ID: usize = 128;
+/// The requests to this runtime lack the token of the credentials. Source: the manual (github.com/aliyun-fc/fc-docs), page
+/// 04/078. That page makes no exception for the key's id and secret, or for another runtime.
+const RUNTIME_WITHOUT_TOKEN: &str = "custom.debian11";
 /// The function reported its failure.
 const HANDLED: &str = "HandledInvocationError";
 /// The function failed without a report.
@@ -211,7 +214,9 @@ pub(super) fn headers(
         let key = world.credentials_of(role).key;
         headers.push(("x-fc-access-key-id", key.id));
         headers.push(("x-fc-access-key-secret", key.secret));
-        headers.push(("x-fc-security-token", key.token.unwrap_or_default()));
+        if config.runtime != RUNTIME_WITHOUT_TOKEN {
+            headers.push(("x-fc-security-token", key.token.unwrap_or_default()));
+        }
     }
     headers
 }

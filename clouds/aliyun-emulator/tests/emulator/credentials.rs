@@ -136,6 +136,27 @@ async fn functions_without_a_role_get_none_and_others_where_they_want_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_debian_11_only_the_environment_has_the_token() {
+    let emulator = Emulator::start(Options::default()).await.unwrap();
+    let client = Client::new(&emulator);
+    let log = tempfile::NamedTempFile::new().unwrap();
+
+    for (runtime, has_token) in
+        [("custom", true), ("custom.debian10", true), ("custom.debian11", false), ("custom.debian12", true)]
+    {
+        let name = runtime.replace('.', "-");
+        client.create(&name, log.path(), json!({ "runtime": runtime })).await.unwrap();
+        let answer = client.invoke(&name, "Sync", &json!({ "do": "environment" })).await.unwrap();
+        assert_eq!(answer.json()["headers"].get("x-fc-security-token").is_some(), has_token, "{runtime}");
+
+        let [of_environment, of_headers] = keys(&answer);
+        assert_eq!(of_headers.id, of_environment.id, "{runtime}");
+        assert_eq!(of_headers.secret, of_environment.secret, "{runtime}");
+        assert_eq!(asked(&client.with_key(of_environment)).await, taken(), "{runtime}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_owner_of_a_permanent_key_gets_them() {
     let emulator = Emulator::start(Options::default()).await.unwrap();
     let client = Client::new(&emulator);
