@@ -2,9 +2,9 @@
 //! workflow on Alibaba Cloud, its sweeper, and its public address. The environment says which of them a
 //! process is.
 //!
-//! The platform sends events to a port of this process, each with temporary credentials. It sends several at
-//! once if the function is configured so. The platform ignores the status of an answer; a header tells it to
-//! deliver an event again.
+//! The platform sends events to a port of this process, on most runtimes with temporary credentials. It sends
+//! several at once if the function is configured so. The platform ignores the status of an answer; a header tells
+//! it to deliver an event again.
 
 use std::{
     convert::Infallible,
@@ -313,13 +313,13 @@ fn plain(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
 
 /// The credentials of the function's role that a request brings. Those of the environment are as old as the
 /// process.
+///
+/// A temporary key is useless without its token, and the runtime `custom.debian11` gets the token only in its environment.
+/// Source: the manual (github.com/aliyun-fc/fc-docs), page 04/078.
 fn of_request(headers: &HeaderMap) -> Option<AccessKey> {
     let get = |name| headers.get(name).and_then(|value| value.to_str().ok()).filter(|text| !text.is_empty());
     let key = AccessKey::new(get("x-fc-access-key-id")?, get("x-fc-access-key-secret")?);
-    Some(match get("x-fc-security-token") {
-        Some(token) => key.with_token(token),
-        None => key,
-    })
+    Some(key.with_token(get("x-fc-security-token")?))
 }
 
 #[cfg(test)]
@@ -343,7 +343,7 @@ mod tests {
         headers.insert("x-fc-access-key-id", "STS.id".parse().unwrap());
         assert_eq!(of_request(&headers), None);
         headers.insert("x-fc-access-key-secret", "secret".parse().unwrap());
-        assert_eq!(of_request(&headers), Some(AccessKey::new("STS.id", "secret")));
+        assert_eq!(of_request(&headers), None);
         headers.insert("x-fc-security-token", "token".parse().unwrap());
         assert_eq!(of_request(&headers), Some(AccessKey::new("STS.id", "secret").with_token("token")));
     }

@@ -143,6 +143,14 @@ async fn credentials_that_come_with_events_alone_are_enough() {
     }
 }
 
+/// The events of the default runtime bring a key without its token.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_debian_11_functions_sign_with_the_credentials_of_their_environment() {
+    let deployed = Deployed::new("warn", json!({ "runtime": "custom.debian11" })).await;
+    deployed.run("all", Job { hops: 2, branches: 2, bytes: 300_000, ..Job::default() }).await;
+    assert_eq!(deployed.logs().trim(), "", "nothing went wrong");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_function_without_a_role_says_what_to_do() {
     let deployed = Deployed::new("warn", json!({ "role": "" })).await;
