@@ -97,6 +97,28 @@ fn oss_invokes_the_function_for_whole_uploads() {
 }
 
 #[test]
+fn only_our_own_changes_replace_the_trigger_of_the_queue() {
+    let trigger_for = |function: &str| {
+        let project = with_events(1, "");
+        project.replace("src/aliyun.json", "two-seas-from-events", function);
+        project.build(&[]);
+
+        let module = project.json("aliyun/events-two-seas-cn-hongkong/main.tf.json");
+        module["resource"]["alicloud_fcv3_trigger"]["FailedInvocations"].clone()
+    };
+
+    let first = trigger_for("first");
+    assert_eq!(first["lifecycle"]["ignore_changes"], json!(["invocation_role", "trigger_config"]));
+    assert!(first["lifecycle"]["replace_triggered_by"].is_array(), "{first}");
+    assert_eq!(trigger_for("first"), first);
+
+    // The queue has the function's name. The provider replaces a trigger that gets another name.
+    let second = trigger_for("second");
+    assert_ne!(second["trigger_config"], first["trigger_config"]);
+    assert_ne!(second["trigger_name"], first["trigger_name"]);
+}
+
+#[test]
 fn a_source_that_cannot_work_is_refused() {
     let own_bucket = "[clouds.AWS]\ntable = 'rows'\nbucket = 'clips'\n";
     let queue = |arn: &str| format!("[events.in]\nqueue = '{arn}'\n");

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     described::{Described, OwnFunction},
+    package::sha256,
     settings::Settings,
     terraform::{
         Place,
@@ -110,7 +111,20 @@ fn add_queue(resources: &mut Value, own: &OwnFunction, region: &str) {
             "batchWindow": { "CountBasedWindow": MESSAGES_AT_ONCE, "TimeBasedWindow": 1 },
         },
     });
-    resources["alicloud_fcv3_trigger"][FAILED] = trigger(FAILED, "eventbridge", &config, &configured(EVENTS));
+    resources["alicloud_fcv3_trigger"][FAILED] = trigger_of_queue(&config);
+}
+
+/// The service returns this trigger with a role of its own, and with null parameters for the other kinds of sources. Alibaba's tool
+/// strips both (`getTrigger` in `src/resources/fc/index.ts` of github.com/devsapp/fc3). Terraform's provider does not, so every plan
+/// would show a change.
+fn trigger_of_queue(config: &Value) -> Value {
+    // Terraform also ignores our own changes of the configuration. With its digest in the name, they replace the trigger.
+    let digest = hex::encode(sha256(config.to_string().as_bytes()));
+    let name = format!("{FAILED}-{}", &digest[..8]);
+
+    let mut trigger = trigger(&name, "eventbridge", config, &configured(EVENTS));
+    trigger["lifecycle"]["ignore_changes"] = json!(["invocation_role", "trigger_config"]);
+    trigger
 }
 
 fn trigger_of_oss(name: &str, region: &str, bucket: &str, prefix: &str, previous: String) -> Value {
