@@ -7,6 +7,9 @@ use serde_json::{Map, Value};
 use super::{FILE, Settings};
 use crate::{described::Described, trouble::Trouble};
 
+/// How many triggers a bucket of OSS can have. Source: the manual (github.com/aliyun-fc/fc-docs), page 01/09.
+const MOST_OSS_TRIGGERS: usize = 10;
+
 /// A form in which EventBridge reports an upload to S3.
 struct Report {
     detail_type: &'static str,
@@ -91,6 +94,19 @@ impl Settings {
                 "watches the workflow's own bucket, where each large value would start a run".to_owned(),
                 "upload to another bucket",
             ),
+            // Source: the manual (github.com/aliyun-fc/fc-docs), page 04/035.
+            EventSource::Bucket { prefix, .. } if home.provider == Provider::ALIYUN && prefix.starts_with('/') => (
+                "has a `prefix` that begins with `/`, for which OSS sends no events".to_owned(),
+                "remove that `/`",
+            ),
+            EventSource::Bucket { name, .. }
+                if home.provider == Provider::ALIYUN && self.prefixes_in(name).count() > MOST_OSS_TRIGGERS =>
+            {
+                (
+                    format!("watches `{name}`, which has more sections than the {MOST_OSS_TRIGGERS} triggers that OSS allows"),
+                    "join sections under a shorter `prefix`, or use a second bucket",
+                )
+            }
             // The service refuses overlapping prefixes for the same type of event, half way through `apply`.
             EventSource::Bucket { name, prefix }
                 if home.provider == Provider::ALIYUN && self.watchers(name, prefix) > 1 =>
@@ -121,8 +137,15 @@ impl Settings {
 
     /// How many sections watch all objects of a bucket that have this prefix.
     fn watchers(&self, bucket: &str, objects: &str) -> usize {
-        let watches = |source: &&EventSource| matches!(source, EventSource::Bucket { name, prefix } if name == bucket && objects.starts_with(prefix));
-        self.all_event_sources.iter().filter(watches).count()
+        self.prefixes_in(bucket).filter(|prefix| objects.starts_with(prefix)).count()
+    }
+
+    /// The prefixes of all sections of the application that watch a bucket.
+    fn prefixes_in(&self, bucket: &str) -> impl Iterator<Item = &str> {
+        self.all_event_sources.iter().filter_map(move |source| match source {
+            EventSource::Bucket { name, prefix } if name == bucket => Some(prefix.as_str()),
+            _ => None,
+        })
     }
 }
 

@@ -119,6 +119,26 @@ fn only_our_own_changes_replace_the_trigger_of_the_queue() {
 }
 
 #[test]
+fn only_oss_refuses_a_leading_slash_and_an_eleventh_section() {
+    let sections = |count: usize| {
+        String::from_iter(
+            (0..count).map(|at| format!("[events.in{at}]\nbucket = 'clips'\nprefix = '{at}/'\n")),
+        )
+    };
+
+    for (settings, cause) in [
+        (UPLOADS.replace("in/", "/in/"), "begins with `/`"),
+        (sections(11), "the 10 triggers that OSS allows"),
+    ] {
+        let ran = with_events(1, &settings).run(&["build", "--profile", "dev"]);
+        assert!(ran.error().contains(cause), "{ran:?}");
+        with_events(0, &settings).build(&[]);
+    }
+
+    with_events(1, &(sections(10) + "[events.more]\nbucket = 'more'\n")).build(&[]);
+}
+
+#[test]
 fn a_source_that_cannot_work_is_refused() {
     let own_bucket = "[clouds.AWS]\ntable = 'rows'\nbucket = 'clips'\n";
     let queue = |arn: &str| format!("[events.in]\nqueue = '{arn}'\n");
