@@ -64,6 +64,22 @@ fn variables() -> Value {
             "description": "How often a function may be invoked in 5 minutes without an alarm.",
             "default": 100000,
         },
+        // The default is half of the ten executions that a new account may have. Source of the bounds: `ScalingConfig` of Lambda in
+        // botocore 1.45.11.
+        "events_concurrency": {
+            "type": "number",
+            "description": "How many executions of the function for events each queue may cause at once, from 2 to 1000. The \
+                            account's other executions are left for the runs.",
+            "default": 5,
+        },
+        // Sources: `CreateQueue` of SQS in botocore 1.45.11, and github.com/terraform-aws-modules/terraform-aws-sqs/pull/78 for the
+        // provider's version. The default is that of the provider, and the most that version 5.100 accepts.
+        "events_message_bytes": {
+            "type": "number",
+            "description": "The largest event that the generated queue for events takes, up to 1048576. More than the default \
+                            needs version 6.8 of the provider.",
+            "default": 262_144,
+        },
         "https_only": {
             "type": "bool",
             "description": "Whether buckets refuse plain HTTP. That takes the one policy that a bucket can have: say false \

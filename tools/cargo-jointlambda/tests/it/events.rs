@@ -69,6 +69,30 @@ fn roles_and_keys_may_not_feed_a_source_unless_its_section_says_so() {
 }
 
 #[test]
+fn variables_bound_the_size_of_events_and_the_executions_of_each_queue() {
+    let project = with_events(0, &format!("[events.readings]\nqueue = '{QUEUE}'\n"));
+    project.build(&[]);
+
+    let root = project.json("aws/main.tf.json");
+    let call = &root["module"]["events-two-seas-ap-northeast-1"];
+    for (name, default) in [("events_concurrency", 5), ("events_message_bytes", 256 * 1024)] {
+        assert_eq!(root["variable"][name]["default"], default);
+        assert_eq!(call[name], format!("${{var.{name}}}"));
+    }
+
+    let module = project.json("aws/events-two-seas-ap-northeast-1/main.tf.json");
+    let resources = &module["resource"];
+    assert_eq!(resources["aws_sqs_queue"]["events"]["max_message_size"], "${var.events_message_bytes}");
+    for queue in ["events", "queue-readings"] {
+        let scaling = &resources["aws_lambda_event_source_mapping"][queue]["scaling_config"];
+        assert_eq!(*scaling, json!([{ "maximum_concurrency": "${var.events_concurrency}" }]));
+    }
+
+    // The defaults need no newer provider than the root does.
+    assert_eq!(module["terraform"]["required_providers"]["aws"].get("version"), None);
+}
+
+#[test]
 fn oss_invokes_the_function_for_whole_uploads() {
     let project = with_events(1, &format!("{UPLOADS}[events.more]\nbucket = 'more'\n"));
     project.build(&[]);

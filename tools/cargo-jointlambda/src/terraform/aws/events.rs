@@ -24,7 +24,7 @@ use crate::{
 
 pub(crate) const OF_EVENTS: OfEvents = OfEvents {
     resources,
-    variables: &[],
+    variables: &["events_concurrency", "events_message_bytes"],
     reading,
     denial,
     attach,
@@ -46,6 +46,7 @@ fn resources(described: &Described, settings: &Settings, place: &Place<'_>, own:
     resources["aws_sqs_queue"]["events"] = json!({
         // Policies know the queue by this name.
         "name": own.name,
+        "max_message_size": "${var.events_message_bytes}",
         "message_retention_seconds": MESSAGE_AGE_S,
         "visibility_timeout_seconds": HIDDEN_TIMEOUTS * own.timeout_s,
     });
@@ -79,6 +80,7 @@ fn mapping(queue: &str) -> Value {
         "function_name": format!("${{aws_lambda_function.{EVENTS}.arn}}"),
         // Without this, Lambda would ignore which messages have failed, and delete all.
         "function_response_types": ["ReportBatchItemFailures"],
+        "scaling_config": [{ "maximum_concurrency": "${var.events_concurrency}" }],
         "depends_on": [configured(EVENTS)],
     })
 }
