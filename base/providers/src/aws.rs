@@ -18,6 +18,7 @@ pub(crate) const ROW: Row = Row {
         memory_mb: Range { min: 128, max: 10_240, step: 1 },
         cpu: Cpu::WithMemory { mb_per_cpu: 1_769 },
         timeout_s: 900,
+        // Only Managed Instances have GPUs (`AcceleratorConfig` in botocore 1.45.11), and we deploy none of those.
         gpu: false,
         // Lambda accepts only JSON, so the event is base64 in quotes.
         async_payload_bytes: (1024 * 1024 - RECORD_BYTES) / 4 * 3,

@@ -216,7 +216,7 @@ pub struct Limits {
     pub cpu: Cpu,
     /// Longest function timeout, in seconds.
     pub timeout_s: u32,
-    /// Whether functions can have a GPU.
+    /// Whether jointlambda deploys functions with a GPU there.
     pub gpu: bool,
     /// Largest envelope of an asynchronous invocation, in bytes: the provider's limit, minus the overhead of
     /// the encoding.

@@ -28,7 +28,7 @@ impl Row {
         let (service, limits) = (self.function_service, &self.limits);
         let longest_s = limits.timeout_s;
         if gpu_gb > 0 && !limits.gpu {
-            return Some(format!("{service} has no GPU"));
+            return Some(format!("jointlambda deploys no GPU on {service}"));
         }
         if !limits.memory_mb.contains(memory_mb) || !memory_mb.is_multiple_of(limits.memory_mb.step) {
             return Some(format!("{service} does not offer {memory_mb} MB of memory"));
@@ -71,7 +71,7 @@ mod tests {
             assert_eq!(refusal(*provider, needs), None, "{provider}");
         }
         let refused = [
-            (Provider::AWS, Needs { gpu_gb: 8, ..needs }, "AWS Lambda has no GPU"),
+            (Provider::AWS, Needs { gpu_gb: 8, ..needs }, "jointlambda deploys no GPU on AWS Lambda"),
             (Provider::ALIYUN, Needs { memory_mb: 500, ..needs }, "does not offer 500 MB"),
             (Provider::AWS, Needs { timeout_ms: 901_000, ..needs }, "ends a function after 900 s"),
             (Provider::AWS, Needs { cpu_milli: 1_000, ..needs }, "does not offer 1 vCPU with 512 MB"),

@@ -181,7 +181,7 @@ fn settings(
     }
     if let Some(card) = section.gpu_type.as_ref().filter(|card| !row.gpu_types.contains(&card.as_str())) {
         let hint = match row.gpu_types {
-            [] => format!("remove it: {} has no GPU", row.function_service),
+            [] => format!("remove it: jointlambda deploys no GPU on {}", row.function_service),
             all => format!("write one of `{}`", all.join("`, `")),
         };
         return Err(Mistake::new(format!("{} is `{card}`", of("gpu_type")), hint));

@@ -332,7 +332,7 @@ fn gpu(args: &FunctionArgs, site: &Site<'_>, source: &Source, diagnostics: &mut 
     if matches!(args.choices, Choices::Any(_)) {
         return;
     }
-    let rule = format!("{} has no GPU", site.place());
+    let rule = format!("jointlambda deploys no GPU on {}", site.place());
     if let Some(failover) = site.failover {
         diagnostics.error(
             failover,
