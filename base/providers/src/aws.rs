@@ -17,6 +17,8 @@ pub(crate) const ROW: Row = Row {
     limits: Limits {
         memory_mb: Range { min: 128, max: 10_240, step: 1 },
         cpu: Cpu::WithMemory { mb_per_cpu: 1_769 },
+        // Lambda allows 1,800 s (`CreateFunction` in botocore 1.45.11). But `terraform validate` refuses more than 900 s, also with
+        // version 6.46 of AWS's provider, so a longer function could not be deployed.
         timeout_s: 900,
         // Only Managed Instances have GPUs (`AcceleratorConfig` in botocore 1.45.11), and we deploy none of those.
         gpu: false,

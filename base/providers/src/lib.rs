@@ -214,7 +214,7 @@ pub struct Limits {
     pub memory_mb: Range,
     /// How functions get vCPUs.
     pub cpu: Cpu,
-    /// Longest function timeout, in seconds.
+    /// The longest timeout of a function that jointlambda deploys there, in seconds.
     pub timeout_s: u32,
     /// Whether jointlambda deploys functions with a GPU there.
     pub gpu: bool,

@@ -34,7 +34,7 @@ impl Row {
             return Some(format!("{service} does not offer {memory_mb} MB of memory"));
         }
         if timeout_ms > u64::from(longest_s) * 1000 {
-            return Some(format!("{service} ends a function after {longest_s} s"));
+            return Some(format!("jointlambda limits a function on {service} to {longest_s} s"));
         }
         let has_cpu = match limits.cpu {
             _ if cpu_milli == 0 => true,
@@ -73,7 +73,11 @@ mod tests {
         let refused = [
             (Provider::AWS, Needs { gpu_gb: 8, ..needs }, "jointlambda deploys no GPU on AWS Lambda"),
             (Provider::ALIYUN, Needs { memory_mb: 500, ..needs }, "does not offer 500 MB"),
-            (Provider::AWS, Needs { timeout_ms: 901_000, ..needs }, "ends a function after 900 s"),
+            (
+                Provider::AWS,
+                Needs { timeout_ms: 901_000, ..needs },
+                "limits a function on AWS Lambda to 900 s",
+            ),
             (Provider::AWS, Needs { cpu_milli: 1_000, ..needs }, "does not offer 1 vCPU with 512 MB"),
             (Provider::ALIYUN, Needs { cpu_milli: 1_000, ..needs }, "does not offer 1 vCPU with 512 MB"),
         ];

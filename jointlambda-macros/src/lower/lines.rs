@@ -111,7 +111,7 @@ pub(super) fn check(model: &Model, lowered: &Lowered, diagnostics: &mut Diagnost
         diagnostics.error(
             &model.functions[function].ident,
             format!(
-                "{names} are `pure` and run as one, which may take {takes_s} s, and {service} (`{}`) ends a function after {limit_s} s\n\
+                "{names} are `pure` and run as one, which may take {takes_s} s, and jointlambda limits a function on {service} (`{}`) to {limit_s} s\n\
                  help: mark one `isolate`, or write shorter timeouts",
                 cloud.ident
             ),

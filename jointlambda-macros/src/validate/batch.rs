@@ -61,7 +61,7 @@ fn room_for_the_wait(args: &FunctionArgs, batch: &BatchArgs, source: &Source, di
             diagnostics.error(
                 wait.span,
                 format!(
-                    "{} ends a function after {} s, and the wait of a batch comes before its timeout\n\
+                    "jointlambda limits a function on {} to {} s, and the wait of a batch comes before its timeout\n\
                      help: write at most `timeout = \"{}s\"` with this wait",
                     site.place(),
                     site.provider.limits.timeout_s,

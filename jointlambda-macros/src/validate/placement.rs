@@ -227,7 +227,7 @@ fn timeout(args: &FunctionArgs, site: &Site<'_>, diagnostics: &mut Diagnostics) 
         diagnostics.error(
             timeout.span,
             format!(
-                "{} ends a function after {longest_s} s\nhelp: write at most `timeout = \"{longest_s}s\"`",
+                "jointlambda limits a function on {} to {longest_s} s\nhelp: write at most `timeout = \"{longest_s}s\"`",
                 site.place()
             ),
         );

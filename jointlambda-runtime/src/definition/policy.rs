@@ -59,7 +59,7 @@ impl Definition {
             _ => " with the `pure` calls after it",
         };
         let why = format!(
-            "may take {}{with}, and {} (`{}`) ends a function after {}",
+            "may take {}{with}, and jointlambda limits a function on {} (`{}`) to {}",
             span::text(function.working_ms()),
             def.cloud.provider.row().function_service,
             def.name,

@@ -98,7 +98,7 @@ fn a_setting_that_would_do_nothing_or_harm_is_refused() {
         ("[functions.ship]\nattempts = 2", "`ship` has no `retry(…)` in the source"),
         ("[functions.book]\nattempts = 2", "`book` is `at_most_once`"),
         ("[functions.charge]\nattempts = 101", "1 to 100 `attempts`"),
-        ("[functions.charge]\ntimeout = \"901s\"", "AWS Lambda (`AWS`) ends a function after"),
+        ("[functions.charge]\ntimeout = \"901s\"", "jointlambda limits a function on AWS Lambda (`AWS`) to"),
         ("[functions.charge]\nper_attempt = \"61s\"", "longer than its `timeout`"),
         ("[functions.charge]\nbackoff = \"61s\"", "shorter than its `backoff`"),
         ("[placement.policies.charge]\nattempts = 2", "write `[functions.NAME]`"),

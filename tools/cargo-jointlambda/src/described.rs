@@ -277,8 +277,8 @@ impl Described {
         if !(1..=u64::from(limits.timeout_s)).contains(&timeout_s) {
             return refuse(
                 format!(
-                    "a delivery to `{function}` may take {timeout_s} s; {} takes 1 to {}",
-                    platform.name, limits.timeout_s
+                    "a delivery to `{function}` may take {timeout_s} s; jointlambda allows 1 to {} on {}",
+                    limits.timeout_s, platform.name
                 ),
                 "change `timeout` in its `#[function]`, or `wait` in its `batch`",
             );
