@@ -270,6 +270,12 @@ fn of_container(function: &Function, settings: &Settings, cloud: &str, region: &
     }
 
     notes.extend(needed.map(|_| needs_role("an image", ROLE_FOR_IMAGES)));
+    notes.extend(card.map(|Card { quota, .. }| {
+        format!(
+            "an account's quota for {gpu_type} on demand is {quota} in each region: further calls of `{name}` wait for a card, \
+             unless Alibaba Cloud raises that quota"
+        )
+    }));
 
     let asked = (function.memory_mb, function.cpu_milli);
     if let Some((memory_mb, cpu_milli)) =

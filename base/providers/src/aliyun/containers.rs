@@ -1,7 +1,8 @@
 //! Where Function Compute runs images and GPUs, and with which sizes.
 //!
 //! Source: its manual (github.com/aliyun-fc/fc-docs, `docs/zh-CN/02.云函数/01.开始使用`), read in 2027. The page 06 has the
-//! sizes and the regions of the cards, and the page 03 has the other regions. The prices are on the page 01 of `03.产品计费`.
+//! sizes and the regions of the cards, the page 03 has the other regions, and the page 09 has the quotas.
+//! The prices are on the page 01 of `03.产品计费`.
 
 use super::CU;
 
@@ -73,6 +74,7 @@ pub(super) const CARDS: [Card; 3] = [
         name: "fc.gpu.tesla.1",
         memory_gb: 16,
         gb_second: 2.1 * CU,
+        quota: 3,
         sizes: &[(4, 4, 16), (8, 8, 32), (16, 16, 64)],
         regions: &[
             "ap-northeast-1",
@@ -90,6 +92,7 @@ pub(super) const CARDS: [Card; 3] = [
         name: "fc.gpu.ampere.1",
         memory_gb: 24,
         gb_second: 1.8 * CU,
+        quota: 3,
         sizes: &[(8, 8, 32), (16, 16, 32)],
         regions: GPU_REGIONS,
     },
@@ -97,6 +100,7 @@ pub(super) const CARDS: [Card; 3] = [
         name: "fc.gpu.ada.1",
         memory_gb: 48,
         gb_second: 1.7 * CU,
+        quota: 1,
         sizes: &[(4, 16, 32), (8, 32, 64), (16, 64, 120)],
         regions: &["ap-southeast-1", "cn-beijing", "cn-hangzhou", "cn-shanghai", "cn-shenzhen", "us-east-1"],
     },
@@ -112,6 +116,8 @@ pub struct Card {
     pub memory_gb: u32,
     /// The price of one GB of that memory for one second, in USD.
     pub(crate) gb_second: f64,
+    /// How many of these cards an account can use on demand in one region, unless its quota was raised.
+    pub quota: u32,
     /// The vCPUs that go with it, each with the least and the most memory in GB.
     sizes: &'static [(u32, u32, u32)],
     /// The regions that have it.

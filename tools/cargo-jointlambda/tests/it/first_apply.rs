@@ -136,6 +136,7 @@ fn a_gpu_is_a_whole_card() {
     );
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`cut` needs 20 GB of a GPU, and is billed for a whole card of 24"), "{notes}");
+    assert!(notes.contains("quota for fc.gpu.ampere.1 on demand is 3 in each region"), "{notes}");
 }
 
 #[test]
