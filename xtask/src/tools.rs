@@ -14,6 +14,8 @@ use crate::{
 
 /// This package of npm carries DynamoDB Local.
 const DYNAMODB_PACKAGE: &str = "amplify-dynamodb-simulator@2.9.30";
+/// This package of PyPI carries AWS's Runtime Interface Emulator for Lambda.
+const RUNTIME_INTERFACE_PACKAGE: &str = "aws-sam-cli==1.170.0";
 
 pub(crate) const BUILDAH: Tool = apt("buildah", "buildah", || is_on_path("buildah"));
 pub(crate) const CHROMIUM: Tool = apt("Chromium", "chromium", || is_on_path("chromium"));
@@ -147,6 +149,15 @@ pub(crate) const DYNAMODB_LOCAL: Tool = in_target(
     install_dynamodb_local,
 );
 
+pub(crate) const RUNTIME_INTERFACE: Tool = in_target(
+    "AWS's Runtime Interface Emulator",
+    || {
+        fs::read_to_string(target("cloud/runtime-interface/installed"))
+            .is_ok_and(|package| package == RUNTIME_INTERFACE_PACKAGE)
+    },
+    install_runtime_interface,
+);
+
 /// The emulator's tests call this script too. The script sees for itself whether the SDKs are present.
 pub(crate) const ALIBABA_SDKS: Tool = in_target(
     "Alibaba Cloud's SDKs",
@@ -258,6 +269,30 @@ fn install_dynamodb_local() -> Result<()> {
     fs::remove_file(archive)?;
 
     Ok(fs::write(format!("{folder}/installed"), DYNAMODB_PACKAGE)?)
+}
+
+/// Unpacks the emulator alone, so none of the package's many dependencies is needed.
+fn install_runtime_interface() -> Result<()> {
+    // Debian's Python has pip only in a virtual environment.
+    let environment = empty_folder("tmp/runtime-interface")?;
+    Command::new("python3 -m venv").arg(&environment).run()?;
+
+    let folder = empty_folder("cloud/runtime-interface")?;
+    let pip = Command::program(format!("{environment}/bin/pip"))
+        .words("download --quiet --disable-pip-version-check --no-deps --only-binary=:all:");
+    download(pip.args([RUNTIME_INTERFACE_PACKAGE, "--dest", &folder]))?;
+
+    let wheel = only_file_in(&folder)?;
+    Command::new("python3 -m zipfile --extract").args([&wheel, &environment]).run()?;
+
+    let processor = if env::consts::ARCH == "aarch64" { "arm64" } else { "x86_64" };
+    let emulator = format!("{folder}/aws-lambda-rie");
+    fs::rename(format!("{environment}/samcli/local/rapid/aws-lambda-rie-{processor}"), &emulator)?;
+    Command::new("chmod +x").arg(emulator).run()?;
+
+    fs::remove_file(wheel)?;
+    fs::remove_dir_all(environment)?;
+    Ok(fs::write(format!("{folder}/installed"), RUNTIME_INTERFACE_PACKAGE)?)
 }
 
 /// Makes the base of the image that the tests build, so that they need no registry. The base has this machine's

@@ -28,7 +28,7 @@ pub use self::{
 pub const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// Cargo's target folder, into which `cargo xtask` also installs tools.
-fn target_folder() -> std::path::PathBuf {
+pub fn target_folder() -> std::path::PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     std::path::Path::new(WORKSPACE).join(target)
 }

@@ -11,6 +11,7 @@ mod images;
 mod logs;
 mod refusals;
 mod rights;
+mod runtime_interface;
 mod secrets;
 #[path = "../shared/mod.rs"]
 #[expect(clippy::duplicate_mod, reason = "each provider gives it other types")]
