@@ -214,7 +214,7 @@ pub(crate) const SUITES: &[Suite] = &[
         name: "packaging",
         about: "`cargo jointlambda build` on a small package",
         ci: Ci::InTurn,
-        tools: &[NEXTEST, PS, POSTGRES],
+        tools: &[NEXTEST, PS, POSTGRES, PYTHON, ALIBABA_MODELS],
         steps: steps::packaging,
     },
     Suite {

@@ -49,6 +49,12 @@ pub(crate) const PLAYWRIGHT: Tool = python("Playwright", "browser/python", "test
 pub(crate) const OPENAPI_TOOLS: Tool =
     python("schemathesis and openapi-python-client", "tmp/schemathesis", "tests/postgres/requirements.txt");
 
+pub(crate) const ALIBABA_MODELS: Tool = python(
+    "pulumi-alicloud and the SDK of Function Compute",
+    "tmp/alicloud-sdks",
+    "tools/cargo-jointlambda/tests/it/requirements.txt",
+);
+
 pub(crate) const READER_PACKAGES: Tool = python(
     "the packages of the example in Python",
     "tmp/reader",

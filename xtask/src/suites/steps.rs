@@ -84,14 +84,18 @@ fn python_linters() -> [Step; 5] {
     let ruff = linter("ruff").words("check --no-cache");
     let mypy = linter("mypy").words("--strict --cache-dir /dev/null");
 
-    let checks = python_files("tests/compat");
+    let of_packaging = python_files("tools/cargo-jointlambda/tests/it");
+    let checks = [python_files("tests/compat"), of_packaging.clone()].concat();
     let peers = ["deployed", "large", "limits", "live"].map(|name| format!("bench/peers/{name}.py"));
     let functions =
         [python_files("clouds/python/src"), vec!["tests/python/python".into(), READER.into()]].concat();
 
     [
         Step::new("Ruff", ruff.clone().arg("tests/compat").args(&peers)),
-        Step::new("Ruff, on functions", ruff.words("--config tests/compat/ruff.toml").args(&functions)),
+        Step::new(
+            "Ruff, on functions and the checks of packaging",
+            ruff.words("--config tests/compat/ruff.toml").args(&functions).args(of_packaging),
+        ),
         Step::new("mypy", mypy.clone().args(checks)),
         Step::new(
             "mypy, on benchmarks",

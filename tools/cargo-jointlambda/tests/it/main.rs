@@ -2,6 +2,7 @@
 //! Terraform's reading of them.
 
 mod alicloud;
+mod alicloud_sdks;
 mod apps;
 mod checkouts;
 mod commands;
