@@ -36,12 +36,13 @@ use tokio::task::JoinHandle;
 
 #[doc(hidden)]
 pub use admin::is_body as is_command;
+pub use function_compute::{ADDRESS as FUNCTION_ADDRESS, URL_PATH};
 #[doc(hidden)]
 pub use function_compute::{is_body as is_function_compute_body, unpack};
 pub use options::Options;
 #[doc(hidden)]
 pub use oss::is_body as is_oss_body;
-pub use world::Requests;
+pub use world::{Requests, Upload};
 
 use crate::{
     clock::Clock, credentials::Credentials, fault::Rule, function_compute::FunctionCompute, world::World,
@@ -155,6 +156,11 @@ impl Emulator {
     /// The ids of the keys of all RAM users.
     pub fn user_keys(&self) -> Vec<String> {
         self.world.keys.ids_of_users()
+    }
+
+    /// The objects that are put into OSS from now on. The emulator has no triggers of OSS, so its user can supply them.
+    pub fn uploads(&self) -> tokio::sync::broadcast::Receiver<Upload> {
+        self.world.uploads.subscribe()
     }
 
     /// Removes all faults.

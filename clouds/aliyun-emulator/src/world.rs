@@ -9,6 +9,8 @@ use std::{
 
 use aliyun_wire::AccessKey;
 
+use tokio::sync::broadcast;
+
 use crate::{
     clock::Clock,
     credentials::{Credentials, Denied, Keys},
@@ -22,7 +24,23 @@ pub(crate) struct World {
     pub(crate) faults: Faults,
     pub(crate) options: Options,
     pub(crate) keys: Keys,
+    pub(crate) uploads: broadcast::Sender<Upload>,
     requests: Mutex<Requests>,
+}
+
+/// How many uploads a receiver may fall behind.
+const UNREAD_UPLOADS: usize = 4096;
+
+/// An object that was put into OSS.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Upload {
+    /// The name of its bucket.
+    pub bucket: String,
+    /// Its name.
+    pub key: String,
+    /// Its content.
+    pub body: bytes::Bytes,
 }
 
 /// How many requests arrived, by service and operation.
@@ -32,7 +50,15 @@ impl World {
     pub(crate) fn new(options: Options) -> Arc<Self> {
         let faults = Faults::new(options.seed);
         let keys = Keys::new(options.access_keys.clone());
-        Arc::new(World { clock: Clock::default(), faults, options, keys, requests: Mutex::default() })
+        let uploads = broadcast::Sender::new(UNREAD_UPLOADS);
+        Arc::new(World {
+            clock: Clock::default(),
+            faults,
+            options,
+            keys,
+            uploads,
+            requests: Mutex::default(),
+        })
     }
 
     /// How many requests arrived so far, including those that a fault hit.

@@ -34,7 +34,7 @@ use crate::world::{World, request_id};
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The address at which the emulator reaches functions. It is not 127.0.0.1: like the real service, the
 /// emulator must not reach a function that listens only there.
-const ADDRESS: Ipv4Addr =
+pub const ADDRESS: Ipv4Addr =
     if cfg!(target_os = "linux") { Ipv4Addr::new(127, 0, 0, 2) } else { Ipv4Addr::LOCALHOST };
 /// The largest answer, in bytes.
 const MAX_ANSWER: usize = 32 * 1024 * 1024;

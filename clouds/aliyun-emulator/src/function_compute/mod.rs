@@ -11,6 +11,7 @@ mod queue;
 mod stream;
 mod trigger;
 
+pub use self::{instance::ADDRESS, trigger::URL_PATH};
 use std::{
     collections::{BTreeMap, HashMap},
     path::PathBuf,
@@ -36,7 +37,9 @@ use crate::{
 const VERSION: &str = "2023-03-30";
 /// The delivery of an event. No client can request it, but a fault can apply to it.
 pub(crate) const DELIVER: &str = "Deliver";
-pub(crate) const OPERATIONS: [&str; 15] = [
+/// A request to the URL of an HTTP trigger.
+const INVOKE_URL: &str = "InvokeUrl";
+pub(crate) const OPERATIONS: [&str; 16] = [
     "CreateFunction",
     "ListFunctions",
     "GetFunction",
@@ -52,6 +55,7 @@ pub(crate) const OPERATIONS: [&str; 15] = [
     "CreateTrigger",
     "GetTrigger",
     DELIVER,
+    INVOKE_URL,
 ];
 /// The most bytes that a request's path and query may have together.
 const MAX_URL: usize = 4 * 1024;

@@ -13,10 +13,15 @@ use super::{
     invoke, lock,
     pool::{NoPlace, Place},
 };
+use crate::fault::{Action, Service};
 use crate::{
     http::{Refusal, Request, Response},
     world::request_id,
 };
+
+/// With this path and its id, a trigger is also reached at the address of Function Compute, because not every machine resolves the
+/// host of its URL.
+pub const URL_PATH: &str = "/_url/";
 
 /// Headers that are not passed on: they concern one connection, or the platform sets them itself.
 const HOP_HEADERS: [&str; 7] =
@@ -108,9 +113,9 @@ impl FunctionCompute {
         lock(&self.triggers).retain(|_, trigger| trigger.function != function);
     }
 
-    /// The trigger that the request's `host` header names.
+    /// The trigger that the request's path or its `host` header names.
     pub(super) fn trigger_of(&self, request: &Request) -> Option<Trigger> {
-        let id = request.header("host")?.split('.').next()?;
+        let id = split_path(&request.path).0.or_else(|| request.header("host")?.split('.').next())?;
         lock(&self.triggers).get(id).cloned()
     }
 
@@ -126,6 +131,16 @@ impl FunctionCompute {
 
     async fn pass_on(&self, trigger: &Trigger, request: &Request) -> Result<Response, Refusal> {
         let function = self.function(&trigger.function)?;
+        let fault = self.world.faults.next_fault(
+            Service::FunctionCompute,
+            super::INVOKE_URL,
+            &trigger.function,
+            self.world.clock.now(),
+        );
+        if let Some(Action::Error(answer)) = fault {
+            return Err(Refusal::new(answer.status, answer.code, answer.message));
+        }
+
         if !trigger.methods.contains(&request.method) {
             let message = format!("'{}' is not a method of the trigger", request.method);
             return Err(Refusal::new(403, "AccessDenied", message));
@@ -142,11 +157,9 @@ impl FunctionCompute {
         let own = invoke::headers(&self.world, &function.config, &request_id(), "/http-invoke");
         let mut headers: Vec<_> = theirs.map(|(name, value)| (name.as_str(), value.clone())).collect();
         headers.extend(own.iter().map(|(name, value)| (*name, value.clone())));
-        let path = if request.query.is_empty() {
-            request.path.clone()
-        } else {
-            format!("{}?{}", request.path, request.query)
-        };
+        let (_, path) = split_path(&request.path);
+        let path =
+            if request.query.is_empty() { path.to_owned() } else { format!("{path}?{}", request.query) };
         let sent = place.instance.send(&request.method, &path, &headers, request.body.clone());
         let answer = tokio::time::timeout(Duration::from_secs(function.config.timeout), sent).await;
         let Ok(Ok(answer)) = answer else {
@@ -161,4 +174,11 @@ impl FunctionCompute {
         }
         Ok(response)
     }
+}
+
+/// The id of the trigger that a path names, if it names one, and the path that the function gets.
+fn split_path(path: &str) -> (Option<&str>, &str) {
+    let Some(rest) = path.strip_prefix(URL_PATH) else { return (None, path) };
+    let (id, own) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    (Some(id), if own.is_empty() { "/" } else { own })
 }

@@ -205,7 +205,14 @@ impl Oss {
             "GetBucketVersioning" => Ok(bucket.versioning()),
             "ListObjectsV2" => list::list(bucket, name, call),
             "DeleteMultipleObjects" => bucket.delete_many(call),
-            "PutObject" => bucket.put(call, now),
+            "PutObject" => bucket.put(call, now).inspect(|_| {
+                let upload = crate::Upload {
+                    bucket: name.to_owned(),
+                    key: call.key.clone(),
+                    body: call.request.body.clone(),
+                };
+                _ = self.world.uploads.send(upload);
+            }),
             "GetObject" | "HeadObject" => bucket.get(call),
             "DeleteObject" => Ok(bucket.delete(&call.key)),
             _ => Err(Refusal::new(501, "NotImplemented", "The emulator does not have this operation.")),
