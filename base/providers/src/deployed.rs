@@ -176,3 +176,9 @@ pub const WAITING_INSTANCES: &str = "JOINTLAMBDA_WAITING_INSTANCES";
 pub const DEADLINE: &str = "JOINTLAMBDA_DEADLINE";
 /// The variable with the URL that accepts the signals of a workflow with `callbacks = public`.
 pub const PUBLIC_URL: &str = "JOINTLAMBDA_PUBLIC_URL";
+/// The variable with a folder whose files `WORKFLOW.lock` take the place of the compiled lock files. `cargo jointlambda dev` sets it.
+pub const LOCK_FOLDER: &str = "JOINTLAMBDA_LOCK_FOLDER";
+/// The variable with the IP address on which a function of Function Compute listens, instead of all interfaces.
+pub const LISTEN_ADDRESS: &str = "JOINTLAMBDA_LISTEN_ADDRESS";
+/// The variable with the token of the web UI, with which `cargo jointlambda dev` keeps the URL across restarts.
+pub const UI_TOKEN: &str = "JOINTLAMBDA_UI_TOKEN";

@@ -8,6 +8,8 @@ pub mod agent;
 pub mod database;
 pub mod deploy;
 pub mod description;
+#[doc(hidden)]
+pub mod dev;
 mod events;
 mod home_table;
 mod placement;

@@ -126,7 +126,10 @@ fn start(
 
 async fn serve(function: Arc<Started>) -> io::Result<Infallible> {
     let port = PORTS.iter().find_map(|name| env::var(name).ok()?.parse().ok()).unwrap_or(DEFAULT_PORT);
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
+    // The platform needs all interfaces. An emulator on a laptop must not open them.
+    let address =
+        env::var(jointlambda_providers::deployed::LISTEN_ADDRESS).ok().and_then(|text| text.parse().ok());
+    let listener = TcpListener::bind((address.unwrap_or(Ipv4Addr::UNSPECIFIED), port)).await?;
     // Each request in flight holds a clone.
     let requests = Arc::new(());
     let began = Instant::now();

@@ -113,8 +113,20 @@ pub struct Upgrade {
 impl Locked {
     /// Gives a definition its lock file, and the hash that this has for it.
     pub fn apply(&self, own: Definition, shapes: [u8; 32]) -> Definition {
-        Lock { path: self.path, file: Ok(File::default()), source: Box::leak(Box::new(own)), shapes }
-            .with_text(self.text)
+        let (path, text) = self.replacement(own.name).unwrap_or((self.path, self.text));
+        Lock { path, file: Ok(File::default()), source: Box::leak(Box::new(own)), shapes }.with_text(text)
+    }
+
+    /// The path and the text of the lock file that `cargo jointlambda dev` keeps. Its history begins with the compiled file.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a definition is made before any backend could pass this in"
+    )]
+    fn replacement(&self, workflow: &str) -> Option<(&'static str, &'static str)> {
+        let path =
+            format!("{}/{workflow}.lock", std::env::var(jointlambda_providers::deployed::LOCK_FOLDER).ok()?);
+        let text = std::fs::read_to_string(&path).map_or(self.text, |text| text.leak());
+        Some((path.leak(), text))
     }
 }
 

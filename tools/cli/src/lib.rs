@@ -14,6 +14,8 @@ mod children;
 mod detach;
 mod detail;
 mod doctor;
+#[cfg(feature = "deployed")]
+mod emulators;
 mod event;
 mod exit;
 mod filter;
@@ -284,6 +286,11 @@ fn with_arguments(
     let missing_workflow = app::missing_workflow(&command, std::env::args_os().skip(1));
     match command.try_get_matches() {
         Ok(matches) => {
+            #[cfg(feature = "deployed")]
+            if place::deployed::Target::given_in(&matches) == Some(place::deployed::Target::Emulators) {
+                emulators::enter()?;
+            }
+
             let (verb, matches) = matches.subcommand().expect("clap requires one");
             execute(verb, matches)
         }

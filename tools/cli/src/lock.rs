@@ -11,6 +11,7 @@ use std::{
 
 use clap::{Args, Command};
 use jointlambda_lock::{Error, File, Function, Recorded, Review, Verdict};
+use jointlambda_providers::deployed::LOCK_FOLDER;
 use jointlambda_runtime::private::Described;
 
 use crate::{
@@ -87,9 +88,14 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
     let (file, recorded) = if args.check {
         (described.file().map_err(|error| trouble(&error))?.clone(), Recorded::Known)
     } else {
-        let before = fs::read_to_string(path)
-            .map_err(|error| trouble(&error).hint("run `lock` where the workflow was compiled"))?;
-        let before: File = before.parse().map_err(|error| trouble(&error))?;
+        let before: File = match fs::read_to_string(path) {
+            Ok(text) => text.parse().map_err(|error| trouble(&error))?,
+            // The history of `cargo jointlambda dev` begins with the compiled file.
+            Err(_) if env::var_os(LOCK_FOLDER).is_some() => {
+                described.lock.file.as_ref().map_err(|error| trouble(error))?.clone()
+            }
+            Err(error) => return Err(trouble(&error).hint("run `lock` where the workflow was compiled")),
+        };
         let mut file = before.clone();
         let recorded = described.record(&mut file, args.new).map_err(|error| match error {
             Error::Unknown(_) => {

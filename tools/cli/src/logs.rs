@@ -13,7 +13,7 @@ use super::{
     figures,
     list::now,
     operate,
-    place::Use,
+    place::{Use, deployed::Target},
     print,
     run::runtime,
 };
@@ -86,7 +86,8 @@ pub(super) fn logs(args: &LogsArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let around = AROUND.as_millis() as u64;
     let times = (started_at.saturating_sub(around), ended_at.saturating_add(around));
     let runs = traced.iter().map(|run| run.run.to_string()).collect();
-    let asked = LogQuery { definition, clouds: &clouds, runs, times, most: args.limit };
+    let is_emulated = deployed.target == Some(Target::Emulators);
+    let asked = LogQuery { definition, clouds: &clouds, runs, times, most: args.limit, is_emulated };
     let lines = runtime()?.block_on(asked.merged(cli.platforms))?;
     if lines.is_empty() {
         say("no line names the run; with `logs = \"json\"` in `[telemetry]` of the settings each one does");
@@ -107,6 +108,8 @@ struct LogQuery<'c> {
     runs: Vec<String>,
     times: (Timestamp, Timestamp),
     most: usize,
+    /// Whether the logs are in the files of `cargo jointlambda dev`.
+    is_emulated: bool,
 }
 
 impl<'c> LogQuery<'c> {
@@ -129,6 +132,12 @@ impl<'c> LogQuery<'c> {
             let is_first = self.clouds[..index].iter().all(|earlier| earlier != settings);
             let platform = platforms.iter().find(|platform| platform.provider == settings.provider);
             let Some(platform) = platform.filter(|_| is_first) else { continue };
+            if self.is_emulated {
+                let lines = crate::emulators::log_lines(&settings.name, run).into_iter().take(self.most);
+                all.extend(lines.map(|(at, text)| Line { at, cloud: &settings.name, text }));
+                continue;
+            }
+
             let is_here = |cloud: usize| self.clouds.get(cloud) == Some(settings);
             let functions = self.definition.functions.iter();
             let functions =
@@ -245,7 +254,14 @@ mod tests {
             CloudSettings::new("ALI", Provider::ALIYUN, "ap-northeast-1"),
         ];
         let runs = vec!["first".to_owned(), "redriven".to_owned()];
-        let asked = LogQuery { definition: &ALL, clouds: &clouds, runs, times: (0, 100), most: 10 };
+        let asked = LogQuery {
+            is_emulated: false,
+            definition: &ALL,
+            clouds: &clouds,
+            runs,
+            times: (0, 100),
+            most: 10,
+        };
         let lines = runtime().unwrap().block_on(asked.merged(platforms)).unwrap();
         let found: Vec<_> = lines.iter().map(|line| (line.at, line.cloud, line.text.as_str())).collect();
         let expected = [

@@ -114,7 +114,7 @@ impl At {
     /// Whether functions may run on this machine: on embedded clouds, or in workers.
     pub(super) fn runs_here(&self) -> bool {
         #[cfg(feature = "deployed")]
-        if let Some(deployed::Target(Some(provider))) = self.deployed.target {
+        if let Some(deployed::Target::Provider(provider)) = self.deployed.target {
             return provider.row().storage == jointlambda_providers::Storage::Database;
         }
         true
@@ -275,7 +275,7 @@ async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<P
 pub(super) mod deployed {
     use std::{fs, path::PathBuf, sync::LazyLock};
 
-    use clap::{Args, ValueEnum, builder::PossibleValue};
+    use clap::{ArgMatches, Args, ValueEnum, builder::PossibleValue};
 
     use super::{Cli, Trouble};
     use crate::{args::Times, settings_file};
@@ -313,24 +313,49 @@ pub(super) mod deployed {
         pub(crate) database: Option<String>,
     }
 
-    /// The clouds of one provider, if all clouds of the workflow are there. `None` for the clouds of any
-    /// provider.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub(crate) struct Target(pub(super) Option<Provider>);
+    pub(crate) enum Target {
+        /// The clouds of one provider, if all clouds of the workflow are there.
+        Provider(Provider),
+        Clouds,
+        Emulators,
+    }
+
+    impl Target {
+        fn provider(self) -> Option<Provider> {
+            if let Target::Provider(provider) = self { Some(provider) } else { None }
+        }
+
+        /// The target of a command, wherever among its subcommands it is given.
+        pub(crate) fn given_in(matches: &ArgMatches) -> Option<Target> {
+            let own = matches.try_get_one::<Target>("target").ok().flatten().copied();
+            own.or_else(|| Target::given_in(matches.subcommand()?.1))
+        }
+    }
 
     impl ValueEnum for Target {
         fn value_variants<'a>() -> &'a [Self] {
             static ALL: LazyLock<Vec<Target>> = LazyLock::new(|| {
-                Provider::ALL.iter().map(|provider| Target(Some(*provider))).chain([Target(None)]).collect()
+                Provider::ALL
+                    .iter()
+                    .copied()
+                    .map(Target::Provider)
+                    .chain([Target::Clouds, Target::Emulators])
+                    .collect()
             });
             &ALL
         }
 
         fn to_possible_value(&self) -> Option<PossibleValue> {
-            Some(match self.0 {
-                Some(provider) => PossibleValue::new(provider.id())
+            Some(match self {
+                Target::Provider(provider) => PossibleValue::new(provider.id())
                     .help(format!("{}, where all clouds of the workflow are", provider.name())),
-                None => PossibleValue::new("clouds").help("All clouds of the workflow, of any provider"),
+                Target::Clouds => {
+                    PossibleValue::new("clouds").help("All clouds of the workflow, of any provider")
+                }
+                Target::Emulators => {
+                    PossibleValue::new("emulators").help("The emulators of a running `cargo jointlambda dev`")
+                }
             })
         }
     }
@@ -338,7 +363,7 @@ pub(super) mod deployed {
     impl Deployed {
         /// All clouds of a settings file.
         pub(crate) fn on_clouds(settings: PathBuf) -> Self {
-            Deployed { target: Some(Target(None)), settings: Some(settings), ..Deployed::default() }
+            Deployed { target: Some(Target::Clouds), settings: Some(settings), ..Deployed::default() }
         }
 
         /// The flags that name the same place in a command.
@@ -355,7 +380,7 @@ pub(super) mod deployed {
 
         /// Whether the target has a database.
         fn is_database(&self) -> bool {
-            let provider = self.target.and_then(|Target(provider)| provider);
+            let provider = self.target.and_then(Target::provider);
             provider.is_some_and(|provider| matches!(provider.row().storage, Storage::Database))
         }
 
@@ -371,7 +396,14 @@ pub(super) mod deployed {
         /// The text of the settings, and the path of their file.
         pub(crate) fn file(&self) -> Result<(PathBuf, String), Trouble> {
             let stage = self.stage.as_deref();
-            let named = settings_file::named(self.settings.as_deref(), stage);
+            let named = match self.target {
+                Some(Target::Emulators) if self.settings.is_some() || stage.is_some() => {
+                    return Err(Trouble::new("the emulators have their own settings")
+                        .hint("leave out `--settings` and `--stage`"));
+                }
+                Some(Target::Emulators) => crate::emulators::settings(),
+                _ => settings_file::named(self.settings.as_deref(), stage),
+            };
             let is_named = named.is_some() || stage.is_some();
             let path =
                 named.or_else(|| settings_file::of_package(stage)).unwrap_or_else(|| file_name(stage).into());
@@ -400,7 +432,7 @@ pub(super) mod deployed {
 
         /// A client of the deployment. `None` if the command names no target.
         pub(crate) fn client(&self, cli: &Cli, times: Option<&Times>) -> Result<Option<Client>, Trouble> {
-            let Some(Target(only)) = self.target else { return Ok(None) };
+            let Some(only) = self.target.map(Target::provider) else { return Ok(None) };
             let (mut deployed, path) = match self.checked_database()? {
                 Some(address) => {
                     let deployed = deployment::Deployed::on_database(address, cli.definition());
@@ -440,7 +472,7 @@ pub(super) mod deployed {
             assert_eq!(place.words(), " --target clouds --settings 'my clouds.toml'");
             assert_eq!(Deployed { settings: None, ..place }.words(), " --target clouds");
             let with_database = |provider: &&Provider| matches!(provider.row().storage, Storage::Database);
-            let target = Some(Target(Provider::ALL.iter().find(with_database).copied()));
+            let target = Provider::ALL.iter().find(with_database).copied().map(Target::Provider);
             let place = Deployed {
                 target,
                 database: Some("postgres://me@here/runs".to_owned()),
@@ -448,7 +480,7 @@ pub(super) mod deployed {
             };
             assert_eq!(place.words(), " --target server --database postgres://me@here/runs");
             assert_eq!(place.checked_database().unwrap(), Some("postgres://me@here/runs"));
-            assert!(Deployed { target: Some(Target(None)), ..place }.checked_database().is_err());
+            assert!(Deployed { target: Some(Target::Clouds), ..place }.checked_database().is_err());
         }
     }
 }

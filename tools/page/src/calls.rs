@@ -100,6 +100,8 @@ pub(crate) struct Call<'r> {
     /// The cloud that decided the instance, as an index of the definition's clouds. For an open instance, the
     /// cloud where it is placed.
     pub(crate) cloud: Option<usize>,
+    /// The name of the cloud where the call is placed, if another cloud has run it.
+    pub(crate) failed_over_from: Option<&'static str>,
     /// When the execution that decided it began, if it is a call. For one that is held back, this is `until`.
     pub(crate) began: Option<Timestamp>,
     /// When it was decided. For an open instance, when the report was made.
@@ -144,6 +146,12 @@ impl<'r> Calls<'r> {
             };
             let until = until.max(one.since);
             let took_ms = if one.is_held_back() { Some(0) } else { took_ms.filter(|_| placed.is_some()) };
+
+            // A call of an earlier version may have had another place.
+            let failovers =
+                definition.function_of(node).into_iter().flat_map(|function| function.placements().skip(1));
+            let has_failed_over =
+                one.definition.is_none() && failovers.map(usize::from).any(|cloud| Some(cloud) == decided_on);
             Some(Call {
                 node: index.into(),
                 report: one,
@@ -152,6 +160,9 @@ impl<'r> Calls<'r> {
                     state => state,
                 },
                 cloud: decided_on.or(placed),
+                failed_over_from: placed
+                    .filter(|_| has_failed_over)
+                    .map(|placed| definition.clouds[placed].name),
                 began: took_ms.map(|took_ms| until.saturating_sub(took_ms).max(one.since)),
                 until,
             })

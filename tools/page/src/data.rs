@@ -141,6 +141,7 @@ fn row(call: &Call<'_>, calls: &Calls<'_>, notes: &mut Notes) -> Value {
             None => format!("waits for the limit {}", key.limit),
         }),
         InstanceState::Running if report.waits_for_python => Some("waits for a Python process".to_owned()),
+        _ if let Some(cloud) = call.failed_over_from => Some(format!("ran here instead of on {cloud}")),
         _ => match (&report.part_of, &report.with) {
             (Some(first), _) => Some(format!("one step with {first}")),
             (_, Some(with)) => Some(format!("in the process of {with}")),

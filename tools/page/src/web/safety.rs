@@ -40,7 +40,14 @@ impl Session {
             getrandom::fill(&mut bytes).map_err(io::Error::other)?;
             Ok::<_, io::Error>(hex::encode(bytes))
         };
-        Ok(Session { port, token: secret()?, form: secret()? })
+        let is_strong =
+            |token: &String| token.len() >= 32 && token.bytes().all(|byte| byte.is_ascii_hexdigit());
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a flag would show the token to other users of the machine"
+        )]
+        let given = std::env::var(jointlambda_providers::deployed::UI_TOKEN).ok().filter(is_strong);
+        Ok(Session { port, token: given.map_or_else(secret, Ok)?, form: secret()? })
     }
 
     /// The address to open in a browser.
