@@ -43,7 +43,7 @@ pub(crate) const VIDEOS: Tool = apt("the videos of python3-imageio", "python3-im
 });
 
 pub(crate) const LINTERS: Tool = python("Ruff and mypy", "tmp/linters", "tests/compat/requirements.txt");
-pub(crate) const MINISTACK: Tool = python("ministack", "cloud/python", "tests/clouds/requirements.txt");
+pub(crate) const MINISTACK: Tool = python("ministack", "cloud/python", "tools/dev/src/aws/requirements.txt");
 pub(crate) const PLAYWRIGHT: Tool = python("Playwright", "browser/python", "tests/browser/requirements.txt");
 
 pub(crate) const OPENAPI_TOOLS: Tool =

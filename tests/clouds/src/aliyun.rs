@@ -1,27 +1,18 @@
 //! An Alibaba Cloud account on the emulator. Creates what a deployment needs, through the services' own APIs.
 
 mod secrets;
-mod signed;
 mod stored;
 mod waits;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Deref};
 
 use aliyun_emulator::{
-    Emulator, Options,
-    clock::Clock,
+    Options,
     fault::{Action, Rule, Service},
 };
 use aliyun_wire::{
-    AccessKey, digest, oss,
-    tablestore::{
-        message::{
-            CapacityUnit, CreateTableRequest, PrimaryKeySchema, PrimaryKeyType, ReservedThroughput,
-            TableMeta, TableOptions, UpdateTableRequest,
-        },
-        sign::{API_VERSION, Signing},
-    },
-    time,
+    AccessKey,
+    tablestore::message::{PrimaryKeyType, TableOptions, UpdateTableRequest},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -29,12 +20,12 @@ use jointlambda::Workflow;
 use jointlambda::private::PLATFORMS;
 use jointlambda_aliyun::{Endpoints, backend_with};
 use jointlambda_deploy::{CALLBACKS, CloudSettings, HTTP, Names, SWEEPER, describe, from_toml};
+use jointlambda_dev::aliyun::{self as emulated, ACCOUNT};
 use jointlambda_providers::{Provider, bounds::FOR_EVER};
 use jointlambda_runtime::backend::Backend;
 use prost::Message as _;
 use serde_json::{Value as Json, json};
 
-use self::signed::Signed;
 use crate::{
     Account, Deploy, Deployments, Variables,
     account::{archive, cloud_of, functions_on, own_functions},
@@ -52,21 +43,21 @@ const TABLE: &str = "rows";
 const BUCKET: &str = "objects-test";
 /// How long rows stay after their last change: two days. `cargo jointlambda build` would set more.
 const TIME_TO_LIVE_S: i32 = 2 * 24 * 3_600;
-/// The emulator's account.
-pub(crate) const ACCOUNT: &str = "1234567890123456";
-/// The version of Function Compute's API.
-const VERSION: &str = "2023-03-30";
 
-/// An account on its own emulator.
+/// An account on its own emulator. The services end with all functions when this is dropped.
 pub struct AliyunAccount {
-    /// The services. They end with all functions when this is dropped.
-    pub emulator: Emulator,
-    region: String,
-    key: AccessKey,
-    http: reqwest::Client,
+    account: emulated::Account,
     endpoints: Endpoints,
     tap: Tap,
     deployments: Deployments,
+}
+
+impl Deref for AliyunAccount {
+    type Target = emulated::Account;
+
+    fn deref(&self) -> &Self::Target {
+        &self.account
+    }
 }
 
 impl AliyunAccount {
@@ -124,14 +115,18 @@ impl AliyunAccount {
     /// Creates a table with its run index, and a bucket.
     pub(crate) async fn create_store(&self, instance: &str, bucket: &str) {
         let keys = [("key", PrimaryKeyType::String)];
-        self.create_table((instance, TABLE), &keys, TIME_TO_LIVE_S, Some(FOR_EVER as i64 / 1_000)).await;
+        let created =
+            self.create_table(instance, TABLE, &keys, TIME_TO_LIVE_S, Some(FOR_EVER as i64 / 1_000)).await;
+        created.expect("the table is new");
         let index = [
             ("shard", PrimaryKeyType::String),
             ("check_at", PrimaryKeyType::Integer),
             ("key", PrimaryKeyType::String),
         ];
-        self.create_table((instance, &format!("{TABLE}_due")), &index, TIME_TO_LIVE_S, None).await;
-        self.create_bucket(bucket).await;
+        self.create_table(instance, &format!("{TABLE}_due"), &index, TIME_TO_LIVE_S, None)
+            .await
+            .expect("the index is new");
+        self.create_bucket(bucket).await.expect("its name is valid");
     }
 
     /// Starts an account that has nothing in it.
@@ -140,53 +135,21 @@ impl AliyunAccount {
         (options.region, options.retry_pause_ms) = (region.to_owned(), 100);
         options.folder = Some(deployments.executions.folder().to_owned());
         change(&mut options);
-        let key = options.access_keys[0].clone();
-        let emulator = Emulator::start(options).await.expect("loopback has free ports");
-        let (region, http) = (region.to_owned(), reqwest::Client::new());
+        let account = emulated::Account::start(options).await.expect("loopback has free ports");
+        let emulator = &account.emulator;
         let endpoints = Endpoints {
             tablestore: format!("http://{}", emulator.tablestore()),
             oss: format!("http://{}", emulator.oss()),
             function_compute: format!("http://{}", emulator.function_compute()),
         };
         let tap = Tap::before(&endpoints.function_compute);
-        AliyunAccount { emulator, region, key, http, endpoints, tap, deployments }
-    }
-
-    /// The region of the account.
-    pub fn region(&self) -> &str {
-        &self.region
-    }
-
-    /// Calls a function as its timer does. Returns its answer.
-    ///
-    /// # Errors
-    /// The reason why it failed.
-    pub async fn fire(&self, function: &str) -> Result<String, String> {
-        self.invoke(function, Self::TIMER).await
+        AliyunAccount { account, endpoints, tap, deployments }
     }
 
     async fn invoke(&self, function: &str, event: &str) -> Result<String, String> {
         let event = serde_json::from_str(event).expect("the event is JSON");
-        self.ask("POST", "InvokeFunction", &format!("functions/{function}/invocations"), &event).await
-    }
-
-    /// Invokes a function without waiting for it, as OSS does.
-    ///
-    /// # Panics
-    /// If it is not deployed.
-    pub async fn invoke_later(&self, function: &str, event: &Json) {
-        let request = Signed {
-            method: "POST",
-            action: "InvokeFunction",
-            version: VERSION,
-            path: &format!("/{VERSION}/functions/{function}/invocations"),
-            query: &[],
-            headers: &[("x-fc-invocation-type", "Async")],
-        };
-
-        let address = self.emulator.function_compute();
-        let sent = request.send(&self.http, &self.key, address, "application/json", event.to_string());
-        sent.await.expect("it is deployed");
+        self.function_compute("POST", "InvokeFunction", &format!("functions/{function}/invocations"), &event)
+            .await
     }
 
     /// The names of all functions.
@@ -194,7 +157,10 @@ impl AliyunAccount {
     /// # Panics
     /// If the emulator does not list them.
     pub async fn functions(&self) -> Vec<String> {
-        let listed = self.ask("GET", "ListFunctions", "functions", &Json::Null).await.expect("it lists them");
+        let listed = self
+            .function_compute("GET", "ListFunctions", "functions", &Json::Null)
+            .await
+            .expect("it lists them");
         let listed: Json = serde_json::from_str(&listed).expect("it is JSON");
         let all = listed["functions"].as_array().into_iter().flatten();
         all.filter_map(|function| Some(function["functionName"].as_str()?.to_owned())).collect()
@@ -205,18 +171,11 @@ impl AliyunAccount {
     /// # Panics
     /// If it is not deployed.
     pub async fn environment_of(&self, function: &str) -> BTreeMap<String, String> {
-        let response = self.ask("GET", "GetFunction", &format!("functions/{function}"), &Json::Null).await;
+        let response =
+            self.function_compute("GET", "GetFunction", &format!("functions/{function}"), &Json::Null).await;
         let mut function: Json =
             serde_json::from_str(&response.expect("it is deployed")).expect("it is JSON");
         serde_json::from_value(function["environmentVariables"].take()).expect("they are texts")
-    }
-
-    /// Deletes a function.
-    ///
-    /// # Errors
-    /// The reason why it failed.
-    pub async fn delete(&self, function: &str) -> Result<String, String> {
-        self.ask("DELETE", "DeleteFunction", &format!("functions/{function}"), &Json::Null).await
     }
 
     /// Sends invocations to another address, for example a proxy before Function Compute.
@@ -232,11 +191,6 @@ impl AliyunAccount {
     /// Sends requests for objects to another address, for example a proxy before OSS.
     pub fn objects_at(&mut self, url: &str) {
         url.clone_into(&mut self.endpoints.oss);
-    }
-
-    /// The key that signs the account's requests.
-    pub fn key(&self) -> &AccessKey {
-        &self.key
     }
 
     /// The addresses of the services.
@@ -259,7 +213,7 @@ impl AliyunAccount {
 
     /// The environment variables with which a program reaches this cloud.
     pub fn variables(&self) -> Variables {
-        self.variables_with(&self.key)
+        self.variables_with(self.key())
     }
 
     /// Like [`variables`](Self::variables), with other credentials.
@@ -285,7 +239,10 @@ impl AliyunAccount {
         let own = own_functions::<W>(Provider::ALIYUN);
         for function in own.chain(functions_on::<W>(Provider::ALIYUN)) {
             let path = format!("functions/{}", names.of(function));
-            let told = self.ask("GET", "GetFunction", &path, &Json::Null).await.expect("it is deployed");
+            let told = self
+                .function_compute("GET", "GetFunction", &path, &Json::Null)
+                .await
+                .expect("it is deployed");
             let told: Json = serde_json::from_str(&told).expect("it is JSON");
             let mut changed = json!({ "environmentVariables": told["environmentVariables"] });
             changed["environmentVariables"][name] = value.into();
@@ -294,123 +251,23 @@ impl AliyunAccount {
     }
 
     async fn control(&self, method: &str, action: &str, path: &str, body: &Json) {
-        self.ask(method, action, path, body).await.expect("it is done");
+        self.function_compute(method, action, path, body).await.expect("it is done");
     }
 
-    /// Sends a signed request to Function Compute. Returns the body of the answer: as `Err` if the request
-    /// was refused.
-    pub(crate) async fn ask(
-        &self,
-        method: &str,
-        action: &str,
-        path: &str,
-        body: &Json,
-    ) -> Result<String, String> {
-        let path = format!("/{VERSION}/{path}");
-        let (path, query) = match path.split_once("?qualifier=") {
-            Some((path, qualifier)) => (path, vec![("qualifier".to_owned(), qualifier.to_owned())]),
-            None => (path.as_str(), Vec::new()),
-        };
-        let request = Signed { method, action, version: VERSION, path, query: &query, headers: &[] };
-        let address = self.emulator.function_compute();
-        request.send(&self.http, &self.key, address, "application/json", body.to_string()).await
-    }
-
-    /// Creates a table. Its rows stay for a given time after their last change.
-    pub(crate) async fn create_table(
-        &self,
-        (instance, name): (&str, &str),
-        keys: &[(&str, PrimaryKeyType)],
-        time_to_live_s: i32,
-        version_offset_s: Option<i64>,
-    ) {
-        let schema = |(name, kind): &(&str, PrimaryKeyType)| PrimaryKeySchema {
-            name: (*name).to_owned(),
-            r#type: *kind as i32,
-            option: None,
-        };
-        let request = CreateTableRequest {
-            table_meta: TableMeta {
-                table_name: name.to_owned(),
-                primary_key: keys.iter().map(schema).collect(),
-                ..TableMeta::default()
-            },
-            reserved_throughput: ReservedThroughput {
-                capacity_unit: CapacityUnit { read: Some(0), write: Some(0) },
-            },
-            table_options: Some(TableOptions {
-                time_to_live: Some(time_to_live_s),
-                max_versions: Some(1),
-                deviation_cell_version_in_sec: version_offset_s,
-                ..TableOptions::default()
-            }),
-        };
-        self.table(instance, "CreateTable", request.encode_to_vec()).await;
-    }
-
-    /// Sends a signed request to TableStore, which must succeed. Returns the answer.
+    /// Sends a request to TableStore, which must succeed.
     async fn table(&self, instance: &str, operation: &str, body: Vec<u8>) -> Bytes {
-        let at = Clock::of_day();
-        let mut headers = vec![
-            ("x-ots-accesskeyid", self.key.id.clone()),
-            ("x-ots-apiversion", API_VERSION.to_owned()),
-            ("x-ots-contentmd5", digest::md5_base64(&body)),
-            ("x-ots-date", time::milliseconds(at)),
-            ("x-ots-instancename", instance.to_owned()),
-            ("x-ots-signdate", time::date(at)),
-            ("x-ots-signregion", self.region.clone()),
-        ];
-        let signing = Signing::v4(&self.key, &time::date(at), &self.region);
-        let signed: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let signature = signing.request(operation, &signed);
-        headers.push((signing.header(), signature));
-        let url = format!("http://{}/{operation}", self.emulator.tablestore());
-        let mut building = self.http.post(url).body(body);
-        for (name, value) in headers {
-            building = building.header(name, value);
-        }
-        let answer = building.send().await.expect("it answers");
-        let status = answer.status();
-        let body = answer.bytes().await.expect("it answers whole");
-        assert!(status.is_success(), "{operation}: {}", String::from_utf8_lossy(&body));
-        body
+        self.tablestore(instance, operation, body).await.expect("it is done")
     }
 
-    /// Creates a bucket.
-    pub(crate) async fn create_bucket(&self, name: &str) {
-        self.object("PUT", (name, ""), &[], Vec::new()).await;
-    }
-
-    /// Puts an object into a bucket.
-    pub(crate) async fn put_object(&self, bucket: &str, key: &str, bytes: Vec<u8>) {
-        self.object("PUT", (bucket, key), &[], bytes).await;
-    }
-
-    /// Sends a signed request to OSS, about an object, or about the bucket if the key is empty. Returns the
-    /// answer.
+    /// Sends a request to OSS, which must succeed.
     async fn object(
         &self,
         method: &str,
-        (name, key): (&str, &str),
+        (bucket, key): (&str, &str),
         query: &[(String, Option<String>)],
-        bytes: Vec<u8>,
+        body: Vec<u8>,
     ) -> Bytes {
-        let (host, date) = (self.emulator.oss().to_string(), time::compact(Clock::of_day()));
-        let headers = [("host", &*host), ("x-oss-content-sha256", oss::UNSIGNED), ("x-oss-date", &*date)];
-        let request = oss::Request { method, bucket: Some(name), key, query, headers: &headers };
-        let authorization = request.authorize(&self.key, &self.region).expect("it has a date");
-        let query: Vec<_> =
-            query.iter().map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or(""))).collect();
-        let url = format!("http://{host}/{name}/{key}?{}", query.join("&"));
-        let mut building = self.http.request(method.parse().expect("it is a method"), url).body(bytes);
-        for (name, value) in headers {
-            building = building.header(name, value);
-        }
-        let answer = building.header("authorization", authorization).send().await.expect("it answers");
-        let status = answer.status();
-        let body = answer.bytes().await.expect("it answers whole");
-        assert!(status.is_success(), "{}", String::from_utf8_lossy(&body));
-        body
+        self.oss(method, bucket, key, query, body).await.expect("it is done")
     }
 }
 
@@ -427,7 +284,7 @@ impl Account for AliyunAccount {
     }
 
     fn backend_of(&self, settings: &CloudSettings, names: Names) -> Backend {
-        backend_with(settings, names, self.key.clone(), self.endpoints.clone())
+        backend_with(settings, names, self.key().clone(), self.endpoints.clone())
             .expect("the table has an instance")
     }
 
@@ -465,7 +322,7 @@ impl Account for AliyunAccount {
             }
             self.control("POST", "CreateFunction", "functions", &made).await;
             if ![SWEEPER, CALLBACKS, HTTP].contains(&function) {
-                let sweeper = format!("acs:fc:{}:{ACCOUNT}:functions/{}", self.region, names.of(SWEEPER));
+                let sweeper = format!("acs:fc:{}:{ACCOUNT}:functions/{}", self.region(), names.of(SWEEPER));
                 let redeliveries =
                     if deploy.loses_events { 0 } else { Provider::ALIYUN.limits().redeliveries };
                 let mut asynchronous = json!({ "maxAsyncRetryAttempts": redeliveries });

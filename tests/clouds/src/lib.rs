@@ -27,6 +27,7 @@ pub mod processes;
 pub mod receiver;
 pub mod regions;
 pub mod retyped;
+pub mod review;
 pub mod rights;
 pub mod served;
 pub mod shop;

@@ -17,6 +17,31 @@ pub fn binary(name: &str) -> PathBuf {
     found.unwrap_or_else(|| panic!("{name} is not compiled: {HOW}"))
 }
 
+/// The manifest of a package whose sources [`write_stubs`] writes.
+pub const STUB_MANIFEST: &str =
+    "[package]\nname = 'desk'\nedition = '2024'\n[profile.dev]\nstrip = true\n[workspace]\n";
+
+/// Gives the package in `folder` a CLI and both cloud binaries for `A`. Those only start the binaries of this package, so they
+/// compile at once.
+pub fn write_stubs<A>(folder: &Path) {
+    fs::create_dir_all(folder.join("src/bin")).expect("a folder");
+
+    // The CLI comes last: a test may have broken it, so that nothing compiles until all files are written.
+    for (source, program) in
+        [("bin/desk-aws", "functions-aws"), ("bin/desk-aliyun", "functions-aliyun"), ("main", "clouds-tool")]
+    {
+        let command = format!(
+            "Command::new({:?}).args(std::env::args_os().skip(1)).envs([{:?}])",
+            binary(program),
+            crate::select::<A>()
+        );
+        let main = format!(
+            "use std::{{os::unix::process::CommandExt, process::Command}};\nfn main() {{ panic!(\"{{}}\", {command}.exec()) }}\n"
+        );
+        fs::write(folder.join(format!("src/{source}.rs")), main).expect("it can be written");
+    }
+}
+
 /// The sources of every program with a workflow.
 const SOURCES: [&str; 14] = [
     "src",
@@ -91,7 +116,10 @@ pub fn build((package, own): (&str, &str), name: &str, out: &Path, settings: &st
 
 /// The binary of `cargo jointlambda`.
 pub fn tool() -> PathBuf {
-    made_of("cargo-jointlambda", &["tools/cargo-jointlambda/src", "base/text/src", "base/providers/src"])
+    made_of(
+        "cargo-jointlambda",
+        &["tools/cargo-jointlambda/src", "tools/dev/src", "base/text/src", "base/providers/src"],
+    )
 }
 
 /// `cargo jointlambda build` in a folder, with a debug build in `target`.

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::IpAddr,
     path::Path,
     process::Command,
     sync::mpsc::{self, RecvTimeoutError},
@@ -30,6 +31,50 @@ fn with_environment(marks: &[&str]) -> Vec<u32> {
 fn all() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").expect("this is Linux").flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// A process, and all that it has started.
+pub fn with_descendants(pid: u32) -> Vec<u32> {
+    let children = all().filter(|&other| status_of(other, "PPid:") == Some(pid.to_string()));
+    children.flat_map(with_descendants).chain([pid]).collect()
+}
+
+/// Whether a process exists, and does not only wait for its parent.
+pub fn is_alive(pid: u32) -> bool {
+    status_of(pid, "State:").is_some_and(|state| !state.starts_with('Z'))
+}
+
+fn status_of(pid: u32, field: &str) -> Option<String> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    status.lines().find_map(|line| Some(line.strip_prefix(field)?.trim().to_owned()))
+}
+
+/// The address of each TCP socket on which one of these processes listens.
+pub fn listening_addresses(pids: &[u32]) -> Vec<IpAddr> {
+    const LISTENING: &str = "0A";
+    let files =
+        pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten());
+    let sockets = Vec::from_iter(files.filter_map(|file| fs::read_link(file.path()).ok()));
+
+    let tables = ["tcp", "tcp6"]
+        .map(|table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default())
+        .concat();
+    let address_in = |row: &str| {
+        let columns = Vec::from_iter(row.split_whitespace());
+        if columns[3] != LISTENING || !sockets.contains(&format!("socket:[{}]", columns[9]).into()) {
+            return None;
+        }
+
+        // The kernel prints each word of the address in the processor's order.
+        let (digits, _port) = columns[1].split_once(':')?;
+        let words = (0..digits.len()).step_by(8).flat_map(|at| u32::from_str_radix(&digits[at..at + 8], 16));
+        let bytes = Vec::from_iter(words.flat_map(u32::to_ne_bytes));
+        <[u8; 4]>::try_from(&bytes[..])
+            .map(IpAddr::from)
+            .or(<[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from))
+            .ok()
+    };
+    tables.lines().filter_map(address_in).collect()
 }
 
 /// Kills a process like `kill -9`. Returns whether it existed.

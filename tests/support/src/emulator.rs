@@ -43,7 +43,11 @@ impl Emulator {
         command.envs(env::vars().filter(|(name, _)| ["PATH", "HOME", "LANG"].contains(&name.as_str())));
         command.env("GATEWAY_PORT", address.port().to_string());
         command.env("AWS_ENDPOINT_URL", format!("http://{address}"));
-        command.envs([("BIND_HOST", "127.0.0.1"), ("MINISTACK_HOST", "127.0.0.1")]);
+        command.envs([
+            ("BIND_HOST", "127.0.0.1"),
+            ("MINISTACK_HOST", "127.0.0.1"),
+            ("IOT_MTLS_ENABLED", "0"),
+        ]);
         command.envs([("STATE_DIR", "state"), ("S3_DATA_DIR", "s3")]);
         command.env("LAMBDA_ASYNC_RETRY_BASE_SECONDS", "0.1").envs(environment.iter().copied());
         Emulator::start(command, address)

@@ -43,6 +43,9 @@ pub(crate) enum Command {
         after_help = "Examples:\n  cargo jointlambda new orders\n  cargo jointlambda new orders --on aws --on aliyun --git URL"
     )]
     New(NewArgs),
+    /// Run the workflow's cloud binaries on emulators on this machine, and release again after each edit
+    #[command(after_help = DEV_HELP)]
+    Dev(DevArgs),
     /// Prepare an existing package or a new stage for `deploy`: write its names into its settings
     #[command(after_help = "Examples:\n  cargo jointlambda init\n  cargo jointlambda init --stage dev")]
     Init(DeploymentArgs),
@@ -191,7 +194,7 @@ main.tf.json are Terraform's too, such as a `backend.tf`. What they say of provi
 in `_override.tf`, such as `versions_override.tf`.";
 
 /// Which package, and how it is compiled: as cargo has it.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct CompileArgs {
     /// The package with the workflow
     #[arg(long, short, value_name = "PACKAGE")]
@@ -262,6 +265,79 @@ pub(crate) struct DeploymentArgs {
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub(crate) stage: Option<String>,
 }
+
+/// `dev`.
+#[derive(Debug, Args)]
+pub(crate) struct DevArgs {
+    #[command(subcommand)]
+    pub(crate) action: Option<DevAction>,
+    /// The port of the web UI on 127.0.0.1; 0 takes any that is free
+    #[arg(long, value_name = "PORT", default_value_t = 8123)]
+    pub(crate) port: u16,
+    /// Take the settings in jointlambda.NAME.toml
+    #[arg(long, value_name = "NAME", value_parser = stage)]
+    stage: Option<String>,
+    /// Features to turn on, beside those that the binaries require
+    #[arg(long, short = 'F', value_name = "FEATURES")]
+    features: Vec<String>,
+    /// The package with the workflow
+    #[arg(long, short, value_name = "PACKAGE", global = true)]
+    package: Option<String>,
+    /// The workflow's binary, if the package has those of several workflows
+    #[arg(long, value_name = "NAME", global = true)]
+    bin: Option<String>,
+    /// The path of Cargo.toml
+    #[arg(long, value_name = "PATH", global = true)]
+    manifest_path: Option<PathBuf>,
+}
+
+/// A command for a `dev` that runs in another terminal.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DevAction {
+    /// Let the functions of a cloud refuse all invocations
+    Down {
+        /// The name of the cloud's constant in the workflow
+        cloud: String,
+        /// Take its table and its bucket down too
+        #[arg(long)]
+        all: bool,
+    },
+    /// Bring a cloud back
+    Up {
+        /// The name of the cloud's constant in the workflow
+        cloud: String,
+    },
+    /// Put a file into a bucket whose uploads start runs
+    Upload {
+        /// The file on this machine
+        file: PathBuf,
+        /// The bucket and the object's name; a name that ends in `/` gets that of the file
+        #[arg(value_name = "BUCKET/KEY")]
+        to: String,
+    },
+}
+
+impl DevArgs {
+    /// The package and the stage. `dev` always compiles as `cargo build` does.
+    pub(crate) fn deployment(&self) -> DeploymentArgs {
+        let compile = CompileArgs {
+            package: self.package.clone(),
+            bin: self.bin.clone(),
+            manifest_path: self.manifest_path.clone(),
+            features: self.features.clone(),
+            ..CompileArgs::default()
+        };
+        DeploymentArgs { compile, stage: self.stage.clone() }
+    }
+}
+
+const DEV_HELP: &str = "Examples:
+  cargo jointlambda dev
+  cargo run -- run --target emulators
+  cargo jointlambda dev down ALIYUN
+  cargo jointlambda dev upload cat.jpg photos/in/
+
+It needs no account, and reaches only this machine. For AWS it needs Python 3.10 or newer.";
 
 /// How `deploy` and `destroy` change an account.
 #[derive(Debug, Args)]

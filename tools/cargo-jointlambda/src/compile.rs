@@ -1,7 +1,7 @@
 //! Compiles the workflow's programs with cargo, finds them, and checks whether they are up to date.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     env, fs,
     io::BufReader,
     path::{Path, PathBuf},
@@ -75,13 +75,7 @@ impl Compilation {
     /// How to compile the package's CLI with the backends of all its clouds. It is compiled as `cargo run` would, so that
     /// the two share one build.
     pub(crate) fn of_cli(project: &Project, args: &CompileArgs) -> Result<Self, Trouble> {
-        let (bin, required) = project.cli.as_ref().ok_or_else(|| {
-            Trouble::new(format!(
-                "package `{}` has no CLI, through which this command reaches the accounts",
-                project.package
-            ))
-            .hint("write `jointlambda::main!(…);` into src/main.rs, and give jointlambda the feature `cli`")
-        })?;
+        let (bin, required) = cli_of(project)?;
 
         let mut arguments =
             Vec::from(["build", "--package", &project.package, "--bin", bin].map(str::to_owned));
@@ -96,6 +90,16 @@ impl Compilation {
 
         let path = project.target_directory.join("debug").join(bin);
         Ok(Compilation { bin: bin.clone(), arguments, path, runs_here: true, omits_jitter: false })
+    }
+
+    /// Also compiles the binaries for AWS and Alibaba Cloud, in the same call of cargo.
+    pub(crate) fn with_cloud_binaries(mut self, project: &Project) -> Self {
+        for program in
+            project.programs.iter().filter(|program| program.provider.row().storage != Storage::Database)
+        {
+            self.arguments.extend(["--bin".to_owned(), program.bin.clone()]);
+        }
+        self
     }
 
     /// How to compile a program that describes the deployment. This is the deployed program, or one for this
@@ -174,6 +178,14 @@ impl Compilation {
 
     /// Compiles the program. Cargo's own messages go to stderr.
     pub(crate) fn run(&self) -> Result<PathBuf, Trouble> {
+        self.run_all()?.remove(&self.bin).ok_or_else(|| {
+            Trouble::new(format!("`{}` built no binary `{}`", self.command_line(), self.bin))
+                .hint("is there a `required-features` in Cargo.toml? pass `--features`")
+        })
+    }
+
+    /// Runs cargo, and returns the path of each binary by its name.
+    pub(crate) fn run_all(&self) -> Result<BTreeMap<String, PathBuf>, Trouble> {
         let mut command = cargo();
         command.envs(self.omits_jitter.then_some((NO_JITTER, "1")));
         command.args(&self.arguments).arg("--message-format=json-render-diagnostics");
@@ -181,13 +193,12 @@ impl Compilation {
         let started = command.spawn().map_err(|error| Trouble::of("start cargo", &error));
         let mut child = started?;
         let stdout = child.stdout.take().expect("it is a pipe");
-        let mut executable = None;
+        let mut executables = BTreeMap::new();
         for message in Message::parse_stream(BufReader::new(stdout)) {
             if let Ok(Message::CompilerArtifact(artifact)) = message
-                && artifact.target.name == self.bin
                 && let Some(path) = artifact.executable
             {
-                executable = Some(PathBuf::from(path));
+                executables.insert(artifact.target.name, PathBuf::from(path));
             }
         }
         let status = child.wait().map_err(|error| Trouble::of("wait for cargo", &error))?;
@@ -204,10 +215,7 @@ impl Compilation {
             };
             return Err(Trouble::new(format!("`{}` failed", self.command_line())).hint(hint));
         }
-        executable.ok_or_else(|| {
-            Trouble::new(format!("`{}` built no binary `{}`", self.command_line(), self.bin))
-                .hint("is there a `required-features` in Cargo.toml? pass `--features`")
-        })
+        Ok(executables)
     }
 
     /// Whether the program exists and is as new as its sources. Cargo lists them in a file beside it.
@@ -219,6 +227,17 @@ impl Compilation {
         let newer = |source: &PathBuf| modified(source).is_none_or(|changed: SystemTime| changed > made);
         if sources.is_empty() || sources.iter().any(newer) { State::Outdated } else { State::Current }
     }
+}
+
+/// The name of the package's CLI, and the features that it requires.
+pub(crate) fn cli_of(project: &Project) -> Result<&(String, Vec<String>), Trouble> {
+    project.cli.as_ref().ok_or_else(|| {
+        Trouble::new(format!(
+            "package `{}` has no CLI, through which this command reaches the runs",
+            project.package
+        ))
+        .hint("write `jointlambda::main!(…);` into src/main.rs, and give jointlambda the feature `cli`")
+    })
 }
 
 /// The flags of cargo that take no value.
@@ -252,7 +271,7 @@ pub(crate) fn check_host(
 }
 
 /// The paths after the colon in a list of dependencies. `\ ` stands for a blank in a path.
-fn sources(list: &str) -> Vec<PathBuf> {
+pub(crate) fn sources(list: &str) -> Vec<PathBuf> {
     let line = list.lines().next().unwrap_or_default();
     let Some((_, sources)) = line.split_once(": ") else { return Vec::new() };
     let sources = sources.replace("\\ ", "\0");

@@ -14,17 +14,17 @@
 mod adopt;
 mod agent;
 pub(crate) mod destroy;
-mod finish;
-mod folder;
+pub(crate) mod finish;
+pub(crate) mod folder;
 pub(crate) mod init;
 mod phases;
 mod prerequisites;
 mod record;
 mod roots;
 mod session;
-mod summary;
+pub(crate) mod summary;
 mod terraform;
-mod versions;
+pub(crate) mod versions;
 
 use std::{
     collections::BTreeSet,
@@ -34,10 +34,12 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_settings::description::Lock;
+use jointlambda_settings::{Upgrade, description::Lock};
 
+pub(crate) use self::record::SECRET_PREFIX;
 use self::{
     adopt::Adoption,
+    finish::DeployedCli,
     record::{CloudKeys, Record},
     roots::Roots,
     session::{Purpose, Session},
@@ -147,18 +149,19 @@ impl Release<'_> {
         self.session.save(&mut self.record)?;
         phases::switch_entry_points(&self.roots(), &summary.plans)?;
 
-        finish::take_schedules(&self.session, &self.programs)?;
+        let cli = DeployedCli::on_clouds(&self.session);
+        finish::take_schedules(&cli, &self.programs)?;
         let was_current = self.record.note_switch(&ids);
         self.session.save(&mut self.record)?;
 
-        if !summary.earlier.is_empty() {
-            self.notes.extend(finish::migrate(&self.session)?);
+        if !summary.earlier.is_empty() && self.session.file.upgrade != Upgrade::Manual {
+            self.notes.extend(finish::migrate(&cli)?);
         }
 
         self.retire_key()?;
         self.prune(summary, &was_current)?;
 
-        self.notes.extend(finish::diagnose(&self.session)?);
+        self.notes.extend(finish::diagnose(&cli)?);
         summary.http_urls = self.roots().by_workflow("http");
         summary.signal_urls = self.roots().by_workflow(PUBLIC_URLS);
         Ok(())
@@ -351,7 +354,7 @@ fn confirm(args: &ApplyArgs, question: &str) -> Result<(), Trouble> {
 }
 
 /// Shows progress on stderr. A closed terminal must not stop a release, so errors are ignored.
-fn say(text: &str) {
+pub(crate) fn say(text: &str) {
     for line in text.split('\n') {
         _ = writeln!(io::stderr(), "{}", jointlambda_text::visible(line));
     }

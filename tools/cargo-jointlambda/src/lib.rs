@@ -12,6 +12,8 @@ mod deploy;
 mod deployments;
 mod describe;
 mod described;
+#[cfg(unix)]
+mod dev;
 mod elf;
 mod ignored;
 mod image;
@@ -61,8 +63,10 @@ pub fn run() -> ExitCode {
         Command::Deploy(args) => deploy::run(args),
         #[cfg(unix)]
         Command::Destroy(args) => deploy::destroy::run(args),
+        #[cfg(unix)]
+        Command::Dev(args) => dev::run(args),
         #[cfg(not(unix))]
-        Command::Init(_) | Command::Deploy(_) | Command::Destroy(_) => {
+        Command::Dev(_) | Command::Init(_) | Command::Deploy(_) | Command::Destroy(_) => {
             Err(Trouble::new("this command runs on Linux and macOS").hint("use WSL"))
         }
         Command::Key { command: KeyCommand::New } => {

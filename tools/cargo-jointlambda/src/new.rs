@@ -77,7 +77,9 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Trouble> {
         );
         next.push_str("  cargo jointlambda build --out deploy\n");
     } else {
-        next.push_str("  cargo jointlambda deploy\n  cargo run -- run --target clouds\n");
+        next.push_str(
+            "  cargo jointlambda dev\n  cargo jointlambda deploy\n  cargo run -- run --target clouds\n",
+        );
     }
     print(&next)
 }

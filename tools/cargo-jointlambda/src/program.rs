@@ -1,6 +1,9 @@
 //! The programs to deploy: compiles and inspects each one, and asks it for its description.
 
-use std::{env, fs, path::PathBuf};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
 
 use jointlambda_providers::{Storage, nearest};
 use jointlambda_settings::deploy::BuildSection;
@@ -85,6 +88,13 @@ pub(crate) struct Part<'p> {
     pub(crate) settings: &'p Settings,
 }
 
+/// Where the programs come from.
+#[derive(Clone, Copy)]
+enum Source<'s> {
+    Cargo { args: &'s CompileArgs, compile: bool },
+    Scripts(&'s Path),
+}
+
 /// Finds the settings for the first description of a workflow.
 type SettingsOf<'s> = &'s dyn Fn(&Project, &Described) -> Result<Settings, Trouble>;
 
@@ -97,11 +107,26 @@ impl Programs {
         compile: bool,
         settings: SettingsOf<'_>,
     ) -> Result<Self, Trouble> {
+        Programs::load_from(project, Source::Cargo { args, compile }, settings)
+    }
+
+    /// Like [`load`](Self::load), for scripts in `folder` that have the names of the binaries, and start those on this machine.
+    pub(crate) fn of_scripts(
+        mut project: Project,
+        folder: &Path,
+        settings: SettingsOf<'_>,
+    ) -> Result<Self, Trouble> {
+        project.programs.retain(|program| folder.join(&program.bin).exists());
+        Programs::load_from(project, Source::Scripts(folder), settings)
+    }
+
+    fn load_from(project: Project, source: Source<'_>, settings: SettingsOf<'_>) -> Result<Self, Trouble> {
         let mut all = Programs { project, programs: Vec::new(), workflows: Vec::new(), notes: Vec::new() };
-        all.ask(args, compile, None, settings)?;
+        all.ask(source, None, settings)?;
+
         let app = all.described().and_then(|described| described.app.clone());
         for workflow in app.iter().flat_map(|app| app.workflows.iter().skip(1)) {
-            all.ask(args, compile, Some(workflow), settings)?;
+            all.ask(source, Some(workflow), settings)?;
         }
         Ok(all)
     }
@@ -109,8 +134,7 @@ impl Programs {
     /// Asks for one workflow. If a provider has no cloud in its settings, that program is skipped.
     fn ask(
         &mut self,
-        args: &CompileArgs,
-        compile: bool,
+        source: Source<'_>,
         workflow: Option<&str>,
         settings: SettingsOf<'_>,
     ) -> Result<(), Trouble> {
@@ -131,7 +155,7 @@ impl Programs {
             if first.as_ref().is_some_and(is_elsewhere) {
                 continue;
             }
-            let loaded = load(project, (&program, workflow), args, compile, &mut notes, |asked| {
+            let settings_for = |asked: &DescribedProgram| {
                 // Check this first. Settings for another definition would also be refused, but with a misleading message.
                 if let (Some(first), Some(known)) = (&first, &known) {
                     let described = asked.described.clone().placed(known);
@@ -141,7 +165,13 @@ impl Programs {
                     Some(known) => Ok(known.clone()),
                     None => Ok(known.insert(settings(project, &asked.described)?).clone()),
                 }
-            })?;
+            };
+            let loaded = match source {
+                Source::Cargo { args, compile } => {
+                    load(project, (&program, workflow), args, compile, &mut notes, settings_for)?
+                }
+                Source::Scripts(folder) => load_script(folder, &program, workflow, settings_for)?,
+            };
             if loaded.program.is_some() {
                 descriptions.extend(loaded.described.clone());
             }
@@ -321,6 +351,38 @@ fn load(
         facts: Some(facts),
         content,
         schema,
+    };
+    Ok(Loaded { program: Some(program), described: Some(described) })
+}
+
+/// A script runs on an emulator, so the limits of the platform's Linux do not apply to it.
+fn load_script(
+    folder: &Path,
+    program: &project::Program,
+    workflow: Option<&str>,
+    settings: impl FnOnce(&DescribedProgram) -> Result<Settings, Trouble>,
+) -> Result<Loaded, Trouble> {
+    let project::Program { bin, provider, .. } = program.clone();
+    let path = folder.join(&bin);
+
+    let described = Described::by(&path, &bin, provider, (workflow, None))?;
+    let settings = settings(&DescribedProgram { bin: bin.clone(), described })?;
+    let described = Described::by(&path, &bin, provider, (workflow, Some(&settings)))?.placed(&settings);
+    if described.is_elsewhere() {
+        return Ok(Loaded { program: None, described: Some(described) });
+    }
+    described.check(&bin, provider)?;
+
+    let program = Program {
+        content: fs::read(&path).map_err(|error| Trouble::of(format!("read {}", path.display()), &error))?,
+        native: Some(path.clone()),
+        bin,
+        provider,
+        command: String::new(),
+        path,
+        state: State::Current,
+        facts: None,
+        schema: None,
     };
     Ok(Loaded { program: Some(program), described: Some(described) })
 }

@@ -15,7 +15,7 @@ const FAILED: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
 /// An error message, with a hint.
-#[derive(Debug)]
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Trouble {
     error: String,
     /// Lines between the error and the hint, such as one for each of several problems.

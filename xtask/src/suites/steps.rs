@@ -10,7 +10,7 @@ const EXAMPLES: [&str; 4] = ["iot-pipeline", "monte-carlo", "question-answering"
 
 /// The packages outside the core whose tests need only Rust, and no cloud's SDK.
 const OTHER_CRATES: &str = "-p aliyun-wire -p basics -p cargo-jointlambda -p cart -p chat -p jointlambda-calendar \
-    -p jointlambda-cli -p jointlambda-deploy -p jointlambda-graph -p jointlambda-guide \
+    -p jointlambda-cli -p jointlambda-deploy -p jointlambda-dev -p jointlambda-graph -p jointlambda-guide \
     -p jointlambda-integration-tests -p jointlambda-lock -p jointlambda-log -p jointlambda-page -p jointlambda-plan \
     -p jointlambda-providers -p jointlambda-python -p jointlambda-quorum -p jointlambda-server \
     -p jointlambda-settings -p jointlambda-sql -p jointlambda-testing -p jointlambda-testkit -p jointlambda-text \
@@ -32,6 +32,9 @@ const VERIFY_FEATURES: &str = "jointlambda-verify/driver,jointlambda-verify/aws,
 
 /// The Python module of the example question-answering.
 const READER: &str = "examples/question-answering/python";
+
+/// The script with which `cargo jointlambda dev` starts ministack.
+const LAUNCHER: &str = "tools/dev/src/aws/launcher.py";
 
 /// Each release has a folder and a script in `tests/compat`. The second name is the package of its program.
 const RELEASES: [(&str, &str); 4] =
@@ -79,7 +82,7 @@ pub(super) fn lint(_: Sample) -> Vec<Step> {
     steps
 }
 
-fn python_linters() -> [Step; 5] {
+fn python_linters() -> [Step; 6] {
     let linter = |name: &str| Command::program(target(&format!("tmp/linters/bin/{name}")));
     let ruff = linter("ruff").words("check --no-cache");
     let mypy = linter("mypy").words("--strict --cache-dir /dev/null");
@@ -93,13 +96,18 @@ fn python_linters() -> [Step; 5] {
     [
         Step::new("Ruff", ruff.clone().arg("tests/compat").args(&peers)),
         Step::new(
-            "Ruff, on functions and the checks of packaging",
-            ruff.words("--config tests/compat/ruff.toml").args(&functions).args(of_packaging),
+            "Ruff, on functions and tools",
+            ruff.words("--config tests/compat/ruff.toml").args(&functions).args(of_packaging).arg(LAUNCHER),
         ),
         Step::new("mypy", mypy.clone().args(checks)),
         Step::new(
             "mypy, on benchmarks",
             mypy.clone().words("--allow-untyped-calls --follow-imports=silent").args(peers),
+        ),
+        // ministack has no types.
+        Step::new(
+            "mypy, on the launcher of ministack",
+            mypy.clone().arg("--ignore-missing-imports").arg(LAUNCHER),
         ),
         Step::new(
             "mypy, on functions",

@@ -3,7 +3,7 @@
 use aliyun_wire::text::{Unescaped, percent_encode};
 use jointlambda_providers::deployed::SECRET;
 
-use super::{ACCOUNT, AliyunAccount, signed::Signed};
+use super::{ACCOUNT, AliyunAccount};
 use crate::{Variables, variables};
 
 impl AliyunAccount {
@@ -15,17 +15,12 @@ impl AliyunAccount {
         let version = format!("{:032x}", fastrand::u128(..));
         let form = [("SecretName", name), ("SecretData", text), ("VersionId", &version)];
         let form = form.map(|(name, value)| format!("{name}={}", percent_encode(value, Unescaped::Nothing)));
-        let send = async |action: &str| {
-            let request =
-                Signed { method: "POST", action, version: "2016-01-20", path: "/", query: &[], headers: &[] };
-            let kind = "application/x-www-form-urlencoded";
-            request.send(&self.http, &self.key, self.emulator.kms(), kind, form.join("&")).await
-        };
+        let send = async |action: &str| self.kms(action, form.join("&")).await;
         if let Err(exists) = send("CreateSecret").await {
             assert!(exists.contains("Rejected.ResourceExist"), "{exists}");
             send("PutSecretValue").await.expect("it is there");
         }
-        format!("acs:kms:{}:{ACCOUNT}:secret/{name}", self.region)
+        format!("acs:kms:{}:{ACCOUNT}:secret/{name}", self.region())
     }
 
     /// The environment variables for functions that read more variables from a secret.

@@ -53,7 +53,7 @@ impl AliyunAccount {
     pub async fn load(&self, dump: &Dump) {
         for (name, bytes) in dump {
             if let Some(key) = name.strip_prefix(OBJECTS) {
-                self.put_object(BUCKET, key, bytes.clone()).await;
+                self.put_object(BUCKET, key, bytes.clone()).await.expect("the bucket exists");
                 continue;
             }
             for mut row in plain_buffer::decode(bytes).expect("they are rows") {

@@ -16,10 +16,11 @@ impl AliyunAccount {
         self.create_trigger(&self.names::<W>().of(function), "public", &config.to_string()).await
     }
 
-    pub(crate) async fn create_trigger(&self, function: &str, name: &str, config: &str) -> Address {
+    async fn create_trigger(&self, function: &str, name: &str, config: &str) -> Address {
         let path = format!("functions/{function}/triggers");
         let trigger = json!({ "triggerName": name, "triggerType": "http", "qualifier": "LATEST", "triggerConfig": config });
-        let made = self.ask("POST", "CreateTrigger", &path, &trigger).await.expect("it is deployed");
+        let made =
+            self.function_compute("POST", "CreateTrigger", &path, &trigger).await.expect("it is deployed");
         let made: Json = serde_json::from_str(&made).expect("it is JSON");
         let url = made["httpTrigger"]["urlInternet"].as_str().expect("it has an address");
         let host = url.trim_start_matches("http://").trim_end_matches('/').to_owned();

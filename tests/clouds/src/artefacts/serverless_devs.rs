@@ -3,15 +3,17 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jointlambda_dev::{
+    Deployed,
+    aliyun::timer_of,
+    documents::{
+        Fields,
+        expression::{Scope, evaluate},
+    },
+};
 use jointlambda_test_support::yaml;
 use serde_json::{Value, json};
 
-use super::{
-    Deployed,
-    evaluate::{self, Scope},
-    fields::Fields,
-    provider::{create, put_async, timer_of},
-};
 use crate::aliyun::AliyunAccount;
 
 /// The fields of a function that go to the service unchanged.
@@ -38,11 +40,11 @@ struct Vars<'a> {
 }
 
 impl Scope for Vars<'_> {
-    fn name(&self, parts: &[String]) -> Result<(Value, usize), String> {
+    fn name(&self, parts: &[&str]) -> Result<(Value, usize), String> {
         match parts {
-            [vars, name] if vars == "vars" => {
+            ["vars", name] => {
                 let value = self.vars.get(name).ok_or_else(|| format!("there is no variable `{name}`"))?;
-                Ok((evaluate::value(value, self)?, 2))
+                Ok((evaluate(value, self)?, 2))
             }
             _ => Err(format!("`{}` is not known", parts.join("."))),
         }
@@ -74,7 +76,7 @@ pub async fn deploy(
     document.is("access", "default")?;
     document.text("name")?;
     let scope = Vars { vars: document.take("vars")?, environment };
-    let resources = evaluate::value(&document.take("resources")?, &scope)?;
+    let resources = evaluate(&document.take("resources")?, &scope)?;
     document.end()?;
     let (mut deployed, mut later) = (Deployed::default(), Vec::new());
     for (name, resource) in resources.as_object().into_iter().flatten() {
@@ -91,7 +93,8 @@ pub async fn deploy(
             body[key] = props.take(key)?;
         }
         let function = body["functionName"].as_str().unwrap_or_default().to_owned();
-        create(account, &function, &body, &mut deployed).await?;
+        account.create_function(&body).await?;
+        deployed.functions.insert(function.clone());
         if name == "sweeper" {
             let triggers = props.take("triggers")?;
             for trigger in triggers.as_array().into_iter().flatten() {
@@ -125,7 +128,7 @@ pub async fn deploy(
             body["destinationConfig"] = destinations;
         }
         asynchronous.end()?;
-        put_async(account, &function, &qualifier, &body).await?;
+        account.configure_events(&function, &qualifier, &body).await?;
     }
     Ok(deployed)
 }

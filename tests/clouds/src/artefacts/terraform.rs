@@ -5,9 +5,12 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use jointlambda_dev::{
+    Deployed,
+    documents::{Plan, Resource},
+};
 use serde_json::{Map, Value, json};
 
-use super::{Deployed, Plan, Resource, plan};
 use crate::aliyun::AliyunAccount;
 
 const STATE_FILE: &str = "terraform.tfstate";
@@ -85,35 +88,33 @@ impl Command<'_> {
         let changes = self.changes(&earlier, destroys)?;
 
         let mut resources: BTreeMap<_, _> =
-            earlier.state.iter().map(|one| (one.address.clone(), one.clone())).collect();
+            earlier.resources.iter().map(|one| (one.address.clone(), one.clone())).collect();
         for Change { action, resource } in &changes {
             resources.remove(&resource.address);
             resources.extend((*action != "delete").then(|| (resource.address.clone(), resource.clone())));
         }
 
-        let deployed =
-            Plan { resources: resources.into_values().collect() }.apply_over(earlier, self.account).await?;
+        let deployed = self.account.apply(&Vec::from_iter(resources.into_values()), earlier).await?;
         self.save(&deployed, destroys)?;
         Ok(messages(&changes, "planned_change", "change") + &messages(&changes, "apply_complete", "hook"))
     }
 
     fn changes(&self, earlier: &Deployed, destroys: bool) -> Result<Vec<Change>, String> {
-        let wanted = if destroys {
-            Vec::new()
-        } else {
-            plan::evaluate(self.root, &self.variables, earlier)?.resources
-        };
+        let wanted =
+            if destroys { Vec::new() } else { Plan::new(self.root, &self.variables, earlier)?.resources };
         let mut changes = Vec::new();
 
         for resource in &wanted {
-            match earlier.state.iter().find(|old| old.address == resource.address) {
+            match earlier.resources.iter().find(|old| old.address == resource.address) {
                 None => changes.push(Change { action: "create", resource: resource.clone() }),
                 Some(old) if old.is_same_as(resource) => {}
                 Some(_) => changes.push(Change { action: "update", resource: resource.clone() }),
             }
         }
-        let gone =
-            earlier.state.iter().filter(|old| wanted.iter().all(|resource| resource.address != old.address));
+        let gone = earlier
+            .resources
+            .iter()
+            .filter(|old| wanted.iter().all(|resource| resource.address != old.address));
         changes.extend(gone.map(|old| Change { action: "delete", resource: old.clone() }));
 
         let is_target = |address: &str| {
@@ -130,15 +131,14 @@ impl Command<'_> {
     /// Writes the state: `outputs` and `resources` in Terraform's form, and our own form beside them.
     fn save(&self, deployed: &Deployed, destroys: bool) -> Result<(), String> {
         let outputs =
-            if destroys { Map::new() } else { plan::evaluate(self.root, &self.variables, deployed)?.outputs };
-        let outputs = outputs.into_iter().filter(|(_, value)| !value.to_string().contains(plan::UNKNOWN));
+            if destroys { Map::new() } else { Plan::new(self.root, &self.variables, deployed)?.outputs };
 
-        let resources = deployed.state.iter().map(|resource| {
+        let resources = deployed.resources.iter().map(|resource| {
             let (module, name) = resource.module_and_name();
             json!({ "module": module, "type": resource.kind, "name": name, "instances": [{ "attributes": resource.fields }] })
         });
         let state = json!({
-            "outputs": Map::from_iter(outputs.map(|(name, value)| (name, json!({ "value": value })))),
+            "outputs": Map::from_iter(outputs.into_iter().map(|(name, value)| (name, json!({ "value": value })))),
             "resources": Vec::from_iter(resources),
             "deployed": deployed,
         });

@@ -5,6 +5,7 @@
 mod aliyun;
 mod aws;
 mod deploy;
+mod dev;
 mod examples;
 mod figures;
 mod guide;

@@ -134,8 +134,17 @@ fn obstacle(programs: &Programs, pruned: &[Pruned]) -> Result<Option<Obstacle>, 
         .iter()
         .find_map(|program| program.native.as_ref())
         .ok_or("no binary is compiled")?;
-    let ask = || {
-        let mut asked = Command::new(program)
+    ask_for_obstacle(Command::new(program), programs, pruned)
+}
+
+/// Has the binary of a `command` look for something that needs the `pruned` deployments.
+pub(crate) fn ask_for_obstacle(
+    mut command: Command,
+    programs: &Programs,
+    pruned: &[Pruned],
+) -> Result<Option<Obstacle>, String> {
+    let mut ask = || {
+        let mut asked = command
             .args([OPEN_RUNS, &serde_json::to_string(pruned)?])
             .env_remove(ON_LAMBDA)
             .stdin(Stdio::piped())

@@ -217,7 +217,7 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), Trouble> {
     copied.map(drop).map_err(|error| failed_to("copy", from, &error))
 }
 
-pub(super) fn failed_to(action: &str, path: &Path, error: &io::Error) -> Trouble {
+pub(crate) fn failed_to(action: &str, path: &Path, error: &io::Error) -> Trouble {
     Trouble::of(format!("{action} {}", shown(path)), error)
 }
 

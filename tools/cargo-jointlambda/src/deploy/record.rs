@@ -23,7 +23,7 @@ pub(super) const KEY: &str = "release.json";
 const FORMAT: u32 = 1;
 /// `SECRET_NAME` in the environment of `deploy` has the value of the secret `NAME`. With this prefix, no variable of the user's
 /// shell can become a secret of the functions by accident.
-const SECRET_PREFIX: &str = "SECRET_";
+pub(crate) const SECRET_PREFIX: &str = "SECRET_";
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]

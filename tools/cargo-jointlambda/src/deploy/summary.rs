@@ -44,7 +44,7 @@ impl Summary {
         Summary {
             table: report::deployed_text(&report, programs),
             idle_usd: plans.keys().map(|&provider| idle_usd(provider, &out.join(provider.id()))).sum(),
-            start: start_command(programs),
+            start: start_command(programs, "clouds"),
             report,
             pushes,
             plans,
@@ -156,7 +156,8 @@ fn idle_usd(provider: Provider, root: &Path) -> f64 {
     guards::modules(&document, "").iter().map(of_module).sum()
 }
 
-fn start_command(programs: &Programs) -> String {
+/// The command that starts a run on a target.
+pub(crate) fn start_command(programs: &Programs, target: &str) -> String {
     let project = &programs.project;
     let mut features: Vec<_> = project.programs.iter().flat_map(|program| program.features.clone()).collect();
     features.retain(|feature| !project.defaults.contains(feature));
@@ -169,5 +170,5 @@ fn start_command(programs: &Programs) -> String {
         .described()
         .and_then(|one| one.app.as_ref())
         .is_some_and(|app| !app.workflows.contains(&app.name));
-    format!("cargo run{features} -- run{} --target clouds", if is_app { " WORKFLOW" } else { "" })
+    format!("cargo run{features} -- run{} --target {target}", if is_app { " WORKFLOW" } else { "" })
 }

@@ -66,7 +66,7 @@ impl Earlier {
 }
 
 /// The ids of the deployments that these programs make: one for each workflow.
-pub(super) fn current_ids(programs: &Programs) -> BTreeSet<String> {
+pub(crate) fn current_ids(programs: &Programs) -> BTreeSet<String> {
     let described = programs.workflows.iter().filter_map(|workflow| workflow.described.first());
     described.map(|described| described.deployment().to_owned()).collect()
 }

@@ -195,18 +195,19 @@ impl Accounts {
         };
         let root = Path::new(arguments.split(' ').next().unwrap().trim_start_matches("-chdir="));
         let variables = json!({ "keys": keys, "keep_data": false, "environment": serde_json::from_str::<Value>(environment).unwrap() });
-        let mut plan = Plan::of(root, variables.as_object().unwrap()).unwrap();
+        let mut plan = Plan::new(root, variables.as_object().unwrap(), &Deployed::default()).unwrap();
         let targets: Vec<_> = arguments.split(' ').filter_map(|word| word.strip_prefix("-target=")).collect();
-        plan.retain(|one| targets.is_empty() || targets.iter().any(|target| one.address.starts_with(target)));
+        plan.resources
+            .retain(|one| targets.is_empty() || targets.iter().any(|target| one.address.starts_with(target)));
         if arguments.contains(" apply ") {
-            *deployed = plan.apply_over(std::mem::take(deployed), &self.aliyun).await.unwrap();
+            *deployed = self.aliyun.apply(&plan.resources, std::mem::take(deployed)).await.unwrap();
             fs::write(self.path("urls"), json!({ "jl_verify": deployed.urls.values().next() }).to_string())
                 .unwrap();
             return;
         }
-        plan.retain(|one| one.kind == "alicloud_fcv3_function");
-        for function in plan.resources() {
-            _ = self.aliyun.delete(function.fields["function_name"].as_str().unwrap()).await;
+        plan.resources.retain(|one| one.kind == "alicloud_fcv3_function");
+        for function in &plan.resources {
+            _ = self.aliyun.delete_function(function.fields["function_name"].as_str().unwrap()).await;
         }
     }
 

@@ -13,6 +13,7 @@ use jointlambda_cloud_tests::{
     mixed::{Mixed, Workers},
     pair::Pair,
     regions::Regions,
+    review,
     rights::Rights,
     select,
     shop::{first, second},
@@ -38,6 +39,12 @@ fn main() -> ExitCode {
         }
         Ok(selected) if selected == select::<desk::reverted::Desk>().1 => {
             return jointlambda::__program!(desk::reverted::Desk).main();
+        }
+        Ok(selected) if selected == select::<review::first::Review>().1 => {
+            return jointlambda::__program!(review::first::Review).main();
+        }
+        Ok(selected) if selected == select::<review::edited::Review>().1 => {
+            return jointlambda::__program!(review::edited::Review).main();
         }
         Ok(selected) if selected == select::<Studio>().1 => return jointlambda::__program!(Studio).main(),
         Ok(selected) if selected == select::<Rights>().1 => return jointlambda::__program!(Rights).main(),

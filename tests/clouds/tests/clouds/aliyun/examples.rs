@@ -53,7 +53,10 @@ impl<'a> Packaged<'a> {
             "keys": "",
         });
         let variables = variables.as_object().expect("it is one").clone();
-        Plan::of(&self.out.join("aliyun"), &variables).expect("it can be planned")
+        let plan =
+            Plan::new(&self.out.join("aliyun"), &variables, &Deployed::default()).expect("it can be planned");
+        check_instance_types(&plan);
+        plan
     }
 
     /// Runs one of the example's commands with temporary credentials. Returns the exit code, stdout and
@@ -126,13 +129,14 @@ impl<'a> Packaged<'a> {
             assert_eq!(swept.as_deref(), Ok(r#"{"swept":0}"#), "no run is open");
         }
         for function in &deployed.functions {
-            self.account.delete(function).await.expect("it is there");
+            self.account.delete_function(function).await.expect("it is there");
         }
     }
 
     /// Deploys the Terraform output and runs the example.
     async fn by_terraform(&self) {
-        let deployed = self.plan().apply(self.account).await.expect("it can be applied");
+        let deployed =
+            self.account.apply(&self.plan().resources, Deployed::default()).await.expect("it can be applied");
         self.account.emulator.forget_requests();
         self.try_and_remove(&deployed, "monday").await;
         // The functions' role must allow every request of the functions, the client and the sweeper.
@@ -228,7 +232,6 @@ async fn a_document_with_something_else_in_it_is_refused() {
             json!(">= 1.289.0"),
             "InvalidDestinationResources",
         ),
-        (0, "/variable/instance_type/default", json!("HighPerformance"), "is without_high_performance"),
         (0, "/provider/alicloud/0/alias", json!("x"), "a provider that is not there"),
         (0, "/output/tables/value", json!("${module.store-ap-northeast-1.rows}"), "there is no output.rows"),
     ] {
@@ -242,12 +245,33 @@ async fn a_document_with_something_else_in_it_is_refused() {
         }
         fs::write(&modules[module], document.to_string()).expect("it can be written");
         let fresh = empty_account().await;
-        let refused = match Plan::of(&root, &Map::from_iter([("keys".to_owned(), json!(""))])) {
-            Ok(plan) => plan.apply(&fresh).await.map(drop),
-            Err(why) => Err(why),
-        };
+        let refused =
+            match Plan::new(&root, &Map::from_iter([("keys".to_owned(), json!(""))]), &Deployed::default()) {
+                Ok(plan) => fresh.apply(&plan.resources, Deployed::default()).await.map(drop),
+                Err(why) => Err(why),
+            };
         assert!(refused.as_ref().is_err_and(|error| error.contains(why)), "{at}: {refused:?}");
         fs::write(&modules[module], text).expect("it can be written");
     }
-    packaged.plan().apply(&account).await.expect("without that it is deployed");
+    account
+        .apply(&packaged.plan().resources, Deployed::default())
+        .await
+        .expect("without that it is deployed");
+}
+
+/// The emulator creates any instance of TableStore, but some regions lack one of the two types.
+fn check_instance_types(plan: &Plan) {
+    const SCHEMA: &str = include_str!("../../../../../tools/cargo-jointlambda/tests/it/alicloud_schema.json");
+    let schema: Value = serde_json::from_str(SCHEMA).expect("it is JSON");
+
+    for instance in plan.resources.iter().filter(|resource| resource.kind == "alicloud_ots_instance") {
+        let lacks = if instance.fields["instance_type"] == "Capacity" {
+            "without_capacity"
+        } else {
+            "without_high_performance"
+        };
+        let rules = schema["rules_beyond_the_schema"].as_array().into_iter().flatten();
+        let mut regions = rules.filter_map(|rule| rule[lacks].as_array()).flatten();
+        assert!(regions.all(|region| *region != instance.region), "{} is {lacks}", instance.region);
+    }
 }

@@ -14,9 +14,8 @@ use std::{
 };
 
 use jointlambda_cloud_tests::{
-    package::{binary, tool},
+    package::{STUB_MANIFEST, tool, write_stubs},
     processes::output,
-    select,
 };
 use jointlambda_test_support::eventually;
 use serde_json::Value;
@@ -24,9 +23,6 @@ use tokio::task::block_in_place;
 
 use self::accounts::Accounts;
 use crate::guide::Ended;
-
-const MANIFEST: &str =
-    "[package]\nname = 'desk'\nedition = '2024'\n[profile.dev]\nstrip = true\n[workspace]\n";
 
 /// A checkout of the team's package. Its binaries only start those of this package, so they compile at once.
 struct Checkout<'a> {
@@ -38,7 +34,7 @@ impl<'a> Checkout<'a> {
     /// A new repository whose package has the application `A`, and is not prepared for `deploy`.
     fn new<A>(accounts: &'a Accounts) -> Self {
         let checkout = Checkout { accounts, folder: accounts.executions.folder().join("desk") };
-        checkout.write("Cargo.toml", MANIFEST);
+        checkout.write("Cargo.toml", STUB_MANIFEST);
         checkout.write(".gitignore", "/target\n");
         checkout.set_source::<A>();
         checkout.git(&["init", "--quiet"]);
@@ -79,24 +75,7 @@ impl<'a> Checkout<'a> {
 
     /// From now on, the package has the application `A`.
     fn set_source<A>(&self) {
-        let targets = [
-            ("main", "clouds-tool"),
-            ("bin/desk-aws", "functions-aws"),
-            ("bin/desk-aliyun", "functions-aliyun"),
-        ];
-
-        for (source, program) in targets {
-            let command = format!(
-                "Command::new({:?}).args(std::env::args_os().skip(1)).envs([{:?}])",
-                binary(program),
-                select::<A>()
-            );
-            let main = format!("fn main() {{ panic!(\"{{}}\", {command}.exec()) }}");
-            self.write(
-                &format!("src/{source}.rs"),
-                &format!("use std::{{os::unix::process::CommandExt, process::Command}};\n{main}\n"),
-            );
-        }
+        write_stubs::<A>(&self.folder);
     }
 
     /// Commits everything, and clones the repository into another folder.

@@ -62,14 +62,17 @@ impl Team {
             "oss": { "bucket": { "name": "clips" }, "object": object },
             "responseElements": { "requestId": "5A" },
         });
-        self.ali.invoke_later(&self.deployed.uploads[WATCHED], &json!({ "events": [event] })).await;
+        self.ali.invoke_later(&self.deployed.uploads[WATCHED], &json!({ "events": [event] })).await.unwrap();
     }
 
     /// Invokes the function with so many bytes.
     async fn send(&self, name: &str, bytes: usize) {
         let upload = |key: &str| json!({ "bucket": "clips", "key": key, "size": 1, "etag": "d41d" });
         let padding = " ".repeat(bytes - upload(name).to_string().len());
-        self.ali.invoke_later(&self.deployed.uploads[WATCHED], &upload(&format!("{name}{padding}"))).await;
+        self.ali
+            .invoke_later(&self.deployed.uploads[WATCHED], &upload(&format!("{name}{padding}")))
+            .await
+            .unwrap();
     }
 
     /// Skips the pauses between retries, until the functions have logged a text so often.

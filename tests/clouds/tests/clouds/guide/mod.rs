@@ -142,8 +142,9 @@ impl Project {
             endpoints.chain(key.clone()).chain([self.executions.variable()]).collect();
 
         let variables = json!({ "keys": self.secret, "environment": environment });
-        let plan = Plan::of(&self.path("aliyun"), variables.as_object().unwrap()).unwrap();
-        plan.apply_over(earlier, ali).await.unwrap()
+        let plan =
+            Plan::new(&self.path("aliyun"), variables.as_object().unwrap(), &Deployed::default()).unwrap();
+        ali.apply(&plan.resources, earlier).await.unwrap()
     }
 
     /// Runs the command of `A` with the words of `line`, and with the settings at this path.

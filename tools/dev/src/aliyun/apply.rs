@@ -6,11 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use aliyun_wire::tablestore::message::PrimaryKeyType;
 use serde_json::{Map, Value, json};
 
-use super::{Deployed, Resource, fields::Fields};
+use super::{ACCOUNT, Account, function_arn, role_arn};
 use crate::{
-    Address,
-    aliyun::{ACCOUNT, AliyunAccount},
-    exchange,
+    Deployed,
+    documents::{Fields, Resource},
 };
 
 /// The types in the order of creation: each comes after those that it refers to.
@@ -34,8 +33,6 @@ const KINDS: [&str; 18] = [
     "alicloud_fcv3_async_invoke_config",
     "alicloud_fcv3_trigger",
 ];
-/// The provider's schema, with the rules of the services that it does not check.
-const SCHEMA: &str = include_str!("../../../../tools/cargo-jointlambda/tests/it/alicloud_schema.json");
 /// The bucket's rule for expiry must spare the keys with this prefix, and each zip must have such a key.
 const ZIP_PREFIX: &str = "jointlambda/";
 /// The longest policy of a role, in bytes.
@@ -44,28 +41,23 @@ const LONGEST_POLICY: usize = 6_144;
 pub(super) async fn apply(
     resources: &[Resource],
     earlier: Deployed,
-    account: &AliyunAccount,
+    account: &Account,
 ) -> Result<Deployed, String> {
     if let Some(other) = resources.iter().find(|one| !KINDS.contains(&one.kind.as_str())) {
         return Err(format!("{}: there is no resource of the kind `{}`", other.address, other.kind));
     }
 
-    let (keys, deleted_keys) = earlier
-        .keys
-        .into_iter()
-        .partition(|(address, _)| resources.iter().any(|one| one.address == *address));
+    let is_wanted = |(address, _): &(String, _)| resources.iter().any(|one| one.address == *address);
+    let (keys, deleted_keys) = earlier.keys.clone().into_iter().partition(is_wanted);
     BTreeMap::into_values(deleted_keys).for_each(|[id, _]| account.emulator.delete_user_key(&id));
 
-    let deployed = Deployed { urls: earlier.urls, keys, state: resources.to_vec(), ..Deployed::default() };
+    let deployed =
+        Deployed { urls: earlier.urls.clone(), keys, resources: resources.to_vec(), ..Deployed::default() };
     let mut made = Made { account, names: BTreeSet::new(), deployed, before: None };
     for kind in KINDS {
         for resource in resources.iter().filter(|resource| resource.kind == kind) {
             let mut fields = Fields::of(&resource.address, resource.fields.clone())?;
-            made.before = earlier
-                .state
-                .iter()
-                .find(|old| old.address == resource.address)
-                .map(|old| old.fields.clone());
+            made.before = earlier.resource(&resource.address).map(|old| old.fields.clone());
             let done = match kind.rsplit('_').next() {
                 Some("function" | "config" | "trigger") => made.function(resource, &mut fields).await,
                 _ if kind.contains("_ots_") || kind.contains("_oss_") => made.store(kind, &mut fields).await,
@@ -76,14 +68,14 @@ pub(super) async fn apply(
         }
     }
     for gone in earlier.functions.difference(&made.deployed.functions) {
-        account.delete(gone).await?;
+        account.delete_function(gone).await?;
         made.deployed.urls.remove(gone);
     }
     Ok(made.deployed)
 }
 
 struct Made<'a> {
-    account: &'a AliyunAccount,
+    account: &'a Account,
     /// The names of all created resources, each with its type.
     names: BTreeSet<String>,
     deployed: Deployed,
@@ -108,9 +100,7 @@ impl Made<'_> {
         for statement in statements.filter(|statement| statement["Action"] == json!(["fc:InvokeFunction"])) {
             let resources = statement["Resource"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let functions = resources.filter_map(|arn| Some(arn.split_once(":functions/")?.1.to_owned()));
-            self.account
-                .emulator
-                .restrict_role(&format!("acs:ram::{ACCOUNT}:role/{name}"), functions.collect());
+            self.account.emulator.restrict_role(&role_arn(name), functions.collect());
         }
     }
 
@@ -131,7 +121,7 @@ impl Made<'_> {
         }
 
         if self.before.is_none() {
-            let key = self.account.emulator.create_user_key(&format!("acs:ram::{ACCOUNT}:role/{user}"));
+            let key = self.account.emulator.create_user_key(&role_arn(&user));
             self.deployed.keys.insert(resource.address.clone(), [key.id, key.secret]);
         }
         Ok(())
@@ -153,7 +143,7 @@ impl Made<'_> {
 
                 fields.take("tags")?;
                 let name = fields.text("role_name")?;
-                self.add(&format!("role of {service}"), &format!("acs:ram::{ACCOUNT}:role/{name}"));
+                self.add(&format!("role of {service}"), &role_arn(&name));
                 self.add("role name", &name);
             }
             "alicloud_ram_policy" => {
@@ -222,18 +212,7 @@ impl Made<'_> {
         match kind {
             "alicloud_ots_instance" => {
                 fields.is("network_type_acl", json!(["CLASSIC", "INTERNET", "VPC"]))?;
-                let lacks = if fields.text("instance_type")? == "Capacity" {
-                    "without_capacity"
-                } else {
-                    "without_high_performance"
-                };
-                let schema: Value = parsed(SCHEMA)?;
-                let mut rules = schema["rules_beyond_the_schema"].as_array().into_iter().flatten();
-                if rules.any(|rule| {
-                    rule[lacks].as_array().is_some_and(|all| all.contains(&self.account.region().into()))
-                }) {
-                    return Err(format!("{} is {lacks}", self.account.region()));
-                }
+                fields.text("instance_type")?;
                 fields.take("tags")?;
                 let name = fields.text("name")?;
                 self.add("instance", &name);
@@ -261,7 +240,7 @@ impl Made<'_> {
                     fields.text("deviation_cell_version_in_sec").ok().map(|text| text.parse::<i64>());
                 let offset_s = offset_s.transpose().map_err(|error| error.to_string())?;
                 if self.before.is_none() {
-                    self.account.create_table((&instance, &table), &schema, time_to_live_s, offset_s).await;
+                    self.account.create_table(&instance, &table, &schema, time_to_live_s, offset_s).await?;
                 }
             }
             "alicloud_oss_bucket" => {
@@ -289,7 +268,7 @@ impl Made<'_> {
                 encryption.is("kms_master_key_id", Value::Null)?;
                 encryption.end()?;
                 if self.before.is_none() {
-                    self.account.create_bucket(&name).await;
+                    self.account.create_bucket(&name).await?;
                 }
                 self.add("bucket", &name);
             }
@@ -302,7 +281,7 @@ impl Made<'_> {
                 let source = fields.text("source")?;
                 if self.before.as_ref().is_none_or(|before| before["key"] != key) {
                     let bytes = std::fs::read(&source).map_err(|error| format!("{source}: {error}"))?;
-                    self.account.put_object(&bucket, &key, bytes).await;
+                    self.account.put_object(&bucket, &key, bytes).await?;
                 }
                 self.add("object", &format!("{bucket}/{key}"));
             }
@@ -362,12 +341,17 @@ impl Made<'_> {
                 custom.end()?;
                 body.insert("customRuntimeConfig".to_owned(), runtime.into());
                 match &self.before {
-                    None => create(self.account, &name, &body.into(), &mut self.deployed).await?,
+                    None => self.account.create_function(&body.into()).await?,
                     Some(before) if *before == resource.fields => {}
                     Some(_) => {
                         body.remove("functionName");
                         self.account
-                            .ask("PUT", "UpdateFunction", &format!("functions/{name}"), &body.into())
+                            .function_compute(
+                                "PUT",
+                                "UpdateFunction",
+                                &format!("functions/{name}"),
+                                &body.into(),
+                            )
                             .await?;
                     }
                 }
@@ -399,7 +383,7 @@ impl Made<'_> {
                     }
                     body.insert("destinationConfig".to_owned(), failure);
                 }
-                put_async(self.account, &name, &qualifier, &body.into()).await?;
+                self.account.configure_events(&name, &qualifier, &body.into()).await?;
             }
             _ => {
                 self.has("function", &name)?;
@@ -410,22 +394,29 @@ impl Made<'_> {
                     "oss" => {
                         self.has("role of oss", &fields.text("invocation_role")?)?;
                         let prefix = parsed(&config)?["filter"]["key"]["prefix"].take();
-                        let objects =
-                            format!("{}/{}", fields.text("source_arn")?, prefix.as_str().unwrap_or_default());
-                        self.deployed.uploads.insert(objects, name);
+                        let arn = fields.text("source_arn")?;
+                        let bucket = arn.rsplit(':').next().unwrap_or_default();
+
+                        self.account.create_bucket(bucket).await?;
+                        self.deployed.watched_buckets.insert(bucket.to_owned(), resource.region.clone());
+                        self.deployed
+                            .uploads
+                            .insert(format!("{arn}/{}", prefix.as_str().unwrap_or_default()), name);
                     }
                     "http" | "eventbridge" if self.before.is_some() => {}
                     "eventbridge" => {
                         let body = json!({ "triggerName": trigger, "triggerType": "eventbridge", "triggerConfig": config });
                         self.account
-                            .ask("POST", "CreateTrigger", &format!("functions/{name}/triggers"), &body)
+                            .function_compute(
+                                "POST",
+                                "CreateTrigger",
+                                &format!("functions/{name}/triggers"),
+                                &body,
+                            )
                             .await?;
                     }
                     "http" => {
-                        let Address { url, host } =
-                            self.account.create_trigger(&name, &trigger, &config).await;
-                        let (service, host) = (url.replace("http://", ""), host.unwrap_or_default());
-                        let url = exchange::serve(move |asked| asked.with_host(&host).passed_on(&service));
+                        let url = self.account.create_url(&name, &trigger, &config).await?;
                         self.deployed.urls.insert(name, url);
                     }
                     other => return Err(format!("a trigger of the type {other}")),
@@ -441,7 +432,7 @@ impl Made<'_> {
             return self.has("queue", destination).and(self.has("permission for", destination));
         }
 
-        let functions = format!("acs:fc:{}:{ACCOUNT}:functions/", self.account.region());
+        let functions = function_arn(self.account.region(), "");
         let name = destination.strip_prefix(&functions);
         self.has("function", name.ok_or_else(|| format!("`{destination}` is no destination"))?)
     }
@@ -451,33 +442,13 @@ fn parsed(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| format!("{text}: {error}"))
 }
 
-/// The function that a timer calls. Fails unless the timer fires every minute.
-pub(super) fn timer_of(function: &str, timer: &Value) -> Result<String, String> {
+/// The function that a timer calls.
+///
+/// # Errors
+/// Unless the timer fires every minute.
+pub fn timer_of(function: &str, timer: &Value) -> Result<String, String> {
     if *timer == json!({ "cronExpression": "@every 1m", "enable": true, "payload": "sweep" }) {
         return Ok(function.to_owned());
     }
     Err(format!("a timer that is not known: {timer}"))
-}
-
-/// Creates a function.
-pub(super) async fn create(
-    account: &AliyunAccount,
-    name: &str,
-    body: &Value,
-    deployed: &mut Deployed,
-) -> Result<(), String> {
-    account.ask("POST", "CreateFunction", "functions", body).await?;
-    deployed.functions.insert(name.to_owned());
-    Ok(())
-}
-
-/// Sets how a function's asynchronous events are treated.
-pub(super) async fn put_async(
-    account: &AliyunAccount,
-    name: &str,
-    qualifier: &str,
-    body: &Value,
-) -> Result<(), String> {
-    let path = format!("functions/{name}/async-invoke-config?qualifier={qualifier}");
-    account.ask("PUT", "PutAsyncInvokeConfig", &path, body).await.map(drop)
 }

@@ -1,0 +1,313 @@
+//! `cargo jointlambda dev`, as somebody uses it from two terminals.
+
+use std::{
+    env, fs,
+    io::{ErrorKind, Read as _, Write as _},
+    net::{TcpListener, TcpStream},
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+};
+
+use jointlambda_cloud_tests::{
+    package::{STUB_MANIFEST, tool, write_stubs},
+    processes::{self, output},
+    review::{edited, first},
+};
+use jointlambda_test_support::{eventually_blocking, target_folder};
+use rustix::process::Signal;
+use tempfile::TempDir;
+
+use crate::guide::Ended;
+
+const UPLOADS: &str = "[events.clips]\nbucket = 'clips'\nprefix = 'in/'\n";
+
+#[test]
+fn a_run_from_an_upload_survives_an_outage_and_an_edit_and_is_approved_through_its_url() {
+    let package = Package::new("");
+    let dev = package.start();
+    let ui = dev.url_after("web UI");
+
+    package.tool("dev upload Cargo.toml clips/in/one").ok();
+    dev.line_with(&["ALI ", "scan ", "scanned in/one"]);
+    let url = dev.url_after("approve in/one at");
+
+    package.tool("dev down ALI").ok();
+    package.tool("dev upload Cargo.toml clips/in/two").ok();
+    dev.line_with(&["AWS ", "scan ", "scanned in/two"]);
+    dev.url_after("approve in/two at");
+
+    let key = package.key_of("in/two");
+    assert!(package.cli(&format!("logs {key}")).ok().contains("scanned in/two"));
+    let page = page_of(&ui, &format!("/run?key={key}"));
+    assert!(page.contains("instead of on ALI"), "{page}");
+
+    // A mistake leaves the last release running.
+    fs::write(package.path("src/main.rs"), "fn main() { broken }").unwrap();
+    dev.line_with(&["The last release keeps running"]);
+    write_stubs::<edited::Review>(package.folder.path());
+    dev.line_with(&["2 migrated"]);
+    dev.line_with(&["Released"]);
+
+    approve(&url);
+    dev.line_with(&["AWS ", "published in/one again"]);
+    assert!(page_of(&ui, "/").contains("review"), "the web UI has kept its URL");
+    assert_eq!(fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/review.lock")).unwrap(), "");
+
+    package.tool("dev up ali").ok();
+    package.tool("dev upload Cargo.toml clips/in/three").ok();
+    dev.line_with(&["ALI ", "scanned in/three"]);
+
+    let all = processes::with_descendants(dev.process.id());
+    let addresses = processes::listening_addresses(&all);
+    assert!(addresses.len() > 6 && addresses.iter().all(|address| address.is_loopback()), "{addresses:?}");
+
+    dev.interrupt();
+    eventually_blocking("all processes to end", || !all.iter().any(|&pid| processes::is_alive(pid)));
+    package.cli("list").fails_with("start `cargo jointlambda dev`");
+    assert_eq!(
+        package.real_cloud.accept().map(drop).map_err(|error| error.kind()),
+        Err(ErrorKind::WouldBlock)
+    );
+}
+
+#[test]
+fn on_aws_alone_a_run_outlasts_a_restart_and_an_outage_of_the_stores() {
+    let package = Package::new("[clouds.ALI]\nsame_as = 'AWS'\n");
+    let dev = package.start();
+    package.tool("dev upload Cargo.toml clips/in/").ok();
+    let url = dev.url_after("approve in/Cargo.toml at");
+    dev.interrupt();
+
+    let mut dev = package.start();
+    package.tool("dev down AWS --all").ok();
+    assert!(request(&url, "POST", "", "true").starts_with("HTTP/1.1 503"));
+    package.tool("dev up AWS").ok();
+    approve(&url);
+    dev.line_with(&["published in/Cargo.toml"]);
+
+    package.tool("dev upload Cargo.toml clips/in/later").ok();
+    dev.url_after("approve in/later at");
+
+    let is_ministack = |pid: &u32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains("launcher.py"))
+    };
+    assert!(processes::kill(
+        processes::with_descendants(dev.process.id()).into_iter().find(is_ministack).unwrap()
+    ));
+    dev.line_with(&["error: ministack", "has crashed"]);
+    assert_eq!(dev.process.wait().unwrap().code(), Some(2));
+}
+
+#[test]
+fn on_alibaba_cloud_alone_an_upload_waits_for_its_function_and_old_versions_go() {
+    let package = Package::new("[clouds.AWS]\nsame_as = 'ALI'\n");
+    let dev = package.start();
+
+    package.tool("dev down ALI").ok();
+    package.tool("dev upload Cargo.toml clips/elsewhere/one").ok();
+    package.tool("dev upload Cargo.toml clips/in/one").ok();
+    package.tool("dev up ALI").ok();
+    let url = dev.url_after("approve in/one at");
+
+    let first_release = package.path("target/jointlambda-dev/desk/state/releases/1");
+    assert!(first_release.exists());
+    write_stubs::<edited::Review>(package.folder.path());
+    dev.line_with(&["Released"]);
+    write_stubs::<edited::Review>(package.folder.path());
+    eventually_blocking("the first version to go", || !first_release.exists());
+
+    approve(&url);
+    dev.line_with(&["published in/one again"]);
+    assert!(!package.cli("list --all").ok().contains("elsewhere"));
+
+    package.tool("dev --port 0").fails_with("runs already");
+    package.tool("dev down GCP").fails_with("name one of `ALI`");
+    package.tool("dev upload Cargo.toml photos/one").fails_with("no workflow watches");
+    package.tool("dev upload missing clips/in/").fails_with("failed to read");
+    dev.interrupt();
+}
+
+#[test]
+fn what_is_missing_is_said_before_anything_is_compiled() {
+    let package = Package::new("");
+    package.tool("dev down ALI").fails_with("start `cargo jointlambda dev`");
+
+    let busy = package.real_cloud.local_addr().unwrap().port();
+    package.tool(&format!("dev --port {busy}")).fails_with("choose another `--port`");
+
+    // This `python3` hides that of the machine.
+    std::os::unix::fs::symlink("/bin/false", package.path("python3")).unwrap();
+    let path = format!("{}:{}", package.folder.path().display(), env::var("PATH").unwrap());
+    let mut without_python = package.command(&tool(), "dev --port 0");
+    ended(without_python.env("PATH", path).env_remove("JOINTLAMBDA_DEV_PYTHON"))
+        .fails_with("needs `python3`");
+    assert!(!package.path("target/debug").exists());
+}
+
+/// A package whose settings and whose user's environment lead to a real cloud.
+struct Package {
+    folder: TempDir,
+    /// Stands for that cloud. Nothing may connect to it.
+    real_cloud: TcpListener,
+}
+
+/// A running `dev`, and the file with all that it has printed.
+struct Dev {
+    process: Child,
+    printed: PathBuf,
+}
+
+impl Package {
+    fn new(clouds: &str) -> Self {
+        let package = Package {
+            folder: tempfile::tempdir().unwrap(),
+            real_cloud: TcpListener::bind("127.0.0.1:0").unwrap(),
+        };
+        package.real_cloud.set_nonblocking(true).unwrap();
+
+        let section = |(cloud, table)| {
+            format!(
+                "[clouds.{cloud}]\ntable = '{table}'\nbucket = 'objects'\nendpoint = '{}'\n",
+                package.real_url()
+            )
+        };
+        let real = [("AWS", "rows"), ("ALI", "desk/rows")].map(section).concat();
+        fs::write(
+            package.path("jointlambda.toml"),
+            format!("{UPLOADS}{}", if clouds.is_empty() { &real } else { clouds }),
+        )
+        .unwrap();
+        fs::write(package.path("Cargo.toml"), STUB_MANIFEST).unwrap();
+        write_stubs::<first::Review>(package.folder.path());
+        package
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.folder.path().join(path)
+    }
+
+    fn real_url(&self) -> String {
+        format!("http://{}", self.real_cloud.local_addr().unwrap())
+    }
+
+    fn command(&self, program: &Path, line: &str) -> Command {
+        let mut command = Command::new(program);
+        command
+            .args(line.split_whitespace())
+            .current_dir(&self.folder)
+            .env("CARGO_TARGET_DIR", self.path("target"));
+        command
+            .env("JOINTLAMBDA_DEV_PYTHON", target_folder().join("cloud/python/bin/python"))
+            .env_remove("RUST_LOG");
+        // The CLI of this package only starts a binary that is elsewhere.
+        command.env("JOINTLAMBDA_DEV", self.path("target/jointlambda-dev/desk"));
+
+        let endpoints = [
+            "AWS_ENDPOINT_URL",
+            "AWS_ENDPOINT_URL_DYNAMODB",
+            "ALIBABA_CLOUD_FC_ENDPOINT",
+            "http_proxy",
+            "HTTP_PROXY",
+        ];
+        let secrets =
+            ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_PROFILE", "ALIBABA_CLOUD_SECURITY_TOKEN"];
+        command.envs(endpoints.map(|name| (name, self.real_url()))).envs(secrets.map(|name| (name, "real")));
+        command
+    }
+
+    fn tool(&self, line: &str) -> Ended {
+        ended(&mut self.command(&tool(), line))
+    }
+
+    fn cli(&self, line: &str) -> Ended {
+        ended(self.command(&self.path("target/debug/desk"), line).args(["--target", "emulators"]))
+    }
+
+    /// The key of the run that an upload has started.
+    fn key_of(&self, object: &str) -> String {
+        let listed = self.cli(&format!("list --tag object={object}")).ok();
+        listed.split_whitespace().find(|word| word.starts_with("s3-")).expect(&listed).to_owned()
+    }
+
+    fn start(&self) -> Dev {
+        let printed = self.path("printed");
+        let file = fs::File::create(&printed).unwrap();
+        let mut command = self.command(&tool(), "dev --port 0");
+        command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file).process_group(0);
+
+        let dev = Dev { process: command.spawn().unwrap(), printed };
+        dev.line_with(&["Ready after"]);
+        dev
+    }
+}
+
+impl Dev {
+    /// Waits for a line with all these parts.
+    #[track_caller]
+    fn line_with(&self, parts: &[&str]) -> String {
+        eventually_blocking(&format!("a line with {parts:?}"), || {
+            let has_ended = !processes::is_alive(self.process.id());
+            let printed = fs::read_to_string(&self.printed).unwrap();
+            let found = printed.lines().find(|line| parts.iter().all(|part| line.contains(part)));
+            assert!(found.is_some() || !has_ended, "`dev` has ended without {parts:?}");
+            found.map(str::to_owned)
+        })
+    }
+
+    #[track_caller]
+    fn url_after(&self, text: &str) -> String {
+        let line = self.line_with(&[text]);
+        line.split_whitespace().find(|word| word.starts_with("http://127.0.0.1:")).expect(&line).to_owned()
+    }
+
+    /// Presses Ctrl-C.
+    fn interrupt(mut self) {
+        assert!(processes::signal_group(self.process.id(), Signal::INT));
+        assert!(self.process.wait().unwrap().success());
+    }
+}
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        if matches!(self.process.try_wait(), Ok(None)) {
+            processes::signal_group(self.process.id(), Signal::INT);
+            _ = self.process.wait();
+        }
+        println!("{}", fs::read_to_string(&self.printed).unwrap_or_default());
+    }
+}
+
+fn ended(command: &mut Command) -> Ended {
+    let (code, stdout, stderr) = output(command);
+    Ended { code, said: stdout + &stderr }
+}
+
+/// Sends a request with more header lines, and returns the whole response.
+fn request(url: &str, method: &str, headers: &str, body: &str) -> String {
+    let (host, path) = url.trim_start_matches("http://").split_once('/').unwrap();
+    let mut stream = TcpStream::connect(host).unwrap();
+    let head = format!(
+        "host: {host}\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: {}",
+        body.len()
+    );
+    stream
+        .write_all(format!("{method} /{path} HTTP/1.1\r\n{head}\r\n{headers}\r\n{body}").as_bytes())
+        .unwrap();
+
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+fn approve(url: &str) {
+    let response = request(url, "POST", "", "true");
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+}
+
+/// A page of the web UI, as a browser gets it that has opened the URL with the token.
+fn page_of(ui: &str, path: &str) -> String {
+    let (origin, token) = ui.split_once("/?token=").unwrap();
+    let cookie = format!("cookie: jointlambda-{}={token}\r\n", origin.rsplit(':').next().unwrap());
+    request(&format!("{origin}{path}"), "GET", &cookie, "")
+}
