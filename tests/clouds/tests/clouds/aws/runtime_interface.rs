@@ -65,7 +65,10 @@ async fn functions_complete_a_run_and_the_sweeper_takes_its_timer() {
     // The emulator has no asynchronous invocations. So this server accepts the events, and the test delivers them.
     let (accepted, events) = mpsc::channel();
     let lambda = exchange::serve(move |request| {
-        accepted.send((request.line().to_owned(), request.body.clone())).ok()?;
+        // A function also opens its connection with a dry run.
+        if request.header("x-amz-invocation-type") == Some("Event") {
+            accepted.send((request.line().to_owned(), request.body.clone())).ok()?;
+        }
         Some(exchange::http(202, &[], b""))
     });
 
