@@ -208,7 +208,7 @@ macro_rules! serve_selected {
                 $crate::approval::$provider::Approval, $crate::lasting::Lasting, $crate::lasting::Crowd, $crate::pair::Pair,
                 $crate::waits::both::Waits,
                 $crate::shop::first::Shop, $crate::shop::second::Shop,
-                $crate::review::first::Review, $crate::review::edited::Review,
+                $crate::review::first::Review, $crate::review::edited::Review, $crate::review::paused::Review,
                 $crate::desk::first::Desk, $crate::desk::second::Desk, $crate::desk::reverted::Desk,
                 $crate::retyped::$provider::old::Retyped, $crate::retyped::$provider::new::Retyped,
                 $crate::studio::first::Studio, $crate::studio::second::Studio,

@@ -45,3 +45,4 @@ macro_rules! release {
 
 release!(first, text:);
 release!(edited, text: let text = scan(text + " again").await;);
+release!(paused, text: sleep("1 day").await;);

@@ -12,7 +12,7 @@ use std::{
 use jointlambda_cloud_tests::{
     package::{STUB_MANIFEST, tool, write_stubs},
     processes::{self, output},
-    review::{edited, first},
+    review::{edited, first, paused},
 };
 use jointlambda_test_support::{eventually_blocking, target_folder};
 use rustix::process::Signal;
@@ -129,6 +129,31 @@ fn on_alibaba_cloud_alone_an_upload_waits_for_its_function_and_old_versions_go()
 }
 
 #[test]
+fn a_run_at_a_step_that_an_edit_removes_stays_on_its_version() {
+    let package = Package::new("[clouds.AWS]\nsame_as = 'ALI'\n");
+    write_stubs::<paused::Review>(package.folder.path());
+    let dev = package.start();
+
+    for name in ["sleeps", "waits"] {
+        package.tool(&format!("dev upload Cargo.toml clips/in/{name}")).ok();
+    }
+    let url = dev.url_after("approve in/waits at");
+    approve(&dev.url_after("approve in/sleeps at"));
+    eventually_blocking("the run to sleep", || {
+        let status = package.cli(&format!("status {}", package.key_of("in/sleeps"))).ok();
+        if status.contains("sleep ") { Ok(()) } else { Err(status) }
+    });
+
+    write_stubs::<first::Review>(package.folder.path());
+    dev.line_with(&["1 migrated"]);
+    dev.line_with(&["note:", "`sleep", "cannot move"]);
+    dev.line_with(&["note: some runs stay on their version"]);
+
+    approve(&url);
+    dev.line_with(&["published in/waits"]);
+}
+
+#[test]
 fn what_is_missing_is_said_before_anything_is_compiled() {
     let package = Package::new("");
     package.tool("dev down ALI").fails_with("start `cargo jointlambda dev`");
@@ -227,7 +252,11 @@ impl Package {
     /// The key of the run that an upload has started.
     fn key_of(&self, object: &str) -> String {
         let listed = self.cli(&format!("list --tag object={object}")).ok();
-        listed.split_whitespace().find(|word| word.starts_with("s3-")).expect(&listed).to_owned()
+        listed
+            .split_whitespace()
+            .find(|word| word.starts_with("s3-") || word.starts_with("oss-"))
+            .expect(&listed)
+            .to_owned()
     }
 
     fn start(&self) -> Dev {

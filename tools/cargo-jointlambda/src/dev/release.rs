@@ -1,25 +1,19 @@
 //! One release on the emulators: compiles the package, writes what `build` would write, and applies that.
-//!
-//! A debug binary is too large to be zipped and uploaded after each edit. So each release has a folder with its binaries, and the
-//! zips hold only a script that starts one of those. The folder also has the release's own lock files, so the package's stay as they are.
+
+mod announce;
+mod launch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env, fs, io,
-    os::unix::fs::PermissionsExt as _,
+    env, fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
 };
 
 use jointlambda_dev::Variables;
-use jointlambda_providers::deployed::{KEYS, LOCK_FOLDER, LOG_FORMAT};
-use jointlambda_settings::{
-    EventSource, File, Upgrade,
-    deploy::file_name,
-    dev::{LOGS_VARIABLE, SETTINGS_VARIABLE, Session},
-};
-use jointlambda_text::shell_word;
+use jointlambda_providers::deployed::LOCK_FOLDER;
+use jointlambda_settings::{File, Upgrade, deploy::file_name};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -31,19 +25,19 @@ use super::{
 };
 use crate::{
     args::DeploymentArgs,
-    build::{self, Managed, Options, Output, Pruning, release, shown},
+    build::{self, Managed, Options, Output, Pruning, release},
     compile::Compilation,
     deploy::{
         finish::{self, DeployedCli},
         folder::failed_to,
-        say, summary, versions,
+        versions,
     },
     deployments::Earlier,
     described::{Described, short},
     platform::Provider,
     program::Programs,
     project::Project,
-    settings::{self, Settings},
+    settings::Settings,
     terraform::{
         self,
         entrance::PUBLIC_URLS,
@@ -83,6 +77,8 @@ pub(super) struct Release {
     environments: BTreeMap<Provider, Variables>,
     /// The outputs of all roots.
     outputs: Vec<Map<String, Value>>,
+    /// Why the runs at some step could not migrate. That matters only if a run is there.
+    refusal: Option<String>,
     notes: Vec<String>,
 }
 
@@ -152,7 +148,7 @@ impl Releaser<'_> {
         let folder = self.folder_of(self.history.last + 1);
         self.fill_folder(&folder, &binaries).map_err(|error| failed_to("write", &folder, &error))?;
         let cli = folder.join("bin").join(&crate::compile::cli_of(self.project)?.0);
-        let mut notes = Vec::from_iter(record_in_lock_files(&cli, &folder.join(LOCKS)));
+        let refusal = record_in_lock_files(&cli, &folder.join(LOCKS));
 
         let complete = |_: &Project, described: &Described| {
             Settings::complete(Some(&settings.text), described, &[], ("dev", stage.as_deref()))
@@ -161,6 +157,7 @@ impl Releaser<'_> {
         self.refuse_what_is_not_emulated(&programs)?;
         self.write_files(&mut programs, Pruning::None)?;
 
+        let mut notes = Vec::new();
         let providers = programs.programs.iter().map(|program| program.provider);
         let environments =
             providers.map(|provider| (provider, settings.environment(provider, &mut notes))).collect();
@@ -171,6 +168,7 @@ impl Releaser<'_> {
             folder,
             environments,
             outputs: Vec::new(),
+            refusal,
             notes,
         })
     }
@@ -193,7 +191,11 @@ impl Releaser<'_> {
         if has_earlier_versions
             && File::read(&release.programs.workflows[0].settings.text)?.upgrade != Upgrade::Manual
         {
-            finished = finished.and(finish::migrate(&release.cli));
+            let migrated = finish::migrate(&release.cli);
+            release.notes.extend(
+                release.refusal.take().filter(|_| migrated.as_ref().is_ok_and(|notes| !notes.is_empty())),
+            );
+            finished = finished.and(migrated);
         }
         release.notes.extend(finished.unwrap_or_else(|trouble| vec![trouble.lines().trim_end().to_owned()]));
         Ok(())
@@ -278,69 +280,6 @@ impl Releaser<'_> {
         files.write(&out, &files.changes(&out, true)?)
     }
 
-    /// Gives the folder of a release the binaries, a script that starts each one, and the lock files of the last release.
-    fn fill_folder(&self, folder: &Path, binaries: &BTreeMap<String, PathBuf>) -> io::Result<()> {
-        _ = fs::remove_dir_all(folder);
-        fs::create_dir_all(folder.join("bin"))?;
-        fs::create_dir_all(folder.join(LOCKS))?;
-
-        for (name, binary) in binaries {
-            let own = folder.join("bin").join(name);
-            fs::hard_link(binary, &own).or_else(|_| fs::copy(binary, &own).map(drop))?;
-            fs::write(folder.join(name), self.script(folder, &own))?;
-            fs::set_permissions(folder.join(name), fs::Permissions::from_mode(0o755))?;
-        }
-
-        for file in
-            fs::read_dir(self.folder_of(self.history.last).join(LOCKS)).into_iter().flatten().flatten()
-        {
-            fs::copy(file.path(), folder.join(LOCKS).join(file.file_name()))?;
-        }
-        Ok(())
-    }
-
-    /// An emulator starts a function without arguments. Its output then goes into the file that `dev` follows.
-    fn script(&self, folder: &Path, binary: &Path) -> String {
-        let exports = self
-            .own_environment(folder)
-            .map(|(name, value)| format!("export {name}={}\n", shell_word(&value)));
-        let [binary, logs] = [binary, &self.folder.logs()].map(|path| shell_word(&path.to_string_lossy()));
-
-        format!(
-            "#!/bin/sh\n{}[ $# -eq 0 ] || exec {binary} \"$@\"\n\
-             {LOG_FORMAT}=json exec {binary} >>{logs}/\"$JOINTLAMBDA_CLOUD $JOINTLAMBDA_FUNCTION\" 2>&1\n",
-            exports.concat()
-        )
-    }
-
-    /// The variables of both functions and clients. The empty home hides the credentials in the user's files.
-    fn own_environment(&self, folder: &Path) -> [(&'static str, String); 3] {
-        let text = |path: PathBuf| path.to_string_lossy().into_owned();
-        [
-            ("HOME", text(self.folder.state("home"))),
-            ("AWS_EC2_METADATA_DISABLED", "true".to_owned()),
-            (LOCK_FOLDER, text(folder.join(LOCKS))),
-        ]
-    }
-
-    fn session(&self, folder: &Path) -> Session {
-        let paths =
-            [(SETTINGS_VARIABLE, self.files().join(settings::FILE)), (LOGS_VARIABLE, self.folder.logs())];
-        let paths = paths.map(|(name, path)| (name, path.to_string_lossy().into_owned()));
-        let own = self
-            .own_environment(folder)
-            .into_iter()
-            .chain(paths)
-            .chain([(KEYS, self.history.signing_secret.clone())]);
-
-        let mut session = Session::default();
-        session.environment = own
-            .map(|(name, value)| (name.to_owned(), value))
-            .chain(self.clouds.client_environment())
-            .collect();
-        session
-    }
-
     fn refuse_what_is_not_emulated(&self, programs: &Programs) -> Result<(), Trouble> {
         let all = || programs.workflows.iter().flat_map(|workflow| &workflow.described);
 
@@ -387,74 +326,6 @@ impl Releaser<'_> {
     }
 }
 
-impl Release {
-    /// Tells the user what runs, and what to try.
-    pub(super) fn introduce(&self, ui: String, clouds: &Clouds, took: Duration) {
-        let names = clouds.names();
-        let mut rows = vec![("web UI".to_owned(), ui)];
-        rows.extend(self.urls());
-        rows.push(("start a run".to_owned(), summary::start_command(&self.programs, "emulators")));
-
-        for section in self.programs.workflows.iter().flat_map(|workflow| workflow.settings.events.values()) {
-            if let EventSource::Bucket { name, prefix } = &section.source {
-                let place = if prefix.is_empty() || prefix.ends_with('/') {
-                    prefix.clone()
-                } else {
-                    format!("{prefix}KEY")
-                };
-                rows.push((
-                    "upload a file".to_owned(),
-                    format!("cargo jointlambda dev upload FILE {}", shell_word(&format!("{name}/{place}"))),
-                ));
-            }
-        }
-
-        // While the home is down, no upload or request starts a run.
-        let home = self
-            .programs
-            .described()
-            .map(|described| &described.definition.clouds[described.definition.home].name);
-        let other = names.iter().find(|name| Some(*name) != home).or(names.first());
-        rows.extend(
-            other.map(|name| ("take a cloud down".to_owned(), format!("cargo jointlambda dev down {name}"))),
-        );
-
-        say(&format!(
-            "\nReady after {:.1} s, with {} on emulators. Saving a file makes a release.\n",
-            took.as_secs_f64(),
-            names.join(" and ")
-        ));
-        let width = rows.iter().map(|(what, _)| what.len()).max().unwrap_or(0);
-        rows.iter().for_each(|(what, how)| say(&format!("  {what:width$}  {how}")));
-
-        say("\nYour functions' own network calls are real: nothing isolates them.");
-        say(match clouds.aliyun_region() {
-            Some(_) => {
-                "The emulator of Alibaba Cloud enforces only the permission to invoke. Its rows are in memory, so all runs end with `dev`."
-            }
-            None => "Runs outlast Ctrl-C, and continue at the next start.",
-        });
-        self.notes.iter().for_each(|note| say(&format!("note: {note}")));
-    }
-
-    pub(super) fn announce(&self, took: Duration) {
-        let versions =
-            Vec::from_iter(versions::current_ids(&self.programs).iter().map(|id| short(id).to_owned()));
-        say(&format!("Released {} after {:.1} s.", versions.join(", "), took.as_secs_f64()));
-        self.notes.iter().for_each(|note| say(&format!("note: {note}")));
-    }
-
-    fn urls(&self) -> impl Iterator<Item = (String, String)> {
-        [("HTTP API", "http"), ("signals", PUBLIC_URLS)].into_iter().flat_map(|(what, name)| {
-            let urls =
-                self.outputs.iter().filter_map(move |outputs| outputs.get(name)?.as_object()).flatten();
-            urls.map(move |(workflow, url)| {
-                (format!("{what} of {workflow}"), url.as_str().unwrap_or_default().to_owned())
-            })
-        })
-    }
-}
-
 fn places(programs: &Programs) -> BTreeMap<String, Place> {
     let mut places = BTreeMap::new();
     for described in programs.workflows.iter().flat_map(|workflow| &workflow.described) {
@@ -464,7 +335,7 @@ fn places(programs: &Programs) -> BTreeMap<String, Place> {
     places
 }
 
-/// Runs `lock` on the release's own lock files. Returns a note if some runs will not be able to migrate.
+/// Runs `lock` on the release's own lock files. Returns why the runs at some step could not migrate, if that is so.
 fn record_in_lock_files(cli: &Path, locks: &Path) -> Option<String> {
     let output = Command::new(cli).arg("lock").env(LOCK_FOLDER, locks).stdin(Stdio::null()).output().ok()?;
     let error = finish::error_of(&output);
@@ -473,6 +344,5 @@ fn record_in_lock_files(cli: &Path, locks: &Path) -> Option<String> {
     }
 
     let why = error.split_once(".lock: ").map_or(&*error, |(_, why)| why);
-    let why = why.split("; in the lock file").next().unwrap_or(why);
-    Some(format!("{why}. Such runs stay on their version; the history is in {}", shown(locks)))
+    Some(why.split("; in the lock file").next().unwrap_or(why).to_owned())
 }

@@ -104,7 +104,7 @@ mod tests {
         let emulated = Emulated::new(
             r#"
             retention = "9d"
-            telemetry.sweeper = "https://localhost:1@real.example"
+            telemetry.sweeper = "https://localhost.real.example"
             events.jobs.queue = "arn:aws:sqs:us-east-1:111122223333:jobs"
             moved_from = [{ provider = "aws", region = "us-east-1", table = "old", endpoint = "https://real.example" }]
             [clouds.AWS]

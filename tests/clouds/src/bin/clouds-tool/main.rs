@@ -46,6 +46,9 @@ fn main() -> ExitCode {
         Ok(selected) if selected == select::<review::edited::Review>().1 => {
             return jointlambda::__program!(review::edited::Review).main();
         }
+        Ok(selected) if selected == select::<review::paused::Review>().1 => {
+            return jointlambda::__program!(review::paused::Review).main();
+        }
         Ok(selected) if selected == select::<Studio>().1 => return jointlambda::__program!(Studio).main(),
         Ok(selected) if selected == select::<Rights>().1 => return jointlambda::__program!(Rights).main(),
         Ok(selected) if selected == select::<Mixed>().1 => return jointlambda::__program!(Mixed).main(),
