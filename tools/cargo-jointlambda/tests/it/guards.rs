@@ -119,8 +119,13 @@ fn terraform_removes_a_version_only_after_it_was_pruned() {
         let error = refusal(&account.take(&partial, &["--overwrite"]), &["plan", WITHOUT_KEYS]);
         assert!(error.contains("the-output-folder-must-have-functions-12345678"), "{error}");
 
-        // The version stays pruned through another build.
+        // On AWS, the module of a pruned version still has its logs.
         project.build(&["--prune"]);
+        let state = account.apply(&project, &[]).ok(&["state", "list"]);
+        assert_eq!(state.contains("01234567"), provider == "aws", "{state}");
+
+        // The version stays removed through another build.
+        project.build(&["--prune-stores"]);
         let state = account.apply(&project, &[]).ok(&["state", "list"]);
         assert!(state.contains("12345678") && !state.contains("01234567"), "{state}");
     }

@@ -217,7 +217,8 @@ fn leaves_a_region(project: &Project, terraform: &Terraform) {
         project.build(&[option]);
         terraform.ok(&["get"]);
         terraform.ok(&["apply", "-auto-approve", "-var=keep_data=true"]);
-        assert!(!is_there("module.functions-12345678"), "{option}");
+        assert!(!is_there("module.functions-12345678-us-east-1.aws_lambda_function"), "{option}");
+        assert_eq!(is_there("module.functions-12345678"), has_store, "the logs go with the stores: {option}");
         assert!(is_there("module.functions-23456789-ap-northeast-1"), "{option}");
         assert_eq!(is_there("module.store-us-east-1"), has_store, "{option}");
     }
@@ -268,7 +269,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     let refused = String::from_utf8(other.run(&["plan"]).stderr).unwrap();
     assert!(refused.contains("the-output-folder-must-have-functions-01234567"), "{refused}");
 
-    // A second definition is added beside the first one. After pruning, the first one is gone.
+    // A second definition is added beside the first one. After pruning, only the logs of the first one are left.
     project.redefine();
     project.build(&[]);
     terraform.ok(&["get"]);
@@ -279,7 +280,8 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
     let applied = terraform.ok(&["apply", "-auto-approve", keep]);
     assert!(applied.contains("Resources: 0 added, 0 changed, "), "{applied}");
     let state = terraform.ok(&["state", "list"]);
-    assert!(state.contains("12345678") && !state.contains("01234567"), "{state}");
+    let left = Vec::from_iter(state.lines().filter(|line| line.starts_with("module.functions-01234567")));
+    assert!(left.len() == 5 && left.iter().all(|line| line.contains("aws_cloudwatch_log_group")), "{state}");
     nothing_to_do(&terraform);
     // The emulator does not return all attributes of alarms.
     let topics =
