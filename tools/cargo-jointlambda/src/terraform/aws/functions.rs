@@ -263,7 +263,7 @@ pub(crate) fn signals(
     module
 }
 
-/// The module of an [entrance](crate::terraform::entrance), without what leads to it.
+/// The module of an entrance, without what leads to it.
 pub(super) fn entrance(
     described: &Described,
     settings: &Settings,
