@@ -62,6 +62,7 @@ const FOR_CLOUDS: &[Tool] = &[
     ALIBABA_SDKS,
     TERRAFORM,
     AWS_PROVIDER_5,
+    AWS_PROVIDER_6,
 ];
 
 pub(crate) const SUITES: &[Suite] = &[
