@@ -1,5 +1,5 @@
 //! The protocol: finds the epoch in which a row lives, or begins one, and does a request there.
-//! `model/src/quorum/caller.rs` follows this file.
+//! `tests/model/src/quorum/caller.rs` follows this file.
 
 use std::{collections::BTreeMap, time::Duration};
 
