@@ -25,22 +25,12 @@ mod lang;
 
 pub mod runtime;
 
-mod flow;
-
 mod store;
 
-mod send;
-
-mod limits;
-
-mod commit;
-
-// A dispatch opens waits, and a wait that ends dispatches what follows.
-mod dispatch;
+// The protocol opens waits, and a wait that ends continues with the protocol.
 mod edit;
+mod protocol;
 mod waits;
-
-mod retry;
 
 mod recovery;
 
@@ -74,8 +64,6 @@ pub use definition::{
     placement,
 };
 pub use error::{Cause, Error, ErrorChain, Failed, Fault, GivenUp, Result};
-#[doc(hidden)]
-pub use handler::once::has_found_a_begun_call;
 pub use jointlambda_providers::Cloud;
 #[doc(hidden)]
 pub use lang::private;
@@ -95,6 +83,8 @@ pub use lang::{
     state, stream, tags, topic, transaction, untyped, wait,
     wait::{Answer, Answers, TimedOut},
 };
+#[doc(hidden)]
+pub use protocol::extensions::at_most_once::has_found_a_begun_call;
 pub use recovery::{
     report::{
         FailedAttempt, InstanceReport, InstanceState, Kept, OpenSignals, StepValues, UnseenCloud, ValuesOf,

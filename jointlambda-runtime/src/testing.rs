@@ -16,7 +16,7 @@ pub use crate::{
     lang::hooks::{CreatedTicket, Hook, Subscription, install, on_pure_call, on_ticket},
     lang::real_io::with_io,
     lang::rig::{ChildMock, Mock, Rig, use_rig},
-    send::batch::peek as member_of_batch,
+    protocol::extensions::batch::gather::peek as member_of_batch,
     wire::context::Context,
     wire::envelope::path,
 };
@@ -142,7 +142,7 @@ pub fn read_row(bytes: &Bytes, definition: &Definition) -> bool {
         || codec::unpack_row::<Output>(bytes, "an output").is_ok()
         || codec::unpack_row::<Waiting>(bytes, "a wait").is_ok()
         || is_arrival(bytes)
-        || crate::retry::is_row(bytes)
+        || crate::protocol::extensions::retry::is_row(bytes)
         || member_of_batch(bytes).is_some();
     let of_row = committed.and_then(|row| match row {
         Committed::Stored { summary, .. } => Some(summary),

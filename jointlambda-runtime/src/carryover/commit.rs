@@ -14,15 +14,18 @@ use super::{
 };
 use crate::{
     backoff::CONCURRENCY,
-    commit::{Decider, Settled, finish::Cleaner},
-    dispatch::start::{self, RunSpec},
     edit,
     error::{Fault, StoreError},
     id::{Incarnation, RunId},
-    limits::Limits,
+    protocol::{
+        commit::{Decider, Settled},
+        end::Cleaner,
+        extensions::{delivery::sweepers::SweeperOf, limits::Limits},
+        failover::Sender,
+        start::{self, RunSpec},
+    },
     recovery::{cleanup::CleanupStarter, expiry, recoverer::Recoverer, stranded::Stranded, walk::OpenSteps},
     runtime::{Runtime, actor::Actor},
-    send::{sender::Sender, sweepers::SweeperOf},
     store::{
         instance::Instance,
         runs::{EndOfHold, Run},

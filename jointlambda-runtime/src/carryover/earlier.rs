@@ -15,9 +15,9 @@ use crate::{
         machine::{Code, Links},
         topic::AnyTopic,
     },
+    protocol::{extensions::delivery::sweepers, failover::Sender},
     recovery::{recoverer::Recoverer, unread::unread},
     runtime::Runtime,
-    send::{sender::Sender, sweepers},
     store::{
         compensations,
         runs::Run,

@@ -4,9 +4,11 @@ use futures_util::future::BoxFuture;
 
 use super::plan::continued;
 use crate::{
-    commit::finish::Cleaner,
-    dispatch::start::{self, RunSpec},
     error::Fault,
+    protocol::{
+        end::Cleaner,
+        start::{self, RunSpec},
+    },
     runtime::{Runtime, actor::Actor},
     store::runs::{EndOfHold, Run},
     wire::{

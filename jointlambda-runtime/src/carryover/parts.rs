@@ -12,7 +12,7 @@ use crate::{
         records::Entry,
         steps::{Step, steps},
     },
-    retry,
+    protocol::extensions::retry,
     runtime::{Runtime, actor::Actor},
     store::{instance::Instance, parts::RunPart, runs::Run, series, topics},
     wire::envelope::{Continuation, path},

@@ -57,10 +57,10 @@ mod restore {
 
     use super::{Saved, codec, topics};
     use crate::{
-        dispatch::start::{self, RunSpec},
         error::{Fault, chain},
         id::{Digest, RunId},
         lang::{hooks, lock::translate::Translator},
+        protocol::start::{self, RunSpec},
         runtime::{Runtime, actor::Actor},
         wire::{
             envelope::{Continuation, Term},

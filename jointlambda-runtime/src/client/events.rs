@@ -2,14 +2,14 @@
 
 use super::Client;
 use crate::{
-    dispatch::{
-        rehearsal::rehearse,
-        start::{Request, first_continuation},
-    },
     error::Fault,
     lang::{
         events::{Event, Origin},
         untyped::AnyInput,
+    },
+    protocol::{
+        extensions::rehearsal::rehearse,
+        start::{Request, first_continuation},
     },
     runtime::actor::Actor,
     store,

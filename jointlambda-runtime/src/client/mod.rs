@@ -56,18 +56,18 @@ pub use self::{
 };
 use crate::{
     backend::Sql,
-    dispatch::start,
     id::RunId,
     lang::untyped::AnyInput,
+    protocol::start,
     runtime::Runtime,
     store::{rows::Rows, runs::Run},
     waits::wake::Notify,
 };
 pub use crate::{
     carryover::{OtherDeployment, RedriveError},
-    dispatch::start::StartError,
     edit::{EditKind, Repair},
     id::MAX_KEY_BYTES,
+    protocol::start::StartError,
     store::{
         runs::{MAX_REDRIVES, ParentRun, Status},
         series::MAX_SERIES_BYTES,

@@ -1,7 +1,7 @@
 //! Fusion: which calls a function's process may run after its own, and what it needs from its platform for
 //! that.
 //!
-//! If `g(y).await` directly follows `f(x).await`, the process that ran `f` may also run `g` (`dispatch/fused.rs`). All
+//! If `g(y).await` directly follows `f(x).await`, the process that ran `f` may also run `g` (`extensions/fusion.rs`). All
 //! of this follows from a definition, and from which of its clouds are the same. None of it is in names, rows
 //! or the definition's hash, so it may change while runs are in flight.
 

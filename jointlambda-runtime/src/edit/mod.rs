@@ -20,10 +20,10 @@ use crate::{
         self, convert,
         splice::{Path, listed},
     },
-    commit::{Decider, execute::Loaded},
     definition::{NodeIndex, NodeKind, VarIndex},
     error::{Failed, Fault},
     lang::{lock::Described, machine::Input},
+    protocol::{commit::Decider, execute::Loaded},
     runtime::{Runtime, actor::Actor},
     store::instance::Instance,
     wire::{

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{EditKind, Edited, Repair};
 use crate::{
     codec::json::to_json,
-    commit::Decider,
     error::Fault,
     id::{Digest, RunId},
+    protocol::commit::Decider,
     runtime::{Runtime, actor::Actor},
     store::{instance::Home, repairs::log},
     time::Timestamp,

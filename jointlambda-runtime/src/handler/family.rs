@@ -7,10 +7,9 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use crate::{
-    backend::prerequisite::Prerequisite,
-    backend::{Delivery, Handler},
-    dispatch::start::dispatch_first,
+    backend::{Delivery, Handler, prerequisite::Prerequisite},
     error::{Fault, GivenUp},
+    protocol::start::dispatch_first,
     recovery::{cleanup::CleanupStarter, recoverer::Recoverer},
     runtime::{Runtime, actor::Actor},
     store::payload::Values,

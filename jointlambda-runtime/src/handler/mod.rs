@@ -1,51 +1,36 @@
 //! What a function does when an envelope arrives. Start here to read the protocol.
 
-mod batch;
-mod call;
-mod call_info;
-mod chunks;
-mod dead_letter;
 mod family;
-mod interrupt;
-pub(crate) mod once;
-mod pure;
-mod within;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use self::{
-    batch::Batches,
-    call::{Order, Receiver},
-};
 use crate::{
-    backend::prerequisite::Prerequisite,
-    backend::{Delivery, Handler, Measured, SWEEPER},
+    backend::{Delivery, Handler, Measured, SWEEPER, prerequisite::Prerequisite},
     carryover,
-    commit::Decider,
-    dispatch::{self, fused::CALLS_PER_RUN_CHECK},
     error::{Fault, GivenUp},
-    limits::{Limits, Permit},
-    retry,
+    protocol::{
+        call::{Order, Receiver, Route},
+        commit::Decider,
+        dispatch,
+        extensions::{
+            batch::Batches,
+            fusion::CALLS_PER_RUN_CHECK,
+            limits::{Limits, Permit},
+            retry,
+        },
+        failover::{Outgoing, SendMode, Sender},
+    },
     runtime::{
         Runtime,
         actor::{Actor, CONFIRMED_FOR},
     },
-    send::sender::{Outgoing, SendMode, Sender},
     store::instance::Instance,
     waits::wake::Waker,
     wire::envelope::{CloudSet, Envelope, Task},
 };
-
-/// How an event has reached this process.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Route {
-    Queue,
-    /// This process has just committed it.
-    HandOff,
-}
 
 #[async_trait]
 impl Handler for Runtime {

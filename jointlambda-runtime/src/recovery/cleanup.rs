@@ -11,13 +11,11 @@ use tokio::time::Instant;
 
 use super::recoverer::Recoverer;
 use crate::{
-    commit::finish::Cleaner,
-    dispatch::start,
     error::Fault,
     id::RunId,
     lang::cleanup::{AbortReason, Aborted, CleanupSite},
+    protocol::{end::Cleaner, extensions::delivery::delayed, failover::Sender, start},
     runtime::{Runtime, actor::Actor},
-    send::{delayed, sender::Sender},
     store::{
         compensations,
         payload::Values,

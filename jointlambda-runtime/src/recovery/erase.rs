@@ -4,7 +4,7 @@ use crate::{
     definition::CloudIndex,
     error::Fault,
     id::ObjectsOf,
-    limits::Limits,
+    protocol::extensions::limits::Limits,
     runtime::{Runtime, actor::Actor},
     store::{parts::RunPart, payload::Values},
     wire::envelope::CloudSet,

@@ -10,9 +10,9 @@ use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use super::redrive::{self, Branches};
 use crate::{
-    commit::{Settled, cursor::At},
     error::{Fault, StoreError},
     id::RowKey,
+    protocol::{commit::Settled, cursor::At},
     runtime::Runtime,
     store::{
         instance::Instance,

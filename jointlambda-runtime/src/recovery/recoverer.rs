@@ -8,18 +8,22 @@ use tokio::time::Instant;
 
 use crate::{
     backoff::{CONCURRENCY, is_past},
-    commit::finish::Cleaner,
     error::Fault,
     id::RowKey,
-    limits::Limits,
+    protocol::{
+        end::Cleaner,
+        extensions::limits::Limits,
+        failover::{OpenCall, Outgoing, SendMode, Sender},
+    },
     recovery::walk::{LookTimes, Purpose, Waits, Walker},
     runtime::{Runtime, actor::Actor},
-    send::sender::{OpenCall, Outgoing, SendMode, Sender},
     store::runs::Run,
     time::Timestamp,
     waits::signal::Watchers,
-    wire::envelope::{self, Envelope, Failure, Task, Term},
-    wire::wait::WaitFor,
+    wire::{
+        envelope::{self, Envelope, Failure, Task, Term},
+        wait::WaitFor,
+    },
 };
 
 /// How long to search an overdue run for the call that it waited for.

@@ -15,16 +15,18 @@ use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 pub(crate) use self::survey::{Reached, survey};
 use crate::{
     backoff::CONCURRENCY,
-    commit::{
-        Decider, Settled, Successor,
-        cursor::{At, FanOut, Position, Visit, Visitor},
-        first_ok,
-    },
     definition::NodeIndex,
     error::Fault,
-    recovery::branches::{branch_of, is_open},
-    recovery::expiry::Evidence,
-    recovery::traversal::{Budget, Traversal},
+    protocol::{
+        commit::{Decider, Settled, Successor},
+        cursor::{At, FanOut, Position, Visit, Visitor},
+        extensions::race,
+    },
+    recovery::{
+        branches::{branch_of, is_open},
+        expiry::Evidence,
+        traversal::{Budget, Traversal},
+    },
     runtime::{Runtime, actor::Actor},
     store::{
         instance::{Full, Instance, call_id},
@@ -197,8 +199,7 @@ impl Visitor for TakeOver<'_> {
             None => {
                 let last = arrived.iter().flatten().map(|arrived| arrived.stamp.at_ms).max();
                 let due_at = last.map_or(at.since, |at_ms| self.actor.term.started_at.saturating_add(at_ms));
-                first_ok::is_due(&frame.fan_in, &arrived)
-                    && self.evidence.is_missing(settled.as_ref(), due_at)
+                race::is_due(&frame.fan_in, &arrived) && self.evidence.is_missing(settled.as_ref(), due_at)
             }
         });
         // The `Err` came from some of the branches, so all of them are visited.
@@ -264,7 +265,7 @@ impl Won {
         };
 
         // A race in which all branches have failed has no winner.
-        let counted = first_ok::that_count(&frame.fan_in, arrived);
+        let counted = race::that_count(&frame.fan_in, arrived);
         let is_winner = |one: &Ending| matches!(one.ended, Ended::Returned(_)) && counted.contains(one);
         let winners = (0..).zip(arrived).filter(|(_, one)| one.as_ref().is_some_and(is_winner));
         let winners = Vec::from_iter(winners.map(|(index, _)| index));

@@ -18,14 +18,13 @@ pub use self::{
     step::{InstanceReport, InstanceState, UnseenCloud, WaitsFor},
 };
 use crate::{
-    commit::{
-        Decider, Settled, Successor, Summarised,
-        cursor::{At, FanOut, Position, Visit, Visitor},
-        first_ok,
-    },
     definition::{CloudIndex, NodeDef, WaitKind},
     error::{Fault, StoreError},
-    flow::at_most::{self, Started},
+    protocol::{
+        commit::{Decider, Settled, Successor, Summarised},
+        cursor::{At, FanOut, Position, Visit, Visitor},
+        extensions::race,
+    },
     recovery::{
         traversal::{Budget, Traversal},
         walk::Walker,
@@ -37,12 +36,12 @@ use crate::{
     },
     time::Timestamp,
     waits::Gate,
-    wire::wait::Waiting,
     wire::{
+        at_most::{self, Started},
         envelope::{Call, CloudSet, Continuation, Ended, Ending, EventId, Stamp, path},
         record::RunRecord,
         stamp::Inside,
-        wait::WaitFor,
+        wait::{WaitFor, Waiting},
     },
 };
 
@@ -223,7 +222,7 @@ impl Visitor for Report<'_> {
         // Nothing arrives at a wait for a time.
         let is_only_time = frame.wait_for() == Some(WaitFor::Time);
         let is_write = self.runtime.definition.wait_of(frame.join) == Some(WaitKind::Write);
-        let waits = is_only_time || !first_ok::is_due(&frame.fan_in, &arrived);
+        let waits = is_only_time || !race::is_due(&frame.fan_in, &arrived);
         let until = frame.fan_in.wait().and_then(|wait| wait.until);
         if settled.is_none() && there == frame.of {
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);

@@ -5,10 +5,9 @@
 //! was frozen or cut off reads that row before it does anything else.
 
 use crate::{
-    commit::finish::Cleaner,
     error::Fault,
+    protocol::{end::Cleaner, failover::Sender},
     runtime::Runtime,
-    send::sender::Sender,
     store::runs::{Owner, Run, RunState},
     wire::envelope::Failure,
 };

@@ -10,8 +10,8 @@ use tokio::{
 
 use crate::{
     backoff::{CONCURRENCY, is_past},
-    commit::cursor::{Position, Visit, Visitor},
     error::Fault,
+    protocol::cursor::{Position, Visit, Visitor},
 };
 
 /// If a traversal has more open positions than this, it waits until no other traversal of the process has as

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use futures_util::TryStreamExt as _;
 
 use crate::{
-    commit::{Decider, first_ok},
     error::Fault,
     id::RunId,
+    protocol::{commit::Decider, extensions::race},
     runtime::Runtime,
     store::{
         runs::{MAX_REDRIVES, Run},
@@ -64,7 +64,7 @@ async fn has_read(runtime: &Runtime, latest: &Run, topic: &str, reader: &Reader)
             .cloned()
             .flatten()
             .filter(|own| matches!(own.ended, Ended::Returned(_)));
-        return Ok(own.is_some_and(|own| first_ok::that_count(&arm.fan_in, &arms) == [own]));
+        return Ok(own.is_some_and(|own| race::that_count(&arm.fan_in, &arms) == [own]));
     }
     Ok(false)
 }

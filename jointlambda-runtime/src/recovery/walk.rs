@@ -17,27 +17,25 @@ use std::{
 
 use tokio::time::Instant;
 
-pub(crate) use branches::Reached;
-pub(crate) use resting::{OpenSteps, Reach, Resting};
-pub(crate) use waits::Waits;
-
 use crate::{
-    commit::{
-        Decider, Settled, Successor,
-        cursor::{At, FanOut, Follows, Position, Visit, Visitor},
-        join::ArrivalResult,
-    },
     definition::{FunctionDef, NodeDef, NodeIndex},
     error::Fault,
     id::RowKey,
-    limits::Limits,
+    protocol::{
+        commit::{Decider, Settled, Successor},
+        cursor::{At, FanOut, Follows, Position, Visit, Visitor},
+        extensions::{
+            limits::Limits,
+            retry::{self, Phase},
+        },
+        failover::{OpenCall, Sender},
+        fan_in::ArrivalResult,
+    },
     recovery::{
         traversal::{Budget, Traversal},
         walk::loops::Loops,
     },
-    retry::{self, Phase},
     runtime::{Runtime, actor::Actor, clocks::APART_MS},
-    send::sender::{OpenCall, Sender},
     store::instance::Instance,
     time::Timestamp,
     waits::signal::Watchers,
@@ -46,6 +44,9 @@ use crate::{
         record::RunRecord,
     },
 };
+pub(crate) use branches::Reached;
+pub(crate) use resting::{OpenSteps, Reach, Resting};
+pub(crate) use waits::Waits;
 
 /// How many calls a walk collects before they are sent and it continues. This limits its memory.
 const MAX_FOUND: usize = 10_000;

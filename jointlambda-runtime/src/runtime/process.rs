@@ -1,4 +1,4 @@
-//! Which further calls a copy's process runs, see `dispatch/fused.rs`.
+//! Which further calls a copy's process runs, see `extensions/fusion.rs`.
 
 use std::time::Duration;
 

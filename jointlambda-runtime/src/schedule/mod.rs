@@ -16,14 +16,12 @@ use self::state::{Version, WEEK_MS};
 use crate::{
     backend::Measured,
     backoff, carryover, codec,
-    dispatch::start::{self, StartError},
     error::{Fault, StoreError, chain},
-    id::{DeploymentId, RowKey},
-    id::{Digest, RunId},
+    id::{DeploymentId, Digest, RowKey, RunId},
     lang::schedule::{Overlap, Schedule, Tick},
+    protocol::start::{self, StartError},
     runtime::Runtime,
-    store::cell::Cell,
-    store::runs::Owner,
+    store::{cell::Cell, runs::Owner},
     time::Timestamp,
 };
 

@@ -29,7 +29,7 @@ pub(crate) struct Instance {
     pub(crate) objects: CloudSet,
     /// What the user function did, if this copy has run it.
     pub(crate) ran: Ran,
-    /// The calls that this copy has run for the instance, if there were several: see `handler/pure.rs`.
+    /// The calls that this copy has run for the instance, if there were several: see `extensions/pure.rs`.
     pub(crate) line: Vec<Inside>,
     /// The beginning of what the last of them returned.
     pub(crate) excerpt: Bytes,
@@ -172,7 +172,7 @@ impl<'i> JoinRows<'i> {
         self.at(0, 0).stop()
     }
 
-    /// A row that numbers the arrivals across all leaves: see `commit/turns.rs`.
+    /// A row that numbers the arrivals across all leaves: see `extensions/fail_fast/turns.rs`.
     pub(crate) fn turns(&self, row: u32) -> RowKey {
         self.at(0, 0).turns(row)
     }

@@ -14,9 +14,9 @@ use crate::{
     backend::Row,
     backoff::is_past,
     carryover::earlier,
-    commit::finish::Cleaner,
     error::{Fault, chain},
     id::RowKey,
+    protocol::end::Cleaner,
     recovery::{
         cleanup::CleanupStarter,
         recoverer::{Recoverer, Resumed},

@@ -17,13 +17,13 @@ use std::time::Duration;
 use futures_util::{StreamExt, future::BoxFuture, stream};
 use tokio::time::Instant;
 
+use self::{export::Turn, keeper::Keeper};
 use crate::{
     backend::{Band, Row},
     backoff::is_past,
-    commit::finish::Cleaner,
     error::{Fault, chain},
     id::RowKey,
-    limits::renew_rules,
+    protocol::{end::Cleaner, extensions::limits::renew_rules},
     recovery::traced::Exporter,
     runtime::{Runtime, actor::Actor},
     store::{
@@ -33,8 +33,6 @@ use crate::{
     },
     wire::envelope::{CloudSet, Term},
 };
-
-use self::{export::Turn, keeper::Keeper};
 
 /// Runs that a sweep looks at side by side.
 const AT_ONCE: usize = 32;

@@ -18,11 +18,10 @@ use crate::{
     backend::{Band, Row},
     backoff::is_past,
     carryover::{self, Obstacle, OpenRun},
-    commit::Decider,
     error::{Fault, chain},
     id::{DeploymentId, RowKey},
+    protocol::{commit::Decider, extensions::retry},
     recovery::walk::Waits,
-    retry,
     runtime::{Runtime, actor::Actor, versions::Adoption},
     store::{
         runs::Run,

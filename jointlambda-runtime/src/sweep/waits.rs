@@ -9,7 +9,7 @@ use crate::{
     backoff::{CONCURRENCY, is_past},
     error::{Fault, chain},
     id::RowKey,
-    retry,
+    protocol::extensions::retry,
     store::timers::Timer,
     time::Timestamp,
     waits::wake::Waker,

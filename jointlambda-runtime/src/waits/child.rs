@@ -11,22 +11,22 @@ use super::{Gate, Poller};
 use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
-    commit::late,
-    dispatch::start::{self, Begin},
     error::{Failed, Fault},
-    flow::bounds::repetitions,
     id::{RunId, check_key},
     lang::child::{ChildOutcome, LAUNCH, Launch, MAX_DEPTH, key_is_taken, too_deep},
+    protocol::{
+        extensions::{delivery::sweepers::SweeperOf, late, max_calls::repetitions},
+        start::{self, Begin},
+    },
     runtime::{Runtime, actor::Actor},
-    send::sweepers::SweeperOf,
     store::{
         payload::Values,
         runs::{Cancel, Run, RunState},
         tags::Tags,
     },
-    wire::note::Note,
     wire::{
         envelope::{Ended, Ending, Stored, Term, Value},
+        note::Note,
         record::Parent,
         wait::Waiting,
     },

@@ -4,9 +4,9 @@ use super::Gate;
 use crate::{
     codec,
     error::{Fault, StoreError},
-    flow::child_keys::key_of,
     id::{Incarnation, RunId},
     lang::child::ChildOutcome,
+    protocol::extensions::children::keys::key_of,
     store::{payload::Values, runs::Run},
     wire::{
         continuation::REQUEST,

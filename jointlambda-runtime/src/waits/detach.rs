@@ -5,11 +5,13 @@ use bytes::Bytes;
 use super::Gate;
 use crate::{
     codec,
-    dispatch::start::{Begin, StartError},
     error::Fault,
     id::{Digest, check_key},
     lang::child::{ChildOutcome, Launch},
-    send::sweepers::SweeperOf,
+    protocol::{
+        extensions::delivery::sweepers::SweeperOf,
+        start::{Begin, StartError},
+    },
     store::{
         parts::RunPart,
         payload::Values,

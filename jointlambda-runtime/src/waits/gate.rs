@@ -5,10 +5,10 @@ use jointlambda_providers::bounds::SLOTS;
 use crate::{
     backend::Row,
     codec,
-    commit::{cursor::At, first_ok},
     definition::{CloudIndex, Definition},
     error::Fault,
     id::{Incarnation, RowKey},
+    protocol::{cursor::At, extensions::race},
     runtime::{Runtime, actor::Actor},
     store::instance::{Instance, JoinRows},
     time::Timestamp,
@@ -97,7 +97,7 @@ impl Waiting {
 
     /// Whether no further arrival matters. This is never so for a wait for only a time.
     pub(crate) fn is_due(&self, arrived: &[Option<Ending>]) -> bool {
-        self.wait_for() != WaitFor::Time && first_ok::is_due(&self.frame.fan_in, arrived)
+        self.wait_for() != WaitFor::Time && race::is_due(&self.frame.fan_in, arrived)
     }
 
     /// Whether the time was over before there were enough answers. Then a later answer changes nothing.

@@ -28,14 +28,15 @@ use futures_util::future::BoxFuture;
 use crate::{
     backend::{Arrival, Arrived, Row},
     codec,
-    commit::Decider,
     definition::VarIndex,
     error::{Failed, Fault},
     id::RowKey,
     lang::{answers, child::ChildOutcome},
+    protocol::{
+        commit::Decider,
+        extensions::delivery::{delayed, sweepers::SweeperOf},
+    },
     runtime::{Runtime, actor::Actor},
-    send::delayed,
-    send::sweepers::SweeperOf,
     store::timers::{Timer, Timers},
     time::Timestamp,
     wire::{

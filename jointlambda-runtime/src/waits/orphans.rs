@@ -5,9 +5,12 @@ use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use crate::{
     backend::Row,
-    commit::{fail_fast, first_ok, join::arrivals_in},
     error::Fault,
     id::RowKey,
+    protocol::{
+        extensions::{fail_fast, race},
+        fan_in::arrivals_in,
+    },
     runtime::{Runtime, clocks::APART_MS},
     store::{
         instance::JoinRows,
@@ -95,8 +98,7 @@ async fn has_lost(runtime: &Runtime, parent: &Run, Waiting { frames, .. }: &Wait
         let mut arrived = arrivals_in(race, &[runtime.home_rows().get(&join.at(0, 0)).await?])?;
         // A fence decides no race.
         arrived.iter_mut().for_each(|slot| _ = slot.take_if(|slot| slot.ended == Ended::Cancelled));
-        if first_ok::is_due(&race.fan_in, &arrived) && matches!(arrived.get(race.index as usize), Some(None))
-        {
+        if race::is_due(&race.fan_in, &arrived) && matches!(arrived.get(race.index as usize), Some(None)) {
             return Ok(true);
         }
     }

@@ -6,11 +6,10 @@
 use super::Gate;
 use crate::{
     codec,
-    commit::late,
     error::Fault,
     id::{Birth, Digest, Incarnation, RowKey, RunId},
     lang::send::{NotSent, Outgoing},
-    send::sweepers::SweeperOf,
+    protocol::extensions::{delivery::sweepers::SweeperOf, late},
     store::{
         log::{Appended, Content},
         payload::Values,

@@ -10,12 +10,14 @@ use futures_util::future::BoxFuture;
 use super::{Gate, Poller, orphans};
 use crate::{
     backend::Row,
-    commit::Decider,
-    dispatch,
     error::{Fault, chain},
     id::RowKey,
+    protocol::{
+        commit::Decider,
+        dispatch,
+        extensions::delivery::{delayed, sweepers::SweeperOf},
+    },
     runtime::{Runtime, actor::Actor},
-    send::{delayed, sweepers::SweeperOf},
     store::{
         rows::Rows,
         runs::Run,

@@ -25,7 +25,7 @@ pub enum FanIn {
         /// How many branches arrive in one row, if that is fewer than a row can hold: see
         /// `store/payload/leaves.rs`.
         width: Option<u32>,
-        /// Whether the first `Err` or failure stops the others: see `commit/fail_fast.rs`. It is stored as a variable,
+        /// Whether the first `Err` or failure stops the others: see `extensions/fail_fast/mod.rs`. It is stored as a variable,
         /// which the release a21105e ignores. So its workers wait for all branches.
         fails_fast: bool,
     },
@@ -136,7 +136,7 @@ pub struct AtMost {
     /// The limit. This many branches start at once, and each arrival starts one more.
     pub at_once: u32,
     /// For each arrival, the branch that it starts, with that branch's continuation: an encoded list, cut
-    /// into parts of equal size. See `flow/at_most.rs`.
+    /// into parts of equal size. See `wire/at_most.rs`.
     pub rest: Vec<Value>,
     /// How many branches take no turn. It is set only if the fan-out fails fast, which the release a21105e cannot limit.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -242,7 +242,7 @@ impl FanIn {
         if let FanIn::All { width, .. } = *self { width } else { None }
     }
 
-    /// How many branches in a row have their arrivals numbered together: see `commit/turns.rs`.
+    /// How many branches in a row have their arrivals numbered together: see `extensions/fail_fast/turns.rs`.
     pub(crate) fn numbered_together(&self) -> u32 {
         if self.fails_fast() { u32::MAX } else { self.width().map_or(SLOTS, |width| width.clamp(1, SLOTS)) }
     }

@@ -1,5 +1,6 @@
 //! The formats of envelopes, rows and tickets. Changing their bytes strands the runs that are in flight.
 
+pub(crate) mod at_most;
 pub(crate) mod context;
 pub(crate) mod continuation;
 pub(crate) mod delta;

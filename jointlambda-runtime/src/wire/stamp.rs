@@ -105,7 +105,7 @@ pub struct Stamp {
     pub is_err: bool,
 }
 
-/// One of several calls that ran as one instance: see `handler/pure.rs`.
+/// One of several calls that ran as one instance: see `extensions/pure.rs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inside {
     /// The call site.

@@ -1,4 +1,4 @@
-//! Calls of several runs that gather in batches: `jointlambda-runtime/src/send/batch.rs` and `handler/batch.rs`.
+//! Calls of several runs that gather in batches: `jointlambda-runtime/src/protocol/extensions/batch/gather.rs` and `extensions/batch/mod.rs`.
 //!
 //! This is a separate model, because it is about what happens between runs. Each run is one call of a batch
 //! function, and then the run's end. All calls are of one epoch. The waiting time of a batch may end at any

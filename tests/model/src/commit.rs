@@ -1,4 +1,4 @@
-//! Decides the outcome of an instance: `jointlambda-runtime/src/commit/mod.rs`.
+//! Decides the outcome of an instance: `jointlambda-runtime/src/protocol/commit.rs`.
 
 use crate::{
     data::{Body, Continuation, Ended, Key, Name, Settled, Stamp},

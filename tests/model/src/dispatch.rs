@@ -1,4 +1,4 @@
-//! Dispatches outcomes: `jointlambda-runtime/src/dispatch/mod.rs`, without relays. Each cloud of a function is
+//! Dispatches outcomes: `jointlambda-runtime/src/protocol/dispatch.rs`, without relays. Each cloud of a function is
 //! tried once, not in several rounds.
 
 use crate::{

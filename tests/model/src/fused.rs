@@ -1,4 +1,4 @@
-//! Calls that run in the process of the call before them: `jointlambda-runtime/src/dispatch/fused.rs`.
+//! Calls that run in the process of the call before them: `jointlambda-runtime/src/protocol/extensions/fusion.rs`.
 
 use crate::{
     data::{Continuation, Data, Ended, Name, Settled, Stamp},

@@ -1,4 +1,4 @@
-//! Arrivals and fan-ins: `jointlambda-runtime/src/commit/join.rs`, without the tree of large fan-ins.
+//! Arrivals and fan-ins: `jointlambda-runtime/src/protocol/fan_in.rs`, without the tree of large fan-ins.
 
 use crate::{
     data::{Data, Ended, Key, Name, Settled, Stamp},

@@ -21,20 +21,20 @@
 //! | in the model | in the code |
 //! |---|---|
 //! | `Deliver`, `Reply`, `Crash`, given-up events | `backend::Handler`, the platform's queue |
-//! | `ReadFound`, `Compute` | `handler/call.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
-//! | `Commit` | `commit/mod.rs`: `commit`; for a fan-in, its use in `commit/join.rs`: `fan_in` |
-//! | `Node::line` | `handler/pure.rs`, and the loop in `handler/call.rs`. A crash between two calls of a line has the same effect as one before the first |
-//! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `commit/mod.rs`: `should_continue`; `commit/finish.rs`: `is_over` |
-//! | `Fail`, `ReadBack` | `handler/dead_letter.rs`: `fail`; `commit/join.rs`: `commit_end`, its write and its read |
-//! | `commit::home`, `settled`, `create` | `store/instance.rs`: `home`; `commit/mod.rs`: `settled`; `Table::create` |
-//! | `Todo::Arrive`, `join::fill`, `end` | `commit/join.rs`: `arrive`; `commit/finish.rs`: `end`; `Table::arrive` |
-//! | `join::fan_in` | `commit/join.rs`: `arrived`, `fan_in` |
-//! | `join::is_due`, `that_count`, `Todo::Settle` | `commit/first_ok.rs`: `is_due`, `that_count`; `commit/join.rs`: `fan_in`, for a fan-in without a value |
-//! | `Todo::Send` | `send/sender.rs`: `invoke`, one placement per step |
-//! | `go_on_here`, `Todo::Follow` | `dispatch/fused.rs`: `onward`; `follow`, one read per step |
-//! | `dispatch::go_on`, `spread` | `dispatch/mod.rs`: `go_on`, `split` |
+//! | `ReadFound`, `Compute` | `protocol/call.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
+//! | `Commit` | `protocol/commit.rs`: `commit`; for a fan-in, its use in `protocol/fan_in.rs`: `fan_in` |
+//! | `Node::line` | `extensions/pure.rs`, and the loop in `protocol/call.rs`. A crash between two calls of a line has the same effect as one before the first |
+//! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `protocol/commit.rs`: `should_continue`; `protocol/end.rs`: `is_over` |
+//! | `Fail`, `ReadBack` | `protocol/dead_letter.rs`: `fail`; `protocol/fan_in.rs`: `commit_end`, its write and its read |
+//! | `commit::home`, `settled`, `create` | `store/instance.rs`: `home`; `protocol/commit.rs`: `settled`; `Table::create` |
+//! | `Todo::Arrive`, `join::fill`, `end` | `protocol/fan_in.rs`: `arrive`; `protocol/end.rs`: `end`; `Table::arrive` |
+//! | `join::fan_in` | `protocol/fan_in.rs`: `arrived`, `fan_in` |
+//! | `join::is_due`, `that_count`, `Todo::Settle` | `extensions/race/mod.rs`: `is_due`, `that_count`; `protocol/fan_in.rs`: `fan_in`, for a fan-in without a value |
+//! | `Todo::Send` | `protocol/failover.rs`: `invoke`, one placement per step |
+//! | `go_on_here`, `Todo::Follow` | `extensions/fusion.rs`: `onward`; `follow`, one read per step |
+//! | `dispatch::go_on`, `spread` | `protocol/dispatch.rs`: `go_on`, `split` |
 //! | `Sweep`, `Todo::Walk`, `Todo::WalkBranches` | `sweep/keeper.rs`: `check`; `recovery/walk.rs`: `call`, `fan_out`, one read per step |
-//! | `CreateRun`, `Role::Resume` | `dispatch/start.rs`: `start`; `client/runs/resume.rs`: `send_again` |
+//! | `CreateRun`, `Role::Resume` | `protocol/start.rs`: `start`; `client/runs/resume.rs`: `send_again` |
 //! | `Cancel`, `Mark`, `Role::Stop`, `Todo::Cancel` | `client/operations/cancel.rs`: `cancel`; `recovery/recoverer.rs`: `stop`; `recovery/walk.rs`: `cancel`; `recovery/walk/fork.rs`: `fire` |
 //! | `Redrive`, `Role::Redrive`, `TakeOver`, `Link`, `GoOn` | `carryover/commit.rs`: `stop`, `redrive`; `recovery/redrive.rs`: `left_of` |
 //! | `TableDown`, `Cause`, events that decide nothing | `backend::StoreError`; `handler/mod.rs`: `abandon`, and the cause that the platform tells |

@@ -1,4 +1,4 @@
-//! The losers of nested races: what `jointlambda-runtime/src/commit/losers.rs` does.
+//! The losers of nested races: what `jointlambda-runtime/src/protocol/extensions/race/losers.rs` does.
 //!
 //! The workflow is `race!(a(), { race!(b(), { c(); join!(d(), sleep(…)) }); e() })`. Each step of an actor is one
 //! operation of the table. An actor that crashes starts again, and its event may be delivered twice.

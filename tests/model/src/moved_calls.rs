@@ -1,5 +1,5 @@
 //! A move of a run that is in an `at_most_once` call: what `jointlambda-runtime/src/carryover/commit.rs` and
-//! `handler/once.rs` do.
+//! `extensions/at_most_once.rs` do.
 //!
 //! The movers take the old worker for gone, but it may continue at any time. A client cancels the run.
 

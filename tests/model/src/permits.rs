@@ -1,5 +1,5 @@
-//! One key of a limit that is kept in a cell: what `jointlambda-runtime/src/limits/step.rs` and
-//! `jointlambda-runtime/src/limits/permit.rs` do.
+//! One key of a limit that is kept in a cell: what `jointlambda-runtime/src/protocol/extensions/limits/step.rs` and
+//! `jointlambda-runtime/src/protocol/extensions/limits/permit.rs` do.
 //!
 //! The key has one permit, and its queue and its inbox have one page each. Each actor is the function of one event, and then takes the invitations of its call.
 

@@ -6,11 +6,10 @@ use super::{Plan, Planner};
 use crate::{
     backoff::CONCURRENCY,
     carryover::{RedriveError, source::Source},
-    codec,
-    commit::cursor::At,
-    edit,
+    codec, edit,
     error::Fault,
     lang::child::LAUNCH,
+    protocol::cursor::At,
     store::runs::{Run, RunState, Status},
     waits::{
         Gate,

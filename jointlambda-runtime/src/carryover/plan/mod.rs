@@ -21,8 +21,8 @@ use super::{Obstacle, OpenRun, OtherDeployment, RedriveError, source::Source};
 use crate::{
     edit::{self, Edited, Editor, Repair, records::Entry},
     error::Fault,
-    flow::bounds::check_calls,
     id::Incarnation,
+    protocol::extensions::max_calls::check_calls,
     recovery::{
         branches::{branch_of, is_open},
         expiry,

@@ -12,12 +12,11 @@ use crate::{
     error::Fault,
     id::RowKey,
     lang::child::LAUNCH,
-    limits::Limits,
+    protocol::extensions::{limits::Limits, retry},
     recovery::{
         redrive::load_values,
         walk::{OpenSteps, Reach, Resting, Waits, Walker},
     },
-    retry,
     runtime::Runtime,
     store::runs::{Owner, Run},
     waits::Gate,

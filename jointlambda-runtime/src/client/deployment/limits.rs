@@ -4,12 +4,12 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::client::{Client, Core};
 use crate::{
     backend::{KeyLoad, LimitChange, LimitRule, LimitWait},
+    client::{Client, Core},
     definition::limit::{Limit, LimitNumbers, MAX_KEY_BYTES},
     error::Fault,
-    limits::Limits,
+    protocol::extensions::limits::Limits,
     recovery::report::InstanceReport,
     wire::envelope::LimitKey,
 };

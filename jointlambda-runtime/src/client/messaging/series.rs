@@ -13,18 +13,18 @@ use tokio::time::Instant;
 
 pub use self::hold::ResetError;
 use super::send::{Accepted, Message};
-use crate::client::{Asking, Client, Core, MAX_SERIES_BYTES, PurgeError, RunError, SendError, StartError};
 use crate::{
     backend::Measured,
     backoff::Backoff,
+    client::{Asking, Client, Core, MAX_SERIES_BYTES, PurgeError, RunError, SendError, StartError},
     codec,
-    dispatch::start::{self, Extras},
     error::Fault,
     lang::{
         machine::{Travel, Workflow},
         topic::Topic,
         untyped::{AnyInput, Untyped},
     },
+    protocol::start::{self, Extras},
     store::{
         runs::Run,
         series::{Hold, Member, SeriesRows},

@@ -9,14 +9,13 @@ use std::iter;
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, future::BoxFuture};
 
-use crate::client::{Core, MAX_REDRIVES, SignalError, Status};
 use crate::{
     backend::{Arrival, ArrivalMode, Row},
+    client::{Core, MAX_REDRIVES, SignalError, Status},
     codec::{self, from_json::Misfit},
-    commit::Decider,
     error::{Fault, StoreError, chain},
-    id::Digest,
-    id::{Incarnation, RowKey},
+    id::{Digest, Incarnation, RowKey},
+    protocol::commit::Decider,
     recovery::recoverer::Recoverer,
     runtime::Runtime,
     store::{
@@ -29,11 +28,11 @@ use crate::{
         signal::WATCHED,
         wake::{NOT_RESUMED, Notify, Waker},
     },
-    wire::note::Note,
-    wire::value::ROW_INLINE_MAX,
     wire::{
         envelope::{CloudSet, Ended, Ending, Value},
+        note::Note,
         ticket::{Claims, Ticket},
+        value::ROW_INLINE_MAX,
         wait::Waiting,
     },
 };

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::client::{Core, RunError, Status};
 use crate::{
     backoff,
     carryover::{self, OpenRun, earlier},
-    commit::finish::Cleaner,
+    client::{Core, RunError, Status},
     id::{DeploymentId, RunId},
+    protocol::end::Cleaner,
     recovery::{recoverer::Recoverer, stranded::Stranded},
     store::runs::{Cancel, Run, Stage},
     waits::child::has_left_children,

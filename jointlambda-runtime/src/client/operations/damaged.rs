@@ -1,10 +1,10 @@
 //! Runs whose own row cannot be read. Only their id and their start are known, which is enough to end them and to remove them.
 
-use crate::client::{Core, MAX_REDRIVES, Status};
 use crate::{
-    commit::finish::Cleaner,
+    client::{Core, MAX_REDRIVES, Status},
     error::Fault,
     id::RunId,
+    protocol::end::Cleaner,
     runtime::actor::Actor,
     store::runs::{Run, RunState},
     wire::envelope::{CloudSet, Ended, Term},

@@ -6,17 +6,15 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::client::{
-    Client, Core, MAX_REDRIVES, OtherDeployment, ParentRun, RedriveError, RepairRecord, RunError, Status,
-};
 use crate::{
     carryover::{self, Edits, Plan, failed_branches},
+    client::{
+        Client, Core, MAX_REDRIVES, OtherDeployment, ParentRun, RedriveError, RepairRecord, RunError, Status,
+    },
     codec::{
         self,
         splice::{self, listed},
     },
-    commit::Decider,
-    dispatch,
     edit::{
         self, EditKind, Edited, Editor, Repair,
         records::{self, DecidingRow, Entry},
@@ -24,6 +22,7 @@ use crate::{
     },
     error::{Fault, chain},
     id::RunId,
+    protocol::{commit::Decider, dispatch},
     recovery::{
         redrive::load_values,
         walk::{Reach, Walker},

@@ -8,13 +8,13 @@ use jointlambda_lock::Refusal;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::client::{Client, Core, RedriveError};
 use crate::{
     backoff,
     carryover::{self, Obstacle, OpenRun, Request},
-    commit::finish::Cleaner,
+    client::{Client, Core, RedriveError},
     error::Fault,
     id::RunId,
+    protocol::end::Cleaner,
     store::runs::Run,
 };
 

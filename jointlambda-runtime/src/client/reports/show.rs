@@ -6,14 +6,14 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use crate::client::{Core, RunError};
 use crate::{
     backend::StoreError,
-    commit::Decider,
+    client::{Core, RunError},
     definition::{NodeIndex, StateIndex},
     error::Fault,
     id::RunId,
     lang::machine::{Input, Machine, SHOWN, Step, shown},
+    protocol::commit::Decider,
     recovery::walk::{Reached, Walker},
     runtime::Runtime,
     store::{payload::Values, runs::Run},

@@ -4,11 +4,11 @@ use std::sync::PoisonError;
 
 use futures_util::future::BoxFuture;
 
-use crate::client::{Core, RunError, StartError, Status};
 use crate::{
-    commit::finish::Cleaner,
+    client::{Core, RunError, StartError, Status},
     error::Fault,
     id::{DeploymentId, RunId},
+    protocol::end::Cleaner,
     recovery::recoverer::Recoverer,
     store::runs::Run,
     wire::envelope::CloudSet,

@@ -4,12 +4,12 @@ use futures_util::future::BoxFuture;
 
 use super::{TakeOver, visit_all};
 use crate::{
-    commit::{
-        Settled,
-        cursor::{At, FanOut, Position, Visit, Visitor},
-    },
     definition::NodeIndex,
     error::Fault,
+    protocol::{
+        commit::Settled,
+        cursor::{At, FanOut, Position, Visit, Visitor},
+    },
     runtime::Runtime,
     store::{instance::Instance, runs::Run},
     wire::{

@@ -8,15 +8,16 @@ use super::{InstanceReport, InstanceState, Report, WaitsFor};
 use crate::{
     backend::Handler as _,
     codec::{convert, json::to_json},
-    commit::Settled,
     definition::FunctionDef,
     edit::steps,
     error::{Fault, StoreError},
     id::Incarnation,
-    limits::Limits,
-    retry,
+    protocol::{
+        commit::Settled,
+        extensions::{limits::Limits, retry},
+        failover::Sender,
+    },
     runtime::Runtime,
-    send::sender::Sender,
     store::{attempts::Why, instance::Instance, payload::Values},
     time::Timestamp,
     wire::{

@@ -4,9 +4,9 @@ use futures_util::future::BoxFuture;
 
 use super::Walker;
 use crate::{
-    commit::cursor::{At, FanOut},
     definition::NodeIndex,
     error::Fault,
+    protocol::cursor::{At, FanOut},
     runtime::Runtime,
     store::runs::Run,
     wire::envelope::{Continuation, Ended, Fork, Value, Vars},

@@ -4,10 +4,9 @@ use futures_util::future::BoxFuture;
 
 use super::Walker;
 use crate::{
-    commit::cursor::At,
     error::Fault,
+    protocol::{cursor::At, extensions::delivery::sweepers::SweeperOf},
     recovery::recoverer::Recoverer,
-    send::sweepers::SweeperOf,
     store::runs::Run,
     waits::Gate,
     wire::{

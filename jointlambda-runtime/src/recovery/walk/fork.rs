@@ -2,20 +2,22 @@
 
 use super::{Found, LookTimes, Mark, Purpose, Walker};
 use crate::{
-    commit::{
-        Settled,
-        cursor::{At, FanOut, Position},
-        first_ok,
-    },
     definition::NodeDef,
     error::Fault,
-    flow::at_most::{self, Started},
+    protocol::{
+        commit::Settled,
+        cursor::{At, FanOut, Position},
+        extensions::race,
+    },
     random,
     recovery::traversal::note,
     store::instance::{Full, Instance},
     time::Timestamp,
-    wire::envelope::{Ended, Ending, EventId, Frame, Stamp, WIDE},
-    wire::wait::WaitFor,
+    wire::{
+        at_most::{self, Started},
+        envelope::{Ended, Ending, EventId, Frame, Stamp, WIDE},
+        wait::WaitFor,
+    },
 };
 
 impl Walker<'_> {
@@ -64,7 +66,7 @@ impl Walker<'_> {
         let arrived = self.decider.arrived(&self.actor.of, &around.frames, &frame).await?;
         found.looked_at += arrived.len().div_ceil(frame.width() as usize);
         // A fan-in that is due waits for no branch.
-        let is_due = first_ok::is_due(&frame.fan_in, &arrived);
+        let is_due = race::is_due(&frame.fan_in, &arrived);
         let waits = self.stops_everything() || !is_due;
         let mut done = Ok(());
         // The walk continues from the branches as they were read, and does not fill the rows above them.
@@ -175,7 +177,7 @@ impl Walker<'_> {
                 let (join, node) = (full.join.clone(), self.runtime.node(full.join.node)?);
                 match self.decider.fan_in(full).await {
                     // Only the branch is broken for good, and not the run.
-                    Err(fault) if fault.is_of_the_code() && first_ok::innermost(&join.frames).is_some() => {
+                    Err(fault) if fault.is_of_the_code() && race::innermost(&join.frames).is_some() => {
                         let (ended, stamp) = (
                             Ended::Failed(join.failure(node, fault.to_string(), 1)),
                             self.runtime.stamp(self.actor),

@@ -6,19 +6,19 @@ use super::{Mark, Purpose, Walker};
 use crate::{
     backoff::CONCURRENCY,
     codec,
-    commit::{
-        Settled,
-        cursor::{At, FanOut, Follows, Position, Step, Visit},
-        first_ok,
-    },
     error::Fault,
-    flow::at_most::{self, Started},
+    protocol::{
+        commit::Settled,
+        cursor::{At, FanOut, Follows, Position, Step, Visit},
+        extensions::race,
+    },
     runtime::Runtime,
     store::{
         instance::{Instance, call_id},
         runs::Run,
     },
     wire::{
+        at_most::{self, Started},
         continuation::{BEGUN_AT, CALL_ID},
         envelope::{Call, Continuation, Ended, Ending, Failure, FanIn, Fork, Frame, Value, path},
         wait::{WaitFor, Waiting},
@@ -218,7 +218,7 @@ impl<'a> Walker<'a> {
         let (frame, kind) = (fan_out.frame.clone().carried_over(at.since), fan_out.frame.wait_for());
         let mut arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame).await?;
         arrived.iter_mut().for_each(|slot| _ = slot.take_if(|slot| slot.ended == Ended::Cancelled));
-        let is_due = matches!(kind, None | Some(WaitFor::Call)) && first_ok::is_due(&frame.fan_in, &arrived);
+        let is_due = matches!(kind, None | Some(WaitFor::Call)) && race::is_due(&frame.fan_in, &arrived);
         if is_due || kind.is_some_and(WaitFor::is_request) {
             if reach == Reach::Waits && !open.is_fenced {
                 return Ok(None);

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::{Found, Purpose, Walker, loops::Body};
-use crate::{commit::Settled, error::Fault, store::instance::Instance};
+use crate::{error::Fault, protocol::commit::Settled, store::instance::Instance};
 
 /// How many rows are read at once to find a turn with a decided instance.
 const READ: usize = 64;

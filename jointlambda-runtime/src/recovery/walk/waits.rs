@@ -5,13 +5,13 @@ use std::sync::PoisonError;
 
 use super::{Found, Purpose, Walker};
 use crate::{
-    commit::{
-        Settled,
-        cursor::{At, FanOut, Position},
-    },
     definition::NodeIndex,
     error::Fault,
     id::RowKey,
+    protocol::{
+        commit::Settled,
+        cursor::{At, FanOut, Position},
+    },
     time::Timestamp,
     waits::{Gate, Poller, idle::Idle, signal::Watchers, wake::Waker},
     wire::{

@@ -12,11 +12,10 @@ use futures_util::{StreamExt as _, stream};
 
 use super::{Found, Mark, Walker};
 use crate::{
-    commit::cursor::Position,
     error::Fault,
     id::RowKey,
+    protocol::{cursor::Position, failover::Sender},
     recovery::traversal::note,
-    send::sender::Sender,
     store::instance::{Full, Instance, join_home},
     wire::envelope::{CloudSet, Continuation, Ended, Ending, Frame, WIDE},
 };

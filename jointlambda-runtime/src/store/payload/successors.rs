@@ -1,5 +1,5 @@
 //! Stores the continuations of branches that wait for their turn, for the copies that start them: see
-//! `flow/at_most.rs`.
+//! `wire/at_most.rs`.
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
@@ -8,10 +8,12 @@ use super::{SHARED_INLINE, Values, named, row_bound};
 use crate::{
     codec,
     error::Fault,
-    flow::at_most,
     runtime::actor::Actor,
     store::instance::join_home,
-    wire::envelope::{AtMost, CloudSet, Continuation, FanIn, Fork, Launch, Stored, StoredIn, Value},
+    wire::{
+        at_most,
+        envelope::{AtMost, CloudSet, Continuation, FanIn, Fork, Launch, Stored, StoredIn, Value},
+    },
 };
 
 /// The maximum number of parts for one fan-out. Each of its branches carries references to all of them.

@@ -82,7 +82,7 @@ struct Places<'s, 'c> {
 }
 
 impl<'s> Places<'s, '_> {
-    /// The run row has the input, the first continuation and the result: `dispatch/start.rs`, `commit/finish.rs`.
+    /// The run row has the input, the first continuation and the result: `protocol/start.rs`, `protocol/end.rs`.
     fn run(&mut self, ends: &Clouds<'s>) {
         let values = &self.workflow.code().values;
         let mut row = [values.start.outcome, values.start.passed].concat();
@@ -123,7 +123,7 @@ impl<'s> Places<'s, '_> {
         let def = &self.definition.nodes[node];
         let (carried, rows) = (self.carried(node), self.rows(node));
         self.hold(&[&carried[..], outcome, made, passed].concat(), &self.runs[node].clone());
-        // A last call only arrives at its fan-in, and glue that only moves values needs no commit: `commit/join.rs`.
+        // A last call only arrives at its fan-in, and glue that only moves values needs no commit: `protocol/fan_in.rs`.
         let gathers = |next| self.function(usize::from(next)).is_some_and(|next| next.batch.is_some());
         let is_bare = def.pure && !def.next.iter().copied().any(gathers);
         if !def.tail && !is_bare || self.has(Cause::Plan) && !def.line.is_empty() {
@@ -163,13 +163,13 @@ impl<'s> Places<'s, '_> {
         if gathers || self.has(Cause::Size) {
             self.store(envelope, rows);
         }
-        // A sender that looks for room in a batch reads its members: `send/batch.rs`.
+        // A sender that looks for room in a batch reads its members: `extensions/batch/gather.rs`.
         if gathers && self.has(Cause::Timing) {
             let senders =
                 self.all().filter(|&other| same_function(other)).flat_map(|other| self.senders(other));
             self.hold(envelope, &senders.collect());
         }
-        // A line waits under the name of its first call: `retry.rs`.
+        // A line waits under the name of its first call: `extensions/retry/mod.rs`.
         let mut line = definition.line_of(def).into_iter().map(usize::from).chain([node]);
         if self.has(Cause::Retry)
             && line.any(|call| self.function(call).is_some_and(|of| of.retry.attempts > 1))
@@ -177,7 +177,7 @@ impl<'s> Places<'s, '_> {
             self.store(envelope, &self.home());
             self.store(outcome, rows);
         }
-        // A call that returns its permit reads the next waiter: `limits/cells.rs`.
+        // A call that returns its permit reads the next waiter: `extensions/limits/cells.rs`.
         let is_limited = |call: usize| {
             let function = definition.function_index(&definition.nodes[call]);
             links.limited.iter().any(|limited| Some(limited.function) == function)
@@ -193,7 +193,7 @@ impl<'s> Places<'s, '_> {
         }
     }
 
-    /// The branches of a race read its row, and the gate rows of each other: `commit/losers.rs`, `waits/order.rs`.
+    /// The branches of a race read its row, and the gate rows of each other: `extensions/race/losers.rs`, `waits/order.rs`.
     fn race(&mut self, race: usize) {
         let mut readers = self.runs_of(self.within(race).chain([race]));
         let mut read = self.nodes[race].outcome.to_vec();
@@ -236,7 +236,7 @@ impl<'s> Places<'s, '_> {
         let mut clouds = self.runs[node].clone();
         if let Some(function) = self.function(node) {
             clouds.extend(self.clouds_of(function));
-            // A second execution reads the rows of the calls that the first one may have fused: `dispatch/fused.rs`.
+            // A second execution reads the rows of the calls that the first one may have fused: `extensions/fusion.rs`.
             let is_fused = |&call: &usize| {
                 self.function(call).is_some() && !self.rows(call).is_disjoint(&self.rows(node))
             };
@@ -259,7 +259,7 @@ impl<'s> Places<'s, '_> {
         clouds
     }
 
-    /// Whether the process that opens a fan-out or a wait may also continue from it: `dispatch/waits.rs`.
+    /// Whether the process that opens a fan-out or a wait may also continue from it: `extensions/waits/mod.rs`.
     fn may_be_over_at_once(&self, node: usize) -> bool {
         let has_nothing_to_wait_for = self.wait(node).is_none() && self.within(node).next().is_none();
         has_nothing_to_wait_for
@@ -282,7 +282,7 @@ impl<'s> Places<'s, '_> {
         clouds
     }
 
-    /// Where the parts of a wide fan-out are started: `dispatch/mod.rs`.
+    /// Where the parts of a wide fan-out are started: `protocol/dispatch.rs`.
     fn relays(&self, node: usize) -> Clouds<'s> {
         if !self.has(Cause::Size) || self.definition.first_of(node.into()).is_some() {
             return Clouds::new();

@@ -4,11 +4,11 @@ use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use super::{AnySeries, Series};
-use crate::client::{Client, Condition, Core, Filter, MAX_LISTED, RunError, StartError};
 use crate::{
     carryover,
-    dispatch::start::{self, Extras},
+    client::{Client, Condition, Core, Filter, MAX_LISTED, RunError, StartError},
     error::Fault,
+    protocol::start::{self, Extras},
     runtime::Runtime,
     store::{
         runs::{EndOfHold, Run},

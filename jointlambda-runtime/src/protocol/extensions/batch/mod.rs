@@ -1,0 +1,305 @@
+//! Flushes a batch: runs the function on its members, and decides the outcome of each member separately.
+
+pub(crate) mod gather;
+pub(crate) mod placement;
+
+use std::{pin::pin, time::Duration};
+
+use bytes::Bytes;
+use futures_util::{
+    StreamExt,
+    future::{self, BoxFuture},
+    stream,
+};
+
+use crate::{
+    backend::{Delivery, Row},
+    backoff::{self, CONCURRENCY},
+    codec,
+    definition::{FunctionIndex, NodeDef},
+    error::{Fault, chain},
+    lang::{
+        current::About,
+        machine::{Input, Outcome},
+    },
+    protocol::{
+        commit::{Commit, Decider},
+        dispatch,
+        execute::Loaded,
+        extensions::{
+            batch::gather::{Seal, Slot, batch_key},
+            call_info::id_of,
+            late,
+        },
+        failover::Sender,
+    },
+    runtime::{Runtime, actor::Actor},
+    store::instance::{Instance, Ran},
+    wire::{
+        envelope::{Batch, Call, Envelope, Task, Value},
+        keys::as_member,
+    },
+};
+
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "jointlambda_runtime::handler::batch";
+
+/// A call in a batch.
+struct Member {
+    instance: Instance,
+    node: &'static NodeDef,
+    call: Call,
+}
+
+/// Runs functions on batches.
+#[derive(Clone, Copy)]
+pub(crate) struct Batches<'r> {
+    runtime: &'r Runtime,
+    decider: Decider<'r>,
+    sender: Sender<'r>,
+}
+
+impl<'r> Batches<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Batches { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime) }
+    }
+
+    /// How long a batch still waits for more members.
+    pub(crate) fn due_in(self, batch: Batch) -> Result<Duration, Fault> {
+        let (def, gathers) = self.runtime.batch_function(batch.function)?;
+        let now = self.runtime.rows(def.on)?.now();
+        Ok(Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms)))
+    }
+
+    /// Runs the function on the members of a batch, once the batch is due. Each outcome is decided
+    /// separately, so that a fault of one member does not affect the others.
+    pub(crate) fn flush(
+        self,
+        actor: &'r Actor,
+        batch: Batch,
+        delivery: Delivery,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let Batches { runtime, decider, sender } = self;
+            let (def, _) = runtime.batch_function(batch.function)?;
+            let early = self.due_in(batch)?;
+            if !early.is_zero() {
+                backoff::pause(early).await;
+            }
+            let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
+            let (members, mut done) = self.members(actor, batch.function, row).await;
+            let checked_at = runtime.now();
+            let looks = stream::iter(members)
+                .map(|member| async move {
+                    let actor = member.instance.actor.clone();
+                    let looked = self.look_at(member).await;
+                    match looked {
+                        Ok(open) => (open, Ok(())),
+                        Err(fault) => (None, decider.cleaner.unless_ended(&actor, Err(fault)).await),
+                    }
+                })
+                .buffered(CONCURRENCY);
+            let mut open = Vec::new();
+            for (member, looked) in looks.collect::<Vec<_>>().await {
+                open.extend(member);
+                done = done.and(looked);
+            }
+            if open.is_empty() {
+                return done;
+            }
+
+            // The process may have been frozen while it looked at the other members.
+            for (member, _) in &open {
+                late::check_run(runtime, &member.instance.actor, checked_at).await?;
+            }
+
+            let remaining = delivery.remaining.saturating_sub(early);
+            let args: Vec<_> = open.iter().map(|(_, args)| args.clone()).collect();
+            // Usually the same calls follow all members of a node.
+            let mut members: Vec<_> = open.iter().map(|(member, _)| member).collect();
+            members.sort_unstable_by_key(|member| member.call.node);
+            members.dedup_by_key(|member| member.call.node);
+            let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.instance.frames));
+            let ids = open
+                .iter()
+                .map(|(member, _)| id_of(self.runtime, &member.instance, member.call.carried_id()))
+                .collect();
+            let about = About::of_batch(ids).with(def, &actor.external_work);
+            let (ran, loaded, _) = future::join3(
+                decider.executor.batch(batch.function, &args, remaining, &about),
+                future::join_all(open.iter().map(|(member, _)| self.load_for(member))),
+                future::join_all(warmed),
+            )
+            .await;
+            let outcomes: Vec<_> = match ran {
+                Ok(outcomes) => outcomes.into_iter().map(Some).collect(),
+                Err(fault) => {
+                    tracing::warn!(target: LOG_TARGET, function = def.name, fault = chain(&fault), "a batch is disbanded");
+                    open.iter().map(|_| None).collect()
+                }
+            };
+            let members = open.into_iter().map(|(member, _)| member);
+            let all = members.zip(outcomes).zip(loaded).map(|((member, outcome), loaded)| async move {
+                let actor = member.instance.actor.clone();
+                let settled = match outcome {
+                    Some(outcome) => self.settle(member, outcome, loaded).await,
+                    None => sender.send_alone(&member.instance, &member.call).await,
+                };
+                decider.cleaner.unless_ended(&actor, settled).await
+            });
+            stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+        })
+    }
+
+    /// Handles a batch whose event the platform has given up on: each member continues alone.
+    pub(crate) fn disband(
+        self,
+        actor: &'r Actor,
+        batch: Batch,
+        attempts: u32,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let Batches { runtime, decider, sender } = self;
+            let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
+            let (members, done) = self.members(actor, batch.function, row).await;
+            let all = members.into_iter().map(|member| async move {
+                let actor = member.instance.actor.clone();
+                let Member { instance, call, .. } = member;
+                let done = async {
+                    match decider.settled(&instance).await? {
+                        Some(settled) => {
+                            dispatch::continue_abandoned(runtime, instance, settled, attempts).await
+                        }
+                        None => sender.send_alone(&instance, &call).await,
+                    }
+                };
+                decider.cleaner.unless_ended(&actor, done.await).await
+            });
+            stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
+        })
+    }
+
+    /// Closes a row, and returns it, unless it was closed for another event.
+    async fn seal(self, actor: &Actor, batch: Batch) -> Result<Option<Row>, Fault> {
+        let (def, gathers) = self.runtime.batch_function(batch.function)?;
+        let (rows, key) = (self.runtime.rows(def.on)?, batch_key(self.runtime, &batch));
+        let Some(row) = rows.get(&key).await? else { return Ok(None) };
+        let is_ours = |row: &Row| {
+            let body = row.body.as_deref().unwrap_or_default();
+            codec::unpack_row::<Seal>(body, "a batch row").map(|seal| seal.event == actor.event)
+        };
+        if row.body.is_some() {
+            return Ok(is_ours(&row)?.then_some(row));
+        }
+        let seal = codec::pack_row(&Seal { event: actor.event });
+        match rows.create(&key, &rows.term_of_batch(&actor.term), seal).await? {
+            Some(row) => Ok(is_ours(&row)?.then_some(row)),
+            None if row.slots.len() >= gathers.size as usize => Ok(Some(row)),
+            None => rows.get(&key).await,
+        }
+    }
+
+    /// The members of a batch whose runs are not past their deadlines, and the first fault that kept others
+    /// from being read. A slot that can never be read is skipped: a sweep of its run sends the call again.
+    async fn members(
+        self,
+        actor: &Actor,
+        function: FunctionIndex,
+        row: Row,
+    ) -> (Vec<Member>, Result<(), Fault>) {
+        let all = row.slots.into_values().map(|slot| self.member(actor, function, slot));
+        let mut all = pin!(stream::iter(all).buffered(CONCURRENCY));
+        let (mut members, mut done) = (Vec::new(), Ok(()));
+        while let Some(member) = all.next().await {
+            match member {
+                Ok(member) if self.runtime.is_forged(&member.instance.actor.term).await => {}
+                Ok(member) if self.runtime.is_past(&member.instance.actor.term).await => {}
+                Ok(member) => members.push(member),
+                Err(fault) if fault.is_transient() => done = done.and(Err(fault)),
+                Err(fault) => {
+                    tracing::error!(target: LOG_TARGET, fault = chain(&fault), "dropped a member of a batch")
+                }
+            }
+        }
+        (members, done)
+    }
+
+    async fn member(self, actor: &Actor, function: FunctionIndex, slot: Bytes) -> Result<Member, Fault> {
+        let runtime = self.runtime;
+        let Slot { objects, of, envelope, proof } = codec::unpack_row(&slot, "a slot")?;
+        let wire = match (of, envelope) {
+            (_, Value::Inline(wire) | Value::Lasting(wire, _)) => wire,
+            (Some(of), stored) => self.decider.values.fetch(&of, &stored).await?,
+            (None, Value::Stored(_) | Value::Delta(_)) => {
+                return Err(Fault::Poison("a member is stored for no run".to_owned()));
+            }
+        };
+        let (gathering, _) = runtime.batch_function(function)?;
+        if !runtime.options.keys.accept(&as_member(gathering.name), &wire, &proof) {
+            return Err(Fault::Poison("a member is not signed with the workflow's secret".to_owned()));
+        }
+        let envelope = Envelope::decode(&wire, runtime.definition, runtime.deployment)?;
+        let envelope = Envelope { objects, ..envelope };
+        let Task::Call(call) = &envelope.task else {
+            return Err(Fault::Poison("a member is no call".to_owned()));
+        };
+        let (node, def) = runtime.callee(call.node)?;
+        if !std::ptr::eq(def, gathering) {
+            return Err(Fault::Poison(format!("a member is for `{}`", def.name)));
+        }
+        // The batch's event decides these outcomes, so that its next delivery continues from them.
+        let (event, ends) = (actor.event, actor.ends);
+        let mut actor = Actor::copy(&envelope, actor.attempt);
+        (actor.event, actor.ends) = (event, ends);
+        Ok(Member { instance: Instance::of_call(&actor, &envelope, call), node, call: call.clone() })
+    }
+
+    /// Returns a member with its arguments, if it is open. If an earlier delivery of this batch decided the
+    /// member, this continues from its outcome.
+    async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
+        let instance = &member.instance;
+        match self.decider.settled_or_lost(instance).await? {
+            None if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? => Ok(None),
+            None => {
+                late::check_run(self.runtime, &instance.actor, instance.actor.term.started_at).await?;
+                let args = self.decider.values.fetch(&instance.actor.of, &member.call.args).await?;
+                Ok(Some((member, args)))
+            }
+            Some(settled) => {
+                if self.decider.should_continue(instance, &settled).await? {
+                    dispatch::go_on(self.runtime, member.instance, settled).await?;
+                }
+                Ok(None)
+            }
+        }
+    }
+
+    async fn load_for(self, member: &Member) -> Result<Loaded, Fault> {
+        let Member { instance, node, call } = member;
+        let executor = self.decider.executor;
+        executor.load(&instance.actor.of, node.resume, &instance.frames, call.vars.clone()).await
+    }
+
+    /// Decides a member, and continues from there. If its own code is at fault, the call is sent again alone.
+    async fn settle(
+        self,
+        member: Member,
+        outcome: Outcome,
+        loaded: Result<Loaded, Fault>,
+    ) -> Result<(), Fault> {
+        let Member { mut instance, call, .. } = member;
+        let decided = match loaded {
+            Ok(loaded) => {
+                let ran = Ran { times: outcome.times, is_err: outcome.is_err };
+                self.decider.decide(&mut instance, Input::One(outcome.value), ran, loaded).await
+            }
+            Err(fault) => Err(fault),
+        };
+        match decided.map(Commit::into_outcome) {
+            Ok(Some(settled)) => Ok(dispatch::go_on(self.runtime, instance, settled).await?),
+            Ok(None) => Ok(()),
+            Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&instance, &call).await,
+            Err(fault) => Err(fault),
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! What a function can learn about its call from the rows.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::{FutureExt, future::BoxFuture};
+
+use crate::{
+    error::Fault,
+    id::Digest,
+    lang::{
+        current::{About, CallPlace, Home},
+        stream::{Opening, Writer},
+        tags::NewTags,
+    },
+    protocol::{commit::Decider, end::Cleaner},
+    runtime::Runtime,
+    store::{
+        instance::{Instance, call_id},
+        streams::StreamWriter,
+    },
+    wire::{
+        context::Context,
+        envelope::{CloudSet, path},
+        trace_id::{Part, SpanId, TraceParent},
+    },
+};
+
+/// The rows of one call.
+struct Rows {
+    runtime: Runtime,
+    /// The instance whose row has the outcome.
+    instance: Instance,
+    /// The call itself, if it is only a part of that instance.
+    call: Option<Instance>,
+    carried_id: Option<Digest>,
+    args: Bytes,
+}
+
+/// What a function may know that runs for this instance, or for `call`, a part of it.
+pub(crate) fn about(
+    runtime: &Runtime,
+    instance: &Instance,
+    call: Option<&Instance>,
+    carried_id: Option<Digest>,
+    args: Bytes,
+) -> About {
+    About::of(Arc::new(Rows {
+        runtime: runtime.clone(),
+        instance: instance.clone(),
+        call: call.cloned(),
+        carried_id,
+        args,
+    }))
+}
+
+/// The id of a call, as its function sees it.
+pub(crate) fn id_of(
+    runtime: &Runtime,
+    Instance { actor, frames, node, turns, .. }: &Instance,
+    carried: Option<Digest>,
+) -> String {
+    carried.unwrap_or_else(|| call_id(runtime.definition, actor, *node, &path(frames, turns))).to_string()
+}
+
+impl Home for Rows {
+    fn id(&self) -> String {
+        id_of(&self.runtime, self.call.as_ref().unwrap_or(&self.instance), self.carried_id)
+    }
+
+    fn place(&self) -> CallPlace {
+        let call = self.call.as_ref().unwrap_or(&self.instance);
+        let (definition, of) = (self.runtime.definition(), &call.actor.of);
+        let node = definition.node(call.node);
+        let here = definition.clouds.get(usize::from(self.runtime.here));
+        let path = path(&call.frames, &call.turns);
+        CallPlace {
+            run: call.actor.run.clone(),
+            function: node.and_then(|node| definition.function_of(node)).map_or("", |function| function.name),
+            node: node.map_or("", |node| node.name),
+            attempt: 1,
+            cloud: here.map_or("", |cloud| cloud.name),
+            trace: call.actor.term.context.trace(of),
+            span: SpanId::of(of, Part::Call, call.node, &path),
+            path,
+        }
+    }
+
+    fn context(&self) -> Context {
+        self.instance.actor.term.context.clone()
+    }
+
+    fn parent_span(&self) -> TraceParent {
+        let (actor, is_exported) = (&self.instance.actor, self.runtime.options.is_exported);
+        let context = &actor.term.context;
+        context
+            .caller()
+            .filter(|_| !is_exported)
+            .unwrap_or_else(|| context.below(&actor.of, self.place().span))
+    }
+
+    fn tags(&self) -> NewTags {
+        self.instance.actor.tags.clone()
+    }
+
+    fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>> {
+        async {
+            let run = self.runtime.home_rows().run_of(&self.instance.actor).await?;
+            Ok(run.ok_or_else(|| Fault::Poison("the run is gone".to_owned()))?.record.key)
+        }
+        .boxed()
+    }
+
+    fn writer(&self, opening: Opening) -> Box<dyn Writer> {
+        let name = opening.stream;
+        assert!(
+            self.runtime.code.links.streams.iter().any(|known| known.name == name),
+            "the workflow has no stream `{name}`: write `#[stream]` above its constant, in the module of the workflow"
+        );
+        Box::new(StreamWriter::new(&self.runtime, &self.instance.actor, (self.id(), &self.args), opening))
+    }
+
+    fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
+        async {
+            Ok(Decider::of(&self.runtime).settled_or_lost(&self.instance).await?.is_some()
+                || Cleaner::of(&self.runtime).is_over(&self.instance.actor, CloudSet::NONE).await?)
+        }
+        .boxed()
+    }
+}

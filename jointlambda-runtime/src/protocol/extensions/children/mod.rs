@@ -1,0 +1,3 @@
+//! Child runs.
+
+pub(crate) mod keys;

@@ -1,0 +1,172 @@
+//! An event that brings the calls of several branches. They run side by side, as if each had its own event.
+//! The calls that end their branches arrive together, when all calls have ended. The others continue one by
+//! one.
+
+pub(crate) mod send;
+
+use std::{iter, sync::Arc, time::Duration};
+
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, join_all},
+};
+
+use crate::{
+    backend::Delivery,
+    error::{Fault, GivenUp, chain},
+    protocol::{
+        call::{Order, Read, Receiver},
+        commit::Settled,
+        dispatch,
+    },
+    runtime::actor::Actor,
+    store::instance::Instance,
+    wire::envelope::{Call, Ending, Envelope, Frame},
+};
+
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "jointlambda_runtime::handler::chunks";
+
+/// How long before the end of the event a call must end, at most. If one call hangs, this leaves time to
+/// commit the others.
+const RESERVED: Duration = Duration::from_secs(1);
+
+/// The end of a branch, with its frames.
+type End = (Vec<Frame>, Ending);
+
+impl<'r> Receiver<'r> {
+    /// Runs the calls of an envelope.
+    pub(crate) fn chunk(
+        self,
+        actor: &'r Actor,
+        envelope: &'r Envelope,
+        order: Order,
+        delivery: Delivery,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let reserved = (delivery.remaining / 10).min(RESERVED);
+            let delivery = Delivery { remaining: delivery.remaining - reserved, ..delivery };
+            let members = members(actor, envelope);
+            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
+            // One read serves all calls whose outcomes are in one row.
+            let read = async { self.decider.all_settled(&instances).await.map(Arc::new) }.shared();
+            let runs: Vec<_> = iter::zip(0_usize.., members)
+                .map(|(number, (instance, call))| {
+                    let read = read.clone();
+                    let settled = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
+                    self.member(instance, call, order, delivery, settled.boxed())
+                })
+                .collect();
+            let (mut ended, mut done) = (Vec::new(), Ok(()));
+            for one in join_all(runs).await {
+                match one {
+                    Ok(end) => ended.extend(end),
+                    Err(fault) => done = done.and(Err(fault)),
+                }
+            }
+            done.and(dispatch::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
+        })
+    }
+
+    /// Runs one of several calls. Returns the end of its branch, if that is its outcome. If the call itself
+    /// causes a failure, it is sent again alone, so that it does not affect the others.
+    async fn member(
+        self,
+        mut instance: Instance,
+        call: Call,
+        order: Order,
+        delivery: Delivery,
+        read: Read<'_>,
+    ) -> Result<Option<End>, Fault> {
+        if self.runtime.callee(call.node)?.1.at_most_once {
+            // Only a newer version of the program declares `at_most_once`, and the event is older.
+            self.sender.send_alone(&instance, &call).await?;
+            return Ok(None);
+        }
+        let settled = match self.outcome(&mut instance, &call, order, delivery, read).await {
+            Ok(settled) => settled,
+            Err(fault) if !fault.is_of_the_code() => return Err(fault),
+            Err(fault) if fault.is_transient() => {
+                tracing::warn!(target: LOG_TARGET, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
+                self.sender.send_alone(&instance, &call).await?;
+                return Ok(None);
+            }
+            // Another delivery cannot help.
+            Err(fault) => {
+                let attempts = fault.attempts().unwrap_or(delivery.attempt);
+                let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
+                self.fail(instance, &call, given_up).await?;
+                return Ok(None);
+            }
+        };
+        match settled {
+            None => {}
+            Some(Settled::Ended(arrived)) if self.ends_branch(&instance, &arrived)? => {
+                return Ok(Some((instance.frames, arrived)));
+            }
+            Some(settled) => dispatch::go_on(self.runtime, instance, settled).await?,
+        }
+        Ok(None)
+    }
+
+    /// Runs a call unless it is decided, and decides its outcome. Returns the outcome from which this copy
+    /// continues.
+    async fn outcome(
+        self,
+        instance: &mut Instance,
+        call: &Call,
+        order: Order,
+        delivery: Delivery,
+        read: Read<'_>,
+    ) -> Result<Option<Settled>, Fault> {
+        let found = self.run_unless_settled(instance, call, order, delivery, read).await?;
+        // No call of a chunk continues in its process, so there is nothing to follow.
+        Ok(self.decide(instance, found).await?.into_outcome())
+    }
+
+    /// Whether this outcome of an instance is the value of its branch.
+    fn ends_branch(self, instance: &Instance, arrived: &Ending) -> Result<bool, Fault> {
+        Ok(arrived.ended.value().is_some() && self.runtime.node(instance.node)?.tail)
+    }
+
+    /// Handles an event that the platform has given up on: each call continues as an event of its own.
+    pub(crate) fn disband(
+        self,
+        actor: &'r Actor,
+        envelope: &'r Envelope,
+        attempts: u32,
+    ) -> BoxFuture<'r, Result<(), Fault>> {
+        Box::pin(async move {
+            let members = members(actor, envelope);
+            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
+            let all = self.decider.all_settled(&instances).await?;
+            let (mut done, mut has_arrived) = (Ok(()), false);
+            for ((instance, call), settled) in members.into_iter().zip(all) {
+                let Some(settled) = settled else {
+                    done = done.and(self.sender.send_alone(&instance, &call).await);
+                    continue;
+                };
+                // Each arrival of the event would fire a full fan-in, and one is enough.
+                if let Settled::Ended(arrived) = &settled
+                    && arrived.stamp.event == actor.event
+                    && self.ends_branch(&instance, arrived)?
+                    && std::mem::replace(&mut has_arrived, true)
+                {
+                    continue;
+                }
+                done =
+                    done.and(dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await);
+            }
+            done
+        })
+    }
+}
+
+/// The calls of an envelope, with their instances.
+fn members(actor: &Actor, envelope: &Envelope) -> Vec<(Instance, Call)> {
+    let member = |(frames, call): (Vec<Frame>, &Call)| {
+        let instance = Instance::new(actor, frames, call.node, call.turns.clone(), envelope.objects);
+        (instance, call.clone())
+    };
+    envelope.calls().into_iter().map(member).collect()
+}

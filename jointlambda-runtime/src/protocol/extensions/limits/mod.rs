@@ -1,0 +1,112 @@
+//! Limits across runs. An attempt takes a permit before its function begins. Without one, its call is stored, and sent
+//! again in its turn. `docs/internals/limits.md` says why each step is safe.
+
+mod cells;
+mod inboxes;
+mod key_state;
+mod pages;
+mod permit;
+mod request;
+mod rules;
+mod step;
+mod waits;
+
+use futures_util::future::BoxFuture;
+
+use self::cells::Cells;
+pub(crate) use self::{permit::Permit, rules::renew_rules};
+use crate::{
+    backend::{Limiter, Standing},
+    definition::{NodeIndex, limit::Limit},
+    error::{Fault, chain},
+    lang::limited::Limited,
+    runtime::{Runtime, actor::Actor},
+    store::instance::Instance,
+    wire::envelope::{LimitKey, LimitTask},
+};
+
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "jointlambda_runtime::limits";
+
+/// The limiter of a workflow: that of its home table, or cells in that table.
+pub(crate) struct Limits<'r>(Cells<'r>);
+
+impl<'r> Limits<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Limits(Cells { runtime })
+    }
+
+    pub(crate) fn limiter(&self) -> &dyn Limiter {
+        self.0.runtime.home_rows().limiter().unwrap_or(&self.0)
+    }
+
+    /// The key that a call waits for.
+    pub(crate) async fn awaited_by(&self, call: &Instance) -> Result<Option<LimitKey>, Fault> {
+        Ok(match self.limiter().find(&call.row()).await? {
+            Standing::Waits(key) => Some(key),
+            Standing::Unknown | Standing::Admitted => None,
+        })
+    }
+
+    /// Whether an open call needs no further event. A waiter in a cell does: its execution may have crashed before it told the cell.
+    pub(crate) async fn keeps(&self, call: &Instance) -> Result<bool, Fault> {
+        if self.0.runtime.limit_at(call.node).is_none() {
+            return Ok(false);
+        }
+        Ok(match self.limiter().find(&call.row()).await? {
+            Standing::Unknown => false,
+            Standing::Waits(_) => self.0.runtime.home_rows().limiter().is_some(),
+            Standing::Admitted => true,
+        })
+    }
+
+    /// Makes sure that the key of a waiting call wakes again. PostgreSQL's workers check their keys themselves.
+    pub(crate) async fn revive(&self, call: &Instance) -> Result<(), Fault> {
+        if self.0.runtime.home_rows().limiter().is_some() { Ok(()) } else { self.0.revive(&call.row()).await }
+    }
+
+    /// Removes the waiters of a run that is over. If this fails, each leaves in its turn.
+    pub(crate) async fn withdraw(&self, run: &Actor) {
+        if self.0.runtime.has_limits()
+            && let Err(fault) = self.limiter().withdraw(&run.of).await
+        {
+            tracing::warn!(target: LOG_TARGET, run = %run.run, fault = chain(&fault), "failed to remove calls from the queues of limits");
+        }
+    }
+
+    /// Handles an event of the sweeper.
+    pub(crate) fn attend<'a>(
+        &'a self,
+        key: &'a LimitKey,
+        task: LimitTask,
+    ) -> BoxFuture<'a, Result<(), Fault>> {
+        match task {
+            LimitTask::Wake(at) => Box::pin(self.0.wake(key, at)),
+            LimitTask::Invite(call) => Box::pin(self.0.send_invited(key, call)),
+        }
+    }
+}
+
+impl Runtime {
+    /// The names of the workflow's limits, if its home table keeps them itself, and this code runs there.
+    #[doc(hidden)]
+    pub fn own_limits(&self) -> Vec<&'static str> {
+        let is_home = self.here().place == self.clouds[usize::from(self.definition.home)].place;
+        let limits = if is_home && self.home_rows().limiter().is_some() {
+            self.code.links.limits()
+        } else {
+            Vec::new()
+        };
+        limits.iter().map(Limit::name).collect()
+    }
+
+    pub(crate) fn has_limits(&self) -> bool {
+        !self.code.links.limited.is_empty()
+    }
+
+    /// The limit of the function that is called at a node.
+    pub(crate) fn limit_at(&self, call: NodeIndex) -> Option<&'static Limited> {
+        let function = self.definition.function_index(self.definition.node(call)?)?;
+        self.code.links.limited.iter().find(|limited| limited.function == function)
+    }
+}

@@ -1,0 +1,21 @@
+//! Optional features.
+
+pub(crate) mod at_most_once;
+pub(crate) mod batch;
+pub(crate) mod call_info;
+pub(crate) mod children;
+pub(crate) mod chunks;
+pub(crate) mod delivery;
+pub(crate) mod fail_fast;
+pub(crate) mod fusion;
+pub(crate) mod interrupt;
+pub(crate) mod late;
+pub(crate) mod limits;
+pub(crate) mod max_calls;
+pub(crate) mod outbox;
+pub(crate) mod pure;
+pub(crate) mod race;
+pub(crate) mod rehearsal;
+pub(crate) mod retry;
+pub(crate) mod waits;
+pub(crate) mod within;

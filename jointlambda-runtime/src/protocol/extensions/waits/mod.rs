@@ -1,0 +1,197 @@
+//! Fan-ins that wait for a time or for answers. The copy that dispatches such a fan-in creates its row, and a
+//! sweep or a client continues from there. Only a short wait for a time needs no row.
+
+pub(crate) mod write;
+
+use std::{mem, pin::pin, time::Duration};
+
+use futures_util::{StreamExt, future::BoxFuture, stream};
+
+use crate::{
+    backoff::{self, CONCURRENCY},
+    definition::FunctionDef,
+    error::Fault,
+    protocol::{
+        commit::{Decider, Settled},
+        cursor::{At, FanOut, Position},
+        dispatch::{Dispatch, FaultAt, Tasks, go_on_or_fail, positions},
+        extensions::{
+            delivery::sweepers::{self, SweeperOf},
+            race::select::arm,
+        },
+    },
+    runtime::Runtime,
+    store::instance::{Full, Instance},
+    time::Timestamp,
+    waits::{Gate, Poller},
+    wire::{
+        envelope::{Continuation, Ending, Task},
+        wait::Waiting,
+    },
+};
+
+/// The longest wait that a copy makes in place. A sweep is soon enough for longer ones.
+const MAX_WAIT_IN_PLACE: Duration = Duration::from_secs(2);
+/// How much time a copy needs after such a wait, to decide and start what follows.
+const TIME_AFTER_WAIT: Duration = Duration::from_millis(500);
+
+/// If the arms of a `select!` open within this many milliseconds, those that are ready count as ready together.
+const TOGETHER_MS: u64 = 1_000;
+
+/// From how many fan-ins in a row one execution continues.
+const MAX_ROUNDS_IN_PLACE: u32 = 64;
+
+impl<'r> Dispatch<'r> {
+    /// Creates the rows of all waits, and collects what follows.
+    pub(crate) fn open_waits(self, tasks: &'r mut Tasks) -> BoxFuture<'r, Result<(), FaultAt>> {
+        Box::pin(async move {
+            if tasks.waits.is_empty() {
+                return Ok(());
+            }
+            let mut waits = mem::take(&mut tasks.waits);
+            tasks.of_arms.extend(waits.extract_if(.., |(at, fan_out)| is_child_of_arm(at, fan_out)));
+            let done = self.open_all(waits, tasks).await;
+            if tasks.of_arms.is_empty() {
+                done
+            } else {
+                done.and(self.open_all(tasks.startable(), tasks).await)
+            }
+        })
+    }
+
+    fn open_all(self, waits: Vec<(At, FanOut)>, tasks: &'r mut Tasks) -> BoxFuture<'r, Result<(), FaultAt>> {
+        Box::pin(async move {
+            let open = |(at, fan_out): (At, FanOut)| async move {
+                let frames = at.frames.clone();
+                self.open(at, fan_out).await.map_err(|fault| FaultAt { fault, frames })
+            };
+
+            let mut opened = pin!(stream::iter(waits).map(open).buffer_unordered(CONCURRENCY));
+            let mut done = Ok(());
+            while let Some(one) = opened.next().await {
+                match one {
+                    Ok(Tasks { full, short, positions, .. }) => {
+                        tasks.full.extend(full);
+                        tasks.short.extend(short);
+                        tasks.positions.extend(positions);
+                    }
+                    Err(stuck) => done = done.and(Err(stuck)),
+                }
+            }
+            done
+        })
+    }
+
+    /// Creates the row of a wait, unless its time comes soon. Returns the tasks that can start now.
+    async fn open(self, at: At, fan_out: FanOut) -> Result<Tasks, Fault> {
+        let join = fan_out.fan_in(self.actor, &at);
+        let waiting = Waiting::of(self.runtime, self.actor, &at, &fan_out.frame);
+        let gate = Gate { runtime: self.runtime, actor: self.actor, waiting: &waiting };
+        if fan_out.branches.is_empty() {
+            let until = until(&fan_out);
+            if self.runtime.is_over(until).await {
+                return self.unless_yielding(gate, self.decider.full_of(join, &fan_out.frame, &[])).await;
+            }
+            let left = self.time_until(until);
+            if left <= MAX_WAIT_IN_PLACE && self.actor.has_time(left + TIME_AFTER_WAIT) {
+                return Ok(Tasks { short: vec![(at, fan_out)], ..Tasks::default() });
+            }
+        }
+        let is_new = || gate.stored_launch().is_some() || waiting.wait_for().is_request();
+        if is_child_of_arm(&at, &fan_out) && is_new() && gate.has_lost().await? {
+            return Ok(Tasks::default());
+        }
+        let mut row = gate.open().await?;
+        let has_source = waiting.wait_for().has_source() && fan_out.branches == [Continuation::Answer];
+        if has_source {
+            row = gate.poll(row, Poller::Dispatcher).await?;
+        }
+        let arrived = waiting.arrived(&row)?;
+        if waiting.is_due(&arrived) {
+            // A backlog would leave a timer for each message. Another process that has filled the slot needs the timer.
+            if has_source && arrived[0].as_ref().is_some_and(|own| own.stamp.event == self.actor.event) {
+                gate.close().await?;
+            }
+            return self.unless_yielding(gate, self.decider.full_of(join, &fan_out.frame, &arrived)).await;
+        }
+        // Answers come by themselves.
+        let is_to_start = |(branch, arrived): &(Position, Option<Ending>)| {
+            arrived.is_none() && !matches!(branch.continuation, Continuation::Answer)
+        };
+        let open = positions(fan_out, &at).zip(arrived).filter(is_to_start);
+        let positions = open.map(|(branch, _)| branch).collect();
+        Ok(Tasks { positions, ..Tasks::default() })
+    }
+
+    /// The task to continue from a wait that is over, unless another arm of its `select!` was ready earlier.
+    async fn unless_yielding(self, gate: Gate<'_>, full: Full) -> Result<Tasks, Fault> {
+        let began = gate.waiting.frames.last().map(|select| select.selects_since(gate.waiting.since));
+        let is_late = began.is_some_and(|began| self.runtime.now().saturating_sub(began) > TOGETHER_MS);
+        let yields = is_late && gate.earlier_arm().await?.is_some();
+        Ok(Tasks { full: if yields { Vec::new() } else { vec![full] }, ..Tasks::default() })
+    }
+
+    /// Leaves what is committed for a fan-in to the sweeper, if this execution has continued in place for long enough. A
+    /// backlog of messages, or a loop around detached runs, never has to wait. Returns whether the sweeper has it.
+    pub(crate) async fn hands_on(self, rounds: u32, join: &Instance, settled: &Settled) -> bool {
+        let links = &self.runtime.code.links;
+        rounds > MAX_ROUNDS_IN_PLACE
+            && (!links.topics.is_empty() || !links.children.is_empty() || self.runtime.definition.sends())
+            && matches!(settled, Settled::Next(_))
+            && self.runtime.node(join.node).is_ok_and(|node| !node.pure)
+            && SweeperOf::own(self.runtime)
+                .send(self.actor, join.frames.clone(), Task::Dispatch(join.node, join.turns.clone()))
+                .await
+    }
+
+    /// Waits until the first of the short waits is over, and then marks all of them to be checked again.
+    pub(crate) async fn wait_in_place(self, tasks: &mut Tasks) {
+        if let Some(first) = tasks.short.iter().map(|(_, fan_out)| until(fan_out)).min() {
+            // Tables count in whole milliseconds.
+            backoff::pause(self.time_until(first).max(Duration::from_millis(1))).await;
+            tasks.waits.append(&mut tasks.short);
+        }
+    }
+
+    /// The time left until `until`, by the earliest time of all tables.
+    fn time_until(self, until: Timestamp) -> Duration {
+        let now = self.runtime.earliest().unwrap_or_else(|| self.runtime.now());
+        Duration::from_millis(until.saturating_sub(now))
+    }
+
+    /// The function that starts a part of a wide fan-out whose branches begin with waits. Any function can do
+    /// it. The best one is on the cloud that has their rows.
+    pub(crate) fn relay_of_waits(self, branches: &[Continuation]) -> Option<&'static FunctionDef> {
+        let definition = self.runtime.definition;
+        let beside = definition.functions.iter().find(|function| function.on == definition.home);
+        let reaches_runs = || !self.runtime.code.links.children.is_empty() || definition.sends();
+        let sweeper = || reaches_runs().then(|| sweepers::as_function(definition.home));
+        beside
+            .or(definition.functions.first())
+            .or_else(sweeper)
+            .filter(|_| branches.iter().any(Continuation::waits))
+    }
+}
+
+/// Dispatches what another execution has committed for a fan-in, and [handed on](Dispatch::hands_on).
+pub(crate) fn take_over(runtime: &Runtime, join: Instance) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
+        let decider = Decider::of(runtime);
+        match decider.settled(&join).await? {
+            Some(settled) if !decider.cleaner.is_over(&join.actor, join.objects).await? => {
+                go_on_or_fail(runtime, join, settled, 1).await
+            }
+            _ => Ok(()),
+        }
+    })
+}
+
+fn is_child_of_arm(at: &At, fan_out: &FanOut) -> bool {
+    fan_out.frame.wait_for().is_some_and(|wait| wait.child().is_some() || wait.is_request())
+        && arm(&at.frames).is_some()
+}
+
+/// When a wait for a time ends.
+pub(crate) fn until(fan_out: &FanOut) -> Timestamp {
+    fan_out.frame.fan_in.wait().and_then(|wait| wait.until).unwrap_or(0)
+}
