@@ -37,7 +37,7 @@ use crate::{
     wire::{
         envelope::{Call, CloudSet, Ended, Ending, Envelope, EventId, Frame, Stamp, Value},
         record::RunRecord,
-        row::{Committed, Output},
+        row::{Output, StepRow},
         summary, ticket,
         wait::Waiting,
     },
@@ -135,7 +135,7 @@ pub fn encode_value<T: Serialize>(value: &T) -> Result<Bytes, Fault> {
 
 /// Reads bytes as every kind of content that a row or a slot may have. Returns whether they are one of these.
 pub fn read_row(bytes: &Bytes, definition: &Definition) -> bool {
-    let committed = codec::unpack_row::<Committed>(bytes, "a row").ok();
+    let committed = codec::unpack_row::<StepRow>(bytes, "a row").ok();
     let run = codec::unpack_row::<RunRecord>(bytes, "a run row").ok();
     let is_one = committed.is_some()
         || run.is_some()
@@ -145,7 +145,7 @@ pub fn read_row(bytes: &Bytes, definition: &Definition) -> bool {
         || crate::protocol::extensions::retry::is_row(bytes)
         || member_of_batch(bytes).is_some();
     let of_row = committed.and_then(|row| match row {
-        Committed::Stored { summary, .. } => Some(summary),
+        StepRow::Stored { summary, .. } => Some(summary),
         _ => None,
     });
     for summary in of_row.into_iter().chain(run.and_then(|run| run.summary)) {
@@ -166,7 +166,7 @@ pub fn heaviest_row() -> Bytes {
         is_err: false,
     };
     let (value, summary) = (Value::Inline(Bytes::new()), summary::heaviest());
-    codec::pack_row(&Committed::Stored {
+    codec::pack_row(&StepRow::Stored {
         value,
         summary,
         objects: CloudSet::default(),
@@ -177,8 +177,8 @@ pub fn heaviest_row() -> Bytes {
 
 /// Whether the body of a row is the outcome of an instance. A fence is none: it only keeps the instance from having one.
 pub fn is_outcome(body: &Bytes) -> bool {
-    let is_fence = |row: &Committed| matches!(row, Committed::Ended(Ending { ended: Ended::Cancelled, .. }));
-    codec::unpack_row::<Committed>(body, "a row").is_ok_and(|row| !is_fence(&row))
+    let is_fence = |row: &StepRow| matches!(row, StepRow::Ended(Ending { ended: Ended::Cancelled, .. }));
+    codec::unpack_row::<StepRow>(body, "a row").is_ok_and(|row| !is_fence(&row))
 }
 
 /// Whether the body of a row is a wait for only a time.

@@ -18,7 +18,7 @@ use crate::{
     error::{Fault, StoreError},
     id::{Incarnation, RunId},
     protocol::{
-        commit::{Decider, Settled},
+        commit::{Committed, Decider},
         end::Cleaner,
         extensions::{delivery::sweepers::SweeperOf, limits::Limits},
         failover::Sender,
@@ -27,9 +27,9 @@ use crate::{
     recovery::{cleanup::CleanupStarter, expiry, recoverer::Recoverer, stranded::Stranded, walk::OpenSteps},
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::Instance,
         runs::{EndOfHold, Run},
         series::Hold,
+        step::Step,
     },
     waits::Gate,
     wire::{
@@ -40,7 +40,7 @@ use crate::{
 
 /// Commits the plans of one workflow.
 #[derive(Clone, Copy)]
-pub(crate) struct Committer<'r> {
+pub(crate) struct Carrier<'r> {
     pub(super) runtime: &'r Runtime,
     pub(super) edits: Option<Edits<'r>>,
     /// Whether the queue delivers this work again if the process crashes.
@@ -55,13 +55,13 @@ struct Created {
     has_failed_branch: bool,
 }
 
-impl<'r> Committer<'r> {
+impl<'r> Carrier<'r> {
     pub(super) fn new(runtime: &'r Runtime) -> Self {
-        Committer { runtime, edits: None, is_queued: false }
+        Carrier { runtime, edits: None, is_queued: false }
     }
 
     pub(crate) fn with_edits(runtime: &'r Runtime, edits: Edits<'r>) -> Self {
-        Committer { edits: Some(edits), ..Committer::new(runtime) }
+        Carrier { edits: Some(edits), ..Carrier::new(runtime) }
     }
 
     /// Brings the runs of a plan to rest. Returns whether that took any write, so that the plan has to be made again.
@@ -135,7 +135,7 @@ impl<'r> Committer<'r> {
 
             let each = plan.children.iter().map(|child| async move {
                 let guest = self.runtime.guest_named(child.workflow)?;
-                Committer::new(&guest).bring_to_rest(child, stopped).await
+                Carrier::new(&guest).bring_to_rest(child, stopped).await
             });
             changed
                 .extend(stream::iter(Vec::from_iter(each)).buffer_unordered(CONCURRENCY).try_concat().await?);
@@ -238,7 +238,7 @@ impl<'r> Committer<'r> {
 
         // The outcome of the run's last call is the end of the run. So that end is its fence, and has to come later.
         let is_last =
-            |step: &Instance| step.frames.is_empty() && reader.node(step.node).is_ok_and(|node| node.tail);
+            |step: &Step| step.frames.is_empty() && reader.node(step.node).is_ok_and(|node| node.tail);
         let is_in_last_call = open.work.iter().any(is_last);
         let mut steps = Vec::from_iter(open.work.iter().filter(|step| !is_last(step)).cloned());
         steps.extend(open.waits.iter().map(|wait| wait.join(old)));
@@ -266,7 +266,7 @@ impl<'r> Committer<'r> {
 
         for_each(&open.waits, |wait| Box::pin(gate(wait).close())).await?;
         if !open.work.is_empty() {
-            Sender::of(self.runtime).discard(run.record.deployment, &old.run).await?;
+            Sender::new(self.runtime).discard(run.record.deployment, &old.run).await?;
             Limits::of(self.runtime).withdraw(old).await;
         }
         if is_in_last_call || cleaner.end_moved(old).await? {
@@ -279,7 +279,7 @@ impl<'r> Committer<'r> {
     async fn commit_children(self, children: Vec<Plan>) -> Result<(), Obstacle> {
         let each = children.into_iter().map(|child| async move {
             let guest = self.runtime.guest_named(child.workflow)?;
-            Committer { runtime: &guest, ..self }.commit(child).await.map(drop)
+            Carrier { runtime: &guest, ..self }.commit(child).await.map(drop)
         });
         stream::iter(Vec::from_iter(each)).buffer_unordered(CONCURRENCY).try_collect().await
     }
@@ -317,7 +317,7 @@ fn too_large(run: &Run) -> Obstacle {
 }
 
 /// Commits a step as cancelled, so that nothing follows it in the old run. Returns whether that came first.
-async fn fence(reader: &Runtime, mut step: Instance) -> Result<bool, Fault> {
+async fn fence(reader: &Runtime, mut step: Step) -> Result<bool, Fault> {
     // The fence of a tail call is an arrival, which must not let another branch start.
     if reader.callee(step.node).is_ok()
         && let Some(innermost) = step.frames.last_mut()
@@ -326,5 +326,5 @@ async fn fence(reader: &Runtime, mut step: Instance) -> Result<bool, Fault> {
     }
 
     let settled = Decider::of(reader).commit_end(&step, Ended::Cancelled).await?;
-    Ok(matches!(settled, Settled::Ended(Ending { ended: Ended::Cancelled, .. })))
+    Ok(matches!(settled, Committed::Ended(Ending { ended: Ended::Cancelled, .. })))
 }

@@ -23,7 +23,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream}
 pub use self::error::{OtherDeployment, RedriveError};
 use self::plan::Planner;
 pub(crate) use self::{
-    commit::Committer,
+    commit::Carrier,
     error::Obstacle,
     forestall::forestall_redrive,
     plan::{Edits, ForkRefusal, ForkRequest, Plan, Request, Rewound, failed_branches, failed_steps},
@@ -66,14 +66,14 @@ pub(crate) fn redrive<'a>(
     request: Request<'a>,
 ) -> BoxFuture<'a, Result<Redriven, RedriveError>> {
     Box::pin(async move {
-        let committer = Committer { edits: request.edits, ..Committer::new(runtime) };
+        let carrier = Carrier { edits: request.edits, ..Carrier::new(runtime) };
         let mut stopped = HashSet::new();
 
         // A call that still runs may commit after a plan has read its step. So a plan is final only if its runs were stopped before.
         for _ in 0..MAX_PLANS {
             let prepared = async {
                 let Some(plan) = plan_after(runtime, run, request, &stopped).await? else { return Ok(None) };
-                let has_written = committer.prepare(&plan, &mut stopped).await?;
+                let has_written = carrier.prepare(&plan, &mut stopped).await?;
                 Ok::<_, RedriveError>(Some((plan, has_written)))
             };
 
@@ -81,7 +81,7 @@ pub(crate) fn redrive<'a>(
                 Ok(None) => return Ok(Redriven::Needless),
                 Ok(Some((_, true))) => {}
                 Ok(Some((plan, false))) => {
-                    let existing = committer.commit(plan).await?;
+                    let existing = carrier.commit(plan).await?;
                     return Ok(existing.map_or(Redriven::Now, |run| Redriven::Before(run.into())));
                 }
                 // Another process may have been faster, and then has deleted the stored values.
@@ -105,7 +105,7 @@ pub(crate) async fn plan_move(open: &OpenRun<'_>) -> Result<Plan, Obstacle> {
 
 /// Moves an open run to this definition. Any number of processes may do this, or repeat it.
 pub(crate) fn move_run<'a>(runtime: &'a Runtime, open: OpenRun<'a>) -> BoxFuture<'a, Result<(), Obstacle>> {
-    Box::pin(move_with(Committer::new(runtime), open))
+    Box::pin(move_with(Carrier::new(runtime), open))
 }
 
 /// Finishes a move that another process has begun, unless that process has finished it.
@@ -115,8 +115,8 @@ pub(crate) fn finish_move<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFutu
         let Some(run) = rows.run_of(actor).await? else { return Ok(()) };
         let run = rows.resolve(run).await?;
 
-        let committer = Committer { is_queued: true, ..Committer::new(runtime) };
-        match async { move_with(committer, OpenRun::read(runtime, &run).await?).await }.await {
+        let carrier = Carrier { is_queued: true, ..Carrier::new(runtime) };
+        match async { move_with(carrier, OpenRun::read(runtime, &run).await?).await }.await {
             Err(Obstacle::Fault(fault)) => Err(fault),
             _ => Ok(()),
         }
@@ -155,15 +155,15 @@ async fn plan_after(
     }
 }
 
-async fn move_with(committer: Committer<'_>, mut open: OpenRun<'_>) -> Result<(), Obstacle> {
+async fn move_with(carrier: Carrier<'_>, mut open: OpenRun<'_>) -> Result<(), Obstacle> {
     // After a move, an orphan would work until the first check of its new run.
-    if orphans::cancel(committer.runtime, open.run()).await? {
+    if orphans::cancel(carrier.runtime, open.run()).await? {
         return Err(Obstacle::Busy);
     }
-    if committer.catch_up(open.run(), open.steps()).await? {
+    if carrier.catch_up(open.run(), open.steps()).await? {
         open.read_again().await?;
     }
-    committer.commit(plan_move(&open).await?).await.map(drop)
+    carrier.commit(plan_move(&open).await?).await.map(drop)
 }
 
 async fn for_each<'a, S, T>(

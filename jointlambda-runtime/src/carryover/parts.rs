@@ -10,11 +10,11 @@ use super::{Obstacle, Plan, for_each, plan::Way, source::Source};
 use crate::{
     edit::{
         records::Entry,
-        steps::{Step, steps},
+        steps::{EditableStep, steps},
     },
     protocol::extensions::retry,
     runtime::{Runtime, actor::Actor},
-    store::{instance::Instance, parts::RunPart, runs::Run, series, topics},
+    store::{parts::RunPart, runs::Run, series, step::Step, topics},
     wire::envelope::{Continuation, path},
 };
 
@@ -94,18 +94,18 @@ pub(super) fn carry_over<'a>(
 /// Copies the attempts of each open call to the call that has its place in the new run.
 async fn copy_attempts(
     old: &Source<'_>,
-    work: &[Instance],
+    work: &[Step],
     new: &Actor,
     left: &Continuation,
 ) -> Result<(), Obstacle> {
     let runtime = old.runtime;
     // A repair may have put the next call into that place.
-    let moved = steps(&[], left).into_iter().filter(Step::has_moved);
+    let moved = steps(&[], left).into_iter().filter(EditableStep::has_moved);
     let nodes: HashMap<_, _> = moved.map(|step| (step.path, step.node)).collect();
 
     let mut pairs = Vec::new();
     for call in work {
-        let node = nodes.get(&path(&call.frames, &call.turns));
+        let node = nodes.get(&path(&call.frames, &call.iterations));
         let Some(&head) = node.filter(|node| retry::is_tried_again(runtime, **node)) else { continue };
 
         // Each call of a line counts its own attempts.
@@ -115,8 +115,8 @@ async fn copy_attempts(
             old.reader().callee(before).is_ok().then_some((before, inner))
         });
         for (before, node) in line.chain([(call.node, head)]) {
-            let from = Instance { node: before, ..call.clone() };
-            pairs.push((from, Instance { actor: new.clone(), node, ..call.clone() }));
+            let from = Step { node: before, ..call.clone() };
+            pairs.push((from, Step { actor: new.clone(), node, ..call.clone() }));
         }
     }
 

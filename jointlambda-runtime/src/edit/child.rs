@@ -9,7 +9,7 @@ use super::{
     EditKind, Editor, Repair, part_of,
     records::StoredEdit,
     request::Edit,
-    steps::{Step, steps, titles},
+    steps::{EditableStep, steps, titles},
 };
 use crate::{
     codec::{self, splice::Path},
@@ -24,7 +24,7 @@ use crate::{
 impl Repair {
     /// Whether it gives a result to this wait for a child.
     pub(crate) fn gives_to(&self, runtime: &Runtime, waiting: &Waiting) -> bool {
-        let step = Step::at(waiting.frame.join, waiting.path());
+        let step = EditableStep::at(waiting.frame.join, waiting.path());
         self.edits.iter().any(|edit| edit.kind == EditKind::Give && step.is_named(runtime, &edit.name))
     }
 }
@@ -74,8 +74,9 @@ impl Editor<'_> {
         }
     }
 
-    fn vacated(&self, left: &mut Continuation) -> Vec<Step<'static>> {
-        let mut all = Vec::from_iter(steps(self.around, left).into_iter().map(Step::without_variables));
+    fn vacated(&self, left: &mut Continuation) -> Vec<EditableStep<'static>> {
+        let mut all =
+            Vec::from_iter(steps(self.around, left).into_iter().map(EditableStep::without_variables));
         all.retain(|step| {
             let Continuation::Fork(fork) = part_of(left, &step.branch) else { return false };
             fork.wait_for().and_then(WaitFor::child).is_some()

@@ -13,7 +13,7 @@ pub use self::request::{EditKind, Repair};
 use self::{
     records::StoredEdit,
     request::Edit,
-    steps::{Step, arguments, one_call, steps, titles, variables},
+    steps::{EditableStep, arguments, one_call, steps, titles, variables},
 };
 use crate::{
     codec::{
@@ -25,7 +25,7 @@ use crate::{
     lang::{lock::Described, machine::Input},
     protocol::{commit::Decider, execute::Loaded},
     runtime::{Runtime, actor::Actor},
-    store::instance::Instance,
+    store::step::Step,
     wire::{
         continuation::REQUEST,
         envelope::{Call, CloudSet, Continuation, EventId, Failure, Fork, Frame, Value},
@@ -182,7 +182,7 @@ impl Editor<'_> {
                 titles(runtime, &all)
             ));
         }
-        let (mut found, mut names) = (BTreeMap::<Place, &Step<'_>>::new(), Vec::new());
+        let (mut found, mut names) = (BTreeMap::<Place, &EditableStep<'_>>::new(), Vec::new());
         for step in chosen {
             for (label, place) in self.places(step) {
                 if label == name && (!found.contains_key(&place) || step.has_caused(runtime, self.failure)) {
@@ -223,7 +223,7 @@ impl Editor<'_> {
         Ok((place, step.title(runtime)))
     }
 
-    fn places(&self, step: &Step<'_>) -> impl Iterator<Item = (String, Place)> {
+    fn places(&self, step: &EditableStep<'_>) -> impl Iterator<Item = (String, Place)> {
         let arguments = arguments(self.runtime, step.node).into_iter().enumerate();
         let arguments = arguments.map(|(position, label)| {
             (label, (Some(step.branch.clone()), Slot::Argument(step.node, position)))
@@ -244,13 +244,13 @@ impl Editor<'_> {
     ) -> Result<StoredEdit, String> {
         let (runtime, mut all) = (self.runtime, steps(self.around, left));
         let step = all.swap_remove(one_call(runtime, &all, &edit.name, self.failure)?);
-        let (title, Step { branch, .. }) = (step.title(runtime), step);
+        let (title, EditableStep { branch, .. }) = (step.title(runtime), step);
         let frames = [self.around, &frames_to(left, &branch)].concat();
         let part = part_of(left, &branch);
         let Continuation::Call(call) = part else { unreachable!("the step is a call") };
         let (node, function) = runtime.callee(call.node).map_err(|fault| fault.to_string())?;
         let mut instance =
-            Instance::new(self.actor, frames.clone(), call.node, call.turns.clone(), CloudSet::NONE);
+            Step::new(self.actor, frames.clone(), call.node, call.turns.clone(), CloudSet::NONE);
         let cause = format!("an operator has failed it: {}", self.repair.why);
         let (input, result) = match (edit.kind, &node.kind) {
             (EditKind::Give, NodeKind::Call { function, .. }) if node.line.is_empty() => {
@@ -301,7 +301,7 @@ pub(crate) fn pass_given_calls(
         let input = Input::One((codec.expect("the translation has checked the result").decode)(&result)?);
 
         let frames = frames_to(left, &branch);
-        let mut instance = Instance::new(actor, frames.clone(), node, turns, CloudSet::NONE);
+        let mut instance = Step::new(actor, frames.clone(), node, turns, CloudSet::NONE);
         let loaded = Loaded { frames, vars, ..Loaded::default() };
         *part_of(left, &branch) = Decider::of(runtime).compute_continuation(&mut instance, input, loaded)?;
     }

@@ -11,7 +11,7 @@ use crate::{
     id::{Digest, RunId},
     protocol::commit::Decider,
     runtime::{Runtime, actor::Actor},
-    store::{instance::Home, repairs::log},
+    store::{repairs::log, step::Home},
     time::Timestamp,
     wire::{envelope::EventId, note::Note},
 };

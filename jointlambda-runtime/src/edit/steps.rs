@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// A call, a wait, or a fan-in whose branches have ended.
-pub(crate) struct Step<'c> {
+pub(crate) struct EditableStep<'c> {
     pub(crate) node: NodeIndex,
     pub(crate) path: Vec<u32>,
     /// The indexes of the branches that lead to it.
@@ -31,14 +31,18 @@ pub(crate) struct Variable<'c> {
 }
 
 /// The steps of a continuation inside these frames.
-pub(crate) fn steps<'c>(around: &'c [Frame], left: &'c Continuation) -> Vec<Step<'c>> {
+pub(crate) fn steps<'c>(around: &'c [Frame], left: &'c Continuation) -> Vec<EditableStep<'c>> {
     let scopes = around.iter().map(|frame| &frame.vars).collect();
     let mut all = Vec::new();
-    collect(left, Step { node: NodeIndex(0), path: path(around, &[]), branch: Vec::new(), scopes }, &mut all);
+    collect(
+        left,
+        EditableStep { node: NodeIndex(0), path: path(around, &[]), branch: Vec::new(), scopes },
+        &mut all,
+    );
     all
 }
 
-fn collect<'c>(part: &'c Continuation, mut step: Step<'c>, all: &mut Vec<Step<'c>>) {
+fn collect<'c>(part: &'c Continuation, mut step: EditableStep<'c>, all: &mut Vec<EditableStep<'c>>) {
     let (node, turns, vars, branches) = match part {
         Continuation::Call(call) => (call.node, &call.turns, &call.vars, &[][..]),
         Continuation::Fork(fork) => (fork.join, &fork.turns, &fork.vars, &fork.branches[..]),
@@ -49,10 +53,10 @@ fn collect<'c>(part: &'c Continuation, mut step: Step<'c>, all: &mut Vec<Step<'c
     let before = all.len();
     for (index, part) in (0..).zip(branches) {
         let [path, branch] = [&step.path, &step.branch].map(|outer| [outer, &[index][..]].concat());
-        collect(part, Step { node, path, branch, scopes: step.scopes.clone() }, all);
+        collect(part, EditableStep { node, path, branch, scopes: step.scopes.clone() }, all);
     }
     if all.len() == before {
-        all.push(Step { node, ..step });
+        all.push(EditableStep { node, ..step });
     }
 }
 
@@ -85,14 +89,14 @@ pub(crate) fn arguments(runtime: &Runtime, node: NodeIndex) -> Vec<String> {
     described.takes(node.into()).iter().map(|(name, _)| format!("{}::{name}", function.name)).collect()
 }
 
-impl<'c> Step<'c> {
+impl<'c> EditableStep<'c> {
     /// A step whose variables are not needed.
     pub(crate) fn at(node: NodeIndex, path: Vec<u32>) -> Self {
-        Step { node, path, branch: Vec::new(), scopes: Vec::new() }
+        EditableStep { node, path, branch: Vec::new(), scopes: Vec::new() }
     }
 
-    pub(super) fn without_variables(self) -> Step<'static> {
-        Step { node: self.node, path: self.path, branch: self.branch, scopes: Vec::new() }
+    pub(super) fn without_variables(self) -> EditableStep<'static> {
+        EditableStep { node: self.node, path: self.path, branch: self.branch, scopes: Vec::new() }
     }
 
     /// Whether it is a call that a move has taken along.
@@ -127,14 +131,14 @@ impl<'c> Step<'c> {
 }
 
 /// The titles of some steps, for a message.
-pub(crate) fn titles<'s>(runtime: &Runtime, steps: impl IntoIterator<Item = &'s Step<'s>>) -> String {
+pub(crate) fn titles<'s>(runtime: &Runtime, steps: impl IntoIterator<Item = &'s EditableStep<'s>>) -> String {
     listed(steps.into_iter().map(|step| step.title(runtime)))
 }
 
 /// The position of the one call that a text names. Of several, the one that has failed the run is meant.
 pub(crate) fn one_call(
     runtime: &Runtime,
-    all: &[Step<'_>],
+    all: &[EditableStep<'_>],
     text: &str,
     failure: Option<&Failure>,
 ) -> Result<usize, String> {

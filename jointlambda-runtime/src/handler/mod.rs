@@ -27,7 +27,7 @@ use crate::{
         Runtime,
         actor::{Actor, CONFIRMED_FOR},
     },
-    store::instance::Instance,
+    store::step::Step,
     waits::wake::Waker,
     wire::envelope::{CloudSet, Envelope, Task},
 };
@@ -75,7 +75,7 @@ impl Handler for Runtime {
             Task::Batch(batch) => return Batches::of(self).disband(&actor, *batch, given_up.attempts).await,
             _ if self.is_past(&envelope.term).await => return Ok(()),
             Task::Call(call) | Task::Invited(call, _) => {
-                let instance = Instance::of_call(&actor, &envelope, call);
+                let instance = Step::of_call(&actor, &envelope, call);
                 Receiver::of(self).fail(instance, call, given_up).await
             }
             Task::Chunk(_) => Receiver::of(self).disband(&actor, &envelope, given_up.attempts).await,
@@ -124,7 +124,7 @@ impl Runtime {
             Task::Limit(key, task) => return Limits::of(self).attend(&key, task).await,
             Task::Invited(call, _) if function == SWEEPER => {
                 let (function, envelope) = (self.callee(call.node)?.1, envelope.clone());
-                return Sender::of(self)
+                return Sender::new(self)
                     .invoke(&Outgoing { function, envelope, mode: SendMode::Alone })
                     .await;
             }
@@ -132,7 +132,7 @@ impl Runtime {
             _ if self.is_past(&envelope.term).await => Ok(()),
             _ if route == Route::HandOff && checks_run(&envelope) && self.is_over_for(&actor).await => Ok(()),
             Task::Call(call) | Task::Invited(call, _) => {
-                let instance = Instance::of_call(&actor, &envelope, &call);
+                let instance = Step::of_call(&actor, &envelope, &call);
                 Receiver::of(self).with(permit.as_deref()).call(instance, &call, order, delivery).await
             }
             Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
@@ -144,7 +144,7 @@ impl Runtime {
             Task::Attend => family::attend(self, &actor).await,
             Task::Move => carryover::finish_move(self, &actor).await,
             Task::Dispatch(node, turns) => {
-                let instance = Instance::new(&actor, envelope.frames.clone(), node, turns, envelope.objects);
+                let instance = Step::new(&actor, envelope.frames.clone(), node, turns, envelope.objects);
                 dispatch::take_over(self, instance).await
             }
         };

@@ -13,7 +13,7 @@ use crate::{
     error::{Cause, Fault, GivenUp, StoreError, chain},
     lang::machine::{Input, Outcome},
     protocol::{
-        commit::{Commit, Decider, Settled},
+        commit::{Commit, Committed, Decider},
         dispatch,
         execute::{Answer, Attempts, Loaded, noted_by},
         extensions::{
@@ -30,7 +30,7 @@ use crate::{
     runtime::Runtime,
     store::{
         attempts::AttemptCounter,
-        instance::{Instance, Ran},
+        step::{Ran, Step},
     },
     wire::envelope::{Call, Envelope},
 };
@@ -48,8 +48,8 @@ pub(crate) enum Route {
 
 /// The result of running a call.
 pub(crate) enum Found {
-    /// Another copy was faster, or the run was cancelled.
-    Settled(Settled),
+    /// Another execution was faster, or the run was cancelled.
+    Committed(Committed),
     /// The function has returned.
     Fresh(Outcome, Loaded),
     /// What follows a line of calls.
@@ -100,7 +100,7 @@ impl Order {
 }
 
 /// The read of a call's home row.
-pub(crate) type Read<'a> = BoxFuture<'a, Result<Option<Settled>, Fault>>;
+pub(crate) type Read<'a> = BoxFuture<'a, Result<Option<Committed>, Fault>>;
 
 /// What a function does with the envelope of a call.
 #[derive(Clone, Copy)]
@@ -112,7 +112,7 @@ pub(crate) struct Receiver<'r> {
 
 impl<'r> Receiver<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime) }
+        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime) }
     }
 
     /// The same for an event whose attempts need this permit.
@@ -121,11 +121,11 @@ impl<'r> Receiver<'r> {
         self
     }
 
-    /// Runs an instance, and the following calls that may run in this process (`extensions/fusion.rs`). Exactly one
+    /// Runs a step, and the following calls that may run in this process (`extensions/fusion.rs`). Exactly one
     /// outcome of each is committed and counts.
     pub(crate) fn call(
         self,
-        mut instance: Instance,
+        mut step: Step,
         call: &'r Call,
         mut order: Order,
         delivery: Delivery,
@@ -141,16 +141,16 @@ impl<'r> Receiver<'r> {
             loop {
                 let began = Instant::now();
                 let delivery = Delivery { remaining: fused_calls.remaining(), ..delivery };
-                let decided = own.run(&mut instance, &call, order, delivery, retry_until).await;
+                let decided = own.run(&mut step, &call, order, delivery, retry_until).await;
                 self.decider.executor.leave().await;
                 let decided = match decided {
                     Err(fault) if fused_calls.is_fused_call() => {
-                        return Box::pin(self.retry_in_own_event(instance, &call, fault)).await;
+                        return Box::pin(self.retry_in_own_event(step, &call, fault)).await;
                     }
                     decided => decided?,
                 };
-                let Commit::Continue(settled, made) = decided else { return Ok(()) };
-                match fused_calls.onward(instance, settled, made).await? {
+                let Commit::Continue(committed, made) = decided else { return Ok(()) };
+                match fused_calls.onward(step, committed, made).await? {
                     NextStep::NextCall(next, its_call) => {
                         #[cfg(feature = "testing")]
                         crate::lang::hooks::goes_on(|| {
@@ -158,13 +158,13 @@ impl<'r> Receiver<'r> {
                                 (next.frames.clone(), crate::wire::envelope::Task::Call(its_call.clone()));
                             self.sender.envelope(&next.actor, frames, next.objects, task).encode()
                         });
-                        (instance, call) = (next, Cow::Owned(its_call));
+                        (step, call) = (next, Cow::Owned(its_call));
                         order = Order::after_own_commit(self.runtime, began.elapsed());
                     }
-                    NextStep::Dispatch(instance, settled) => {
+                    NextStep::Dispatch(step, committed) => {
                         // The arrival is the commit of an end.
-                        let retry_until = retry_until.filter(|_| matches!(settled, Settled::Ended(_)));
-                        let dispatched = dispatch::go_on(self.runtime, instance, settled);
+                        let retry_until = retry_until.filter(|_| matches!(committed, Committed::Ended(_)));
+                        let dispatched = dispatch::go_on(self.runtime, step, committed);
                         return Ok(backoff::retry_until(retry_until, dispatched).await?);
                     }
                     NextStep::Nothing => return Ok(()),
@@ -176,7 +176,7 @@ impl<'r> Receiver<'r> {
     /// Runs a call, and decides its outcome.
     async fn run(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         call: &Call,
         order: Order,
         delivery: Delivery,
@@ -184,18 +184,17 @@ impl<'r> Receiver<'r> {
     ) -> Result<Commit, Fault> {
         let (began, mut left, mut conflicts) = (Instant::now(), delivery, 0);
         loop {
-            if self.decider.cleaner.has_missed_cancellation(&instance.actor).await? {
+            if self.decider.cleaner.has_missed_cancellation(&step.actor).await? {
                 return Ok(Commit::Superseded);
             }
-            let found =
-                self.run_unless_settled(instance, call, order, left, self.decider.settled(instance)).await?;
+            let found = self.run_unless_settled(step, call, order, left, self.decider.settled(step)).await?;
             if retry_until.is_some() && matches!(found, Found::Fresh(..)) {
-                return backoff::retry_until(retry_until, self.decide(instance, found))
+                return backoff::retry_until(retry_until, self.decide(step, found))
                     .await
                     .map_err(Fault::for_good);
             }
             let has_transaction = matches!(found, Found::Fresh(Outcome { transaction: Some(_), .. }, _));
-            match self.decide(instance, found).await {
+            match self.decide(step, found).await {
                 // Conflicts of transactions are routine. They would use up the deliveries, and leave the call to a sweep.
                 Err(Fault::Store(StoreError::Throttled))
                     if has_transaction && began.elapsed() < delivery.remaining / 2 =>
@@ -209,44 +208,44 @@ impl<'r> Receiver<'r> {
         }
     }
 
-    /// Decides the outcome of a call, unless it is decided.
-    pub(crate) async fn decide(self, instance: &mut Instance, found: Found) -> Result<Commit, Fault> {
+    /// Decides the outcome of a call, unless it is committed.
+    pub(crate) async fn decide(self, step: &mut Step, found: Found) -> Result<Commit, Fault> {
         match found {
             Found::Past | Found::Later => Ok(Commit::Skipped),
-            // An earlier delivery of this event may have crashed after its commit. Then this copy continues.
-            Found::Settled(settled) => self.decider.found(instance, settled).await,
+            // An earlier delivery of this event may have crashed after its commit. Then this execution continues.
+            Found::Committed(committed) => self.decider.found(step, committed).await,
             Found::Fresh(outcome, loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
                 let transaction = outcome.transaction.and_then(|left| left.ok());
                 let decider = Decider { transaction: transaction.as_deref(), ..self.decider };
-                decider.decide(instance, Input::One(outcome.value), ran, loaded).await
+                decider.decide(step, Input::One(outcome.value), ran, loaded).await
             }
             Found::CompletedLine(CompletedLine { continuation, ran, line, excerpt, bases }) => {
-                (instance.ran, instance.line, instance.excerpt, instance.bases) = (ran, line, excerpt, bases);
-                self.decider.decide_on(instance, continuation).await
+                (step.ran, step.line, step.excerpt, step.bases) = (ran, line, excerpt, bases);
+                self.decider.decide_on(step, continuation).await
             }
         }
     }
 
     /// Handles the failure of a call that ran after another one in this process. The call gets an event of
     /// its own, with all deliveries of an event, unless it has already used all its attempts here.
-    async fn retry_in_own_event(self, instance: Instance, call: &Call, fault: Fault) -> Result<(), Fault> {
+    async fn retry_in_own_event(self, step: Step, call: &Call, fault: Fault) -> Result<(), Fault> {
         if may_be_decided(&fault) {
             return Err(fault);
         }
         if let Some(attempts) = fault.attempts() {
             let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
-            return self.fail(instance, call, given_up).await;
+            return self.fail(step, call, given_up).await;
         }
         tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "a call is run again in a process of its own");
-        self.sender.send_alone(&instance, call).await
+        self.sender.send_alone(&step, call).await
     }
 
     /// Runs the user function, and reads the home row at the same time with `read`. If the row exists, this
     /// drops the user function, wherever it is.
     pub(crate) fn run_unless_settled(
         self,
-        instance: &'r Instance,
+        step: &'r Step,
         call: &'r Call,
         order: Order,
         delivery: Delivery,
@@ -254,26 +253,28 @@ impl<'r> Receiver<'r> {
     ) -> BoxFuture<'r, Result<Found, Fault>> {
         Box::pin(async move {
             let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
-            if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? {
+            if self.decider.cleaner.is_too_late_to_undo(&step.actor).await? {
                 return Ok(Found::Past);
             }
-            let run = self.unless_interrupted(instance, self.run_line(instance, call, order, delivery));
-            let run = async { within::in_time(runtime, instance, run).await.unwrap_or(Ok(Found::Past)) };
-            let is_past = async || runtime.is_past(&instance.actor.term).await;
+            let run = self.unless_interrupted(step, self.run_line(step, call, order, delivery));
+            let run = async { within::in_time(runtime, step, run).await.unwrap_or(Ok(Found::Past)) };
+            let is_past = async || runtime.is_past(&step.actor.term).await;
             let guard = if order == Order::ReadFirst || delivery.attempt > 1 {
                 Guard::All
             } else {
                 Guard::LaterSteps
             };
-            let is_guarded = self.decider.is_guarded(instance, guard);
+            let is_guarded = self.decider.is_guarded(step, guard);
             let is_costly =
                 function.dedupe_before || function.at_most_once || self.decider.executor.permit.is_some();
             if is_costly || matches!(order, Order::AfterBacklog | Order::ReadFirst) || is_guarded {
-                return match futures_util::join!(read, self.decider.if_lost(instance, guard)) {
-                    (Ok(Some(settled)), _) | (Ok(None), Ok(Some(settled))) => Ok(Found::Settled(settled)),
+                return match futures_util::join!(read, self.decider.if_lost(step, guard)) {
+                    (Ok(Some(committed)), _) | (Ok(None), Ok(Some(committed))) => {
+                        Ok(Found::Committed(committed))
+                    }
                     (Err(fault), _) => Err(fault),
                     // A first call of a branch does not depend on the table of the race.
-                    (_, Err(fault)) if self.decider.is_guarded(instance, Guard::LaterSteps) => Err(fault),
+                    (_, Err(fault)) if self.decider.is_guarded(step, Guard::LaterSteps) => Err(fault),
                     _ if is_past().await => Ok(Found::Past),
                     _ => run.await,
                 };
@@ -286,22 +287,24 @@ impl<'r> Receiver<'r> {
                     _ => tokio::time::timeout(Duration::from_millis(READ_AFTER_MS), run.as_mut()).await,
                 };
                 match ran {
-                    Ok(Ok(Found::Past)) => return Ok(read.await?.map_or(Found::Past, Found::Settled)),
+                    Ok(Ok(Found::Past)) => return Ok(read.await?.map_or(Found::Past, Found::Committed)),
                     Ok(found) => return found,
                     Err(_still_runs) => {}
                 }
             }
             match select(read, run).await {
-                Either::Left((Ok(Some(settled)), _)) => Ok(Found::Settled(settled)),
+                Either::Left((Ok(Some(committed)), _)) => Ok(Found::Committed(committed)),
                 // This is the first answer of a table, so now the time is known.
                 Either::Left((Ok(None), _)) if !knows_time && is_past().await => Ok(Found::Past),
                 Either::Left((Err(fault), _)) if !knows_time => Err(fault),
                 // There is no row, or no answer. The commit will decide.
                 Either::Left((_, run)) => run.await,
-                Either::Right((Ok(Found::Past), read)) => Ok(read.await?.map_or(Found::Past, Found::Settled)),
+                Either::Right((Ok(Found::Past), read)) => {
+                    Ok(read.await?.map_or(Found::Past, Found::Committed))
+                }
                 // Wait for the table's time before the deadline counts.
                 Either::Right((found, read)) if !knows_time => match read.await? {
-                    Some(settled) => Ok(Found::Settled(settled)),
+                    Some(committed) => Ok(Found::Committed(committed)),
                     None if is_past().await => Ok(Found::Past),
                     None => found,
                 },
@@ -310,11 +313,11 @@ impl<'r> Receiver<'r> {
         })
     }
 
-    /// Runs the function of a call, and then those of the calls that are one instance with it
+    /// Runs the function of a call, and then those of the calls that are one step with it
     /// (`extensions/pure.rs`).
     fn run_line(
         self,
-        instance: &'r Instance,
+        step: &'r Step,
         first: &'r Call,
         order: Order,
         delivery: Delivery,
@@ -323,21 +326,21 @@ impl<'r> Receiver<'r> {
         let has_moved = retry::moved::may_have_attempts(self.runtime, first);
         let is_repeated = order == Order::ReadFirst || delivery.attempt > 1 || has_moved;
         Box::pin(async move {
-            if has_moved && retry::moved::resume_pause(self.runtime, instance, first).await? {
+            if has_moved && retry::moved::resume_pause(self.runtime, step, first).await? {
                 return Ok(Found::Later);
             }
 
-            let mut line = Line::begin(instance, first);
+            let mut line = Line::begin(step, first);
             loop {
                 let earlier = match is_repeated {
                     true => retry::earlier_attempts(self.runtime, &line.at).await?,
                     false => Attempts::default(),
                 };
                 let made_before = earlier.made;
-                let (answer, loaded) = self.execute(instance, &line, earlier, delivery, end).await?;
+                let (answer, loaded) = self.execute(step, &line, earlier, delivery, end).await?;
                 let outcome = match answer {
                     Answer::Returned(outcome) => outcome,
-                    Answer::Decided(settled) => return Ok(Found::Settled(settled)),
+                    Answer::Decided(committed) => return Ok(Found::Committed(committed)),
                     Answer::Queued(Attempts { made, last_err }) => {
                         // An `Err` of an earlier delivery is kept already.
                         let new = last_err.filter(|_| made > made_before);
@@ -347,7 +350,7 @@ impl<'r> Receiver<'r> {
                             .map(|()| Found::Later);
                     }
                     Answer::Again(again) => {
-                        match retry::schedule_retry(self.runtime, instance, &line.at, first, again).await? {
+                        match retry::schedule_retry(self.runtime, step, &line.at, first, again).await? {
                             Some(outcome) => outcome,
                             None => return Ok(Found::Later),
                         }
@@ -366,14 +369,14 @@ impl<'r> Receiver<'r> {
     /// Runs the function of the line's current call, and loads what the glue after it reads.
     async fn execute(
         self,
-        instance: &Instance,
+        step: &Step,
         line: &Line<'_>,
         earlier: Attempts,
         delivery: Delivery,
         end: Instant,
-    ) -> Result<(Answer<Settled>, Loaded), Fault> {
+    ) -> Result<(Answer<Committed>, Loaded), Fault> {
         let (Receiver { runtime, decider, sender }, Line { at, call, frames, .. }) = (self, line);
-        let ((node, function), actor) = (runtime.callee(call.node)?, &instance.actor);
+        let ((node, function), actor) = (runtime.callee(call.node)?, &step.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
         let checked_at = runtime.now();
         late::check_run(runtime, actor, actor.term.started_at).await?;
@@ -395,9 +398,9 @@ impl<'r> Receiver<'r> {
             late::check_run(runtime, actor, checked_at).await?;
 
             let about =
-                call_info::about(runtime, instance, line.inner_call(), call.carried_id(), args.bytes.clone())
+                call_info::about(runtime, step, line.inner_call(), call.carried_id(), args.bytes.clone())
                     .with(function, &actor.external_work);
-            let decided = || decider.settled_or_lost(instance);
+            let decided = || decider.settled_or_lost(step);
             let rows = runtime.rows(function.on)?;
             let counter = AttemptCounter::of(rows, at);
             let delivery = Delivery { remaining: remaining(), ..delivery };
@@ -412,7 +415,7 @@ impl<'r> Receiver<'r> {
         if function.at_most_once {
             // Every other step that can fail comes first, because another delivery would not run the function.
             let loaded = load.await?;
-            at_most_once::begin(runtime, instance, call, function, remaining()).await?;
+            at_most_once::begin(runtime, step, call, function, remaining()).await?;
             let is_final = |fault: &Fault| fault.cause() == Cause::Call || matches!(fault, Fault::Foreign(_));
             let for_good = |fault: Fault| if is_final(&fault) { fault } else { fault.after(1) };
             return Ok((user.await.map_err(for_good)?, loaded));

@@ -1,4 +1,4 @@
-//! Where the outcome of an instance is decided: its home row is created once, or the slot where
+//! Where the outcome of a step is committed: its home row is created once, or the slot where
 //! its branch ends is filled once. Beside this module, `protocol/fan_in.rs` and `extensions/race/mod.rs` decide
 //! outcomes, and `protocol/end.rs` decides the end of a run.
 
@@ -27,20 +27,20 @@ use crate::{
     },
     runtime::{Runtime, process::Process},
     store::{
-        instance::{Home, Instance, JoinRows, Ran},
         payload::Values,
+        step::{Home, JoinRows, Ran, Step},
     },
     wire::{
         envelope::{CloudSet, Continuation, Ended, Ending, Envelope, Stamp, StoredIn, Task, Value},
-        row::Committed,
+        row::StepRow,
         stamp::Inside,
         summary::Summary,
     },
 };
 
-/// The decided outcome of an instance.
+/// The committed outcome of a step.
 #[derive(Clone, Debug)]
-pub(crate) enum Settled {
+pub(crate) enum Committed {
     /// The continuation that follows.
     Next(Successor),
     /// The end of the branch or run. It may have to arrive again.
@@ -53,7 +53,7 @@ pub(crate) enum Settled {
 /// What an execution does after it has tried to commit a step.
 pub(crate) enum Commit {
     /// It continues from this outcome, which is the one that counts.
-    Continue(Settled, CreatedBy),
+    Continue(Committed, CreatedBy),
     /// The next calls were sent with the row: see `extensions/outbox.rs`.
     HandedOff,
     /// The execution of another event was first, or the run is over. That event is delivered until it has continued. If
@@ -65,18 +65,18 @@ pub(crate) enum Commit {
 
 impl Commit {
     /// The outcome from which the execution continues, if it does.
-    pub(crate) fn into_outcome(self) -> Option<Settled> {
-        if let Commit::Continue(settled, _) = self { Some(settled) } else { None }
+    pub(crate) fn into_outcome(self) -> Option<Committed> {
+        if let Commit::Continue(committed, _) = self { Some(committed) } else { None }
     }
 }
 
-/// Whether the copy that continues from an outcome knows that it created the row.
+/// Whether the execution that continues from an outcome knows that it created the row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CreatedBy {
-    /// The copy itself: its own request got the answer *new*. No other copy gets that answer.
-    ThisCopy,
-    /// Another copy of the same event, or the copy itself by a request whose answer was lost.
-    AnotherCopy,
+    /// The execution itself: its own request got the answer *new*. No other execution gets that answer.
+    ThisExecution,
+    /// Another execution of the same event, or the execution itself by a request whose answer was lost.
+    AnotherExecution,
 }
 
 /// A committed continuation.
@@ -87,23 +87,23 @@ pub(crate) struct Successor {
     pub(crate) stamp: Stamp,
 }
 
-impl Settled {
-    /// The stamp of the copy that decided the outcome.
+impl Committed {
+    /// The stamp of the execution that decided the outcome.
     pub(crate) fn stamp(&self) -> Option<&Stamp> {
         match self {
-            Settled::Next(next) => Some(&next.stamp),
-            Settled::Ended(arrived) => Some(&arrived.stamp),
-            Settled::Gone => None,
+            Committed::Next(next) => Some(&next.stamp),
+            Committed::Ended(arrived) => Some(&arrived.stamp),
+            Committed::Gone => None,
         }
     }
 }
 
-/// The decided outcome of an instance, without its values.
+/// The committed outcome of a step, without its values.
 pub(crate) struct Summarised {
-    pub(crate) settled: Settled,
+    pub(crate) committed: Committed,
     /// Whether the outcome lists all branches.
     pub(crate) is_whole: bool,
-    /// The calls that ran as one instance, if there were several.
+    /// The calls that ran as one step, if there were several.
     pub(crate) line: Vec<Inside>,
     /// How many bytes the outcome passes on.
     pub(crate) bytes: u64,
@@ -112,7 +112,7 @@ pub(crate) struct Summarised {
 impl Summarised {
     pub(crate) fn of(arrived: Ending) -> Self {
         let (line, bytes) = (arrived.line.clone(), arrived.bytes());
-        Summarised { settled: Settled::Ended(arrived), is_whole: true, line, bytes }
+        Summarised { committed: Committed::Ended(arrived), is_whole: true, line, bytes }
     }
 }
 
@@ -123,7 +123,7 @@ pub(crate) struct Decider<'r> {
     pub(crate) values: Values<'r>,
     pub(crate) cleaner: Cleaner<'r>,
     pub(crate) executor: Executor<'r>,
-    /// Set if the copy may continue with the next call in the same process.
+    /// Set if the execution may continue with the next call in the same process.
     pub(crate) process: Option<Process>,
     /// Set if the outcome is committed with the SQL of its function.
     pub(crate) transaction: Option<&'r dyn Open>,
@@ -136,22 +136,22 @@ impl<'r> Decider<'r> {
         Decider { runtime, values, cleaner, executor, process: None, transaction: None }
     }
 
-    /// Reads the outcome of an instance, if it is decided. Strongly consistent.
-    pub(crate) fn settled(self, instance: &'r Instance) -> BoxFuture<'r, Result<Option<Settled>, Fault>> {
+    /// Reads the outcome of a step, if it is committed. Strongly consistent.
+    pub(crate) fn settled(self, step: &'r Step) -> BoxFuture<'r, Result<Option<Committed>, Fault>> {
         Box::pin(async move {
-            let decided = self.decided(instance).await?;
-            self.settled_by(&instance.actor.of, decided).await
+            let decided = self.decided(step).await?;
+            self.settled_by(&step.actor.of, decided).await
         })
     }
 
-    /// Reads the outcomes of several instances of one node. If they end branches that arrive in one row, this
+    /// Reads the outcomes of several steps of one node. If they end branches that arrive in one row, this
     /// reads only that row.
     pub(crate) fn all_settled(
         self,
-        instances: &'r [Instance],
-    ) -> BoxFuture<'r, Result<Vec<Option<Settled>>, Fault>> {
+        steps: &'r [Step],
+    ) -> BoxFuture<'r, Result<Vec<Option<Committed>>, Fault>> {
         Box::pin(async move {
-            let homes = instances.iter().map(|instance| instance.home(self.runtime.definition));
+            let homes = steps.iter().map(|step| step.home(self.runtime.definition));
             let homes = homes.collect::<Result<Vec<_>, _>>()?;
             let Some(cloud) = homes.first().map(|home| home.cloud) else { return Ok(Vec::new()) };
             let mut keys: Vec<_> = homes.iter().map(|home| home.key.clone()).collect();
@@ -160,24 +160,24 @@ impl<'r> Decider<'r> {
                 [key] => vec![self.runtime.rows(cloud)?.get(key).await?],
                 keys => self.runtime.rows(cloud)?.get_many(keys).await?,
             };
-            let mut settled = Vec::with_capacity(homes.len());
-            for ((instance, home), row) in instances.iter().zip(&homes).zip(rows.iter().cycle()) {
+            let mut committed = Vec::with_capacity(homes.len());
+            for ((step, home), row) in steps.iter().zip(&homes).zip(rows.iter().cycle()) {
                 let decided = decided_by(row.clone().unwrap_or_default(), home)?;
-                settled.push(self.settled_by(&instance.actor.of, decided).await?);
+                committed.push(self.settled_by(&step.actor.of, decided).await?);
             }
-            Ok(settled)
+            Ok(committed)
         })
     }
 
-    /// Finds the first of these instances that is decided, with its outcome. None of them has a tail node.
+    /// Finds the first of these steps that is committed, with its outcome. None of them has a tail node.
     pub(crate) fn first_settled(
         self,
-        instances: Vec<Instance>,
-    ) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
+        steps: Vec<Step>,
+    ) -> BoxFuture<'r, Result<Option<(Step, Committed)>, Fault>> {
         Box::pin(async move {
-            let mut homes = Vec::with_capacity(instances.len());
-            for instance in &instances {
-                homes.push(instance.home(self.runtime.definition)?);
+            let mut homes = Vec::with_capacity(steps.len());
+            for step in &steps {
+                homes.push(step.home(self.runtime.definition)?);
             }
             let mut rows: Vec<Option<Row>> = vec![None; homes.len()];
             for cloud in 0..self.runtime.clouds.len() {
@@ -189,11 +189,11 @@ impl<'r> Decider<'r> {
                     here.into_iter().zip(read).for_each(|(at, row)| rows[at] = row);
                 }
             }
-            for ((instance, home), row) in instances.into_iter().zip(homes).zip(rows) {
+            for ((step, home), row) in steps.into_iter().zip(homes).zip(rows) {
                 match decided_by(row.unwrap_or_default(), &home)? {
-                    Some(Decided::Committed(committed)) => {
-                        let settled = self.settled_as(&instance.actor.of, committed).await?;
-                        return Ok(Some((instance, settled)));
+                    Some(Decided::Body(committed)) => {
+                        let committed = self.settled_as(&step.actor.of, committed).await?;
+                        return Ok(Some((step, committed)));
                     }
                     Some(Decided::Arrived(_) | Decided::Gone) | None => {}
                 }
@@ -202,36 +202,39 @@ impl<'r> Decider<'r> {
         })
     }
 
-    /// Like [`settled`](Self::settled), but without the values, which may no longer exist.
+    /// Like [`committed`](Self::settled), but without the values, which may no longer exist.
     pub(crate) fn summarised(
         self,
-        instance: &'r Instance,
+        step: &'r Step,
         tries_values: bool,
     ) -> BoxFuture<'r, Result<Option<Summarised>, Fault>> {
         Box::pin(async move {
-            Ok(match self.decided(instance).await? {
+            Ok(match self.decided(step).await? {
                 None => None,
-                Some(Decided::Gone) => {
-                    Some(Summarised { settled: Settled::Gone, is_whole: true, line: Vec::new(), bytes: 0 })
-                }
-                Some(Decided::Arrived(arrived) | Decided::Committed(Committed::Ended(arrived))) => {
+                Some(Decided::Gone) => Some(Summarised {
+                    committed: Committed::Gone,
+                    is_whole: true,
+                    line: Vec::new(),
+                    bytes: 0,
+                }),
+                Some(Decided::Arrived(arrived) | Decided::Body(StepRow::Ended(arrived))) => {
                     Some(Summarised::of(arrived))
                 }
-                Some(Decided::Committed(Committed::Next { continuation, objects, stamp, line })) => {
+                Some(Decided::Body(StepRow::Next { continuation, objects, stamp, line })) => {
                     let bytes = continuation.bytes();
-                    let settled = Settled::Next(Successor { continuation, objects, stamp });
-                    Some(Summarised { settled, is_whole: true, line, bytes })
+                    let committed = Committed::Next(Successor { continuation, objects, stamp });
+                    Some(Summarised { committed, is_whole: true, line, bytes })
                 }
-                Some(Decided::Committed(Committed::Stored { value, summary, objects, stamp, line })) => {
+                Some(Decided::Body(StepRow::Stored { value, summary, objects, stamp, line })) => {
                     let (continuation, is_whole) = summary.unfold(self.runtime.definition)?;
-                    let mut settled = Settled::Next(Successor { continuation, objects, stamp });
+                    let mut committed = Committed::Next(Successor { continuation, objects, stamp });
                     if tries_values {
-                        settled = self
-                            .settled_as_stored(&instance.actor.of, value.clone(), objects, stamp)
+                        committed = self
+                            .settled_as_stored(&step.actor.of, value.clone(), objects, stamp)
                             .await
-                            .unwrap_or(settled);
+                            .unwrap_or(committed);
                     }
-                    Some(Summarised { settled, is_whole, line, bytes: value.len() })
+                    Some(Summarised { committed, is_whole, line, bytes: value.len() })
                 }
             })
         })
@@ -242,16 +245,14 @@ impl<'r> Decider<'r> {
         let row = self.runtime.rows(home.cloud)?.get(&home.key).await?.unwrap_or_default();
         Ok(match decided_by(row, home)? {
             None | Some(Decided::Gone) => None,
-            Some(Decided::Arrived(end) | Decided::Committed(Committed::Ended(end))) => Some(end.stamp),
-            Some(Decided::Committed(Committed::Next { stamp, .. } | Committed::Stored { stamp, .. })) => {
-                Some(stamp)
-            }
+            Some(Decided::Arrived(end) | Decided::Body(StepRow::Ended(end))) => Some(end.stamp),
+            Some(Decided::Body(StepRow::Next { stamp, .. } | StepRow::Stored { stamp, .. })) => Some(stamp),
         })
     }
 
-    /// Reads the home row of an instance.
-    async fn decided(self, instance: &Instance) -> Result<Option<Decided>, Fault> {
-        let home = instance.home(self.runtime.definition)?;
+    /// Reads the home row of a step.
+    async fn decided(self, step: &Step) -> Result<Option<Decided>, Fault> {
+        let home = step.home(self.runtime.definition)?;
         let row = self.runtime.rows(home.cloud)?.get(&home.key).await?.unwrap_or_default();
         decided_by(row, &home)
     }
@@ -260,166 +261,161 @@ impl<'r> Decider<'r> {
     /// may have expired.
     pub(crate) async fn decide(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         input: Input,
         ran: Ran,
         loaded: Loaded,
     ) -> Result<Commit, Fault> {
-        if self.runtime.may_have_expired(&instance.actor.term).await {
+        if self.runtime.may_have_expired(&step.actor.term).await {
             return Ok(Commit::Skipped);
         }
-        instance.ran = ran;
+        step.ran = ran;
         if let (Input::One(outcome), node @ NodeDef { tail: false, .. }) =
-            (&input, self.runtime.node(instance.node)?)
+            (&input, self.runtime.node(step.node)?)
         {
-            instance.excerpt = self.runtime.excerpt(node, &**outcome);
+            step.excerpt = self.runtime.excerpt(node, &**outcome);
         }
-        let continuation = self.compute_continuation(instance, input, loaded)?;
-        self.settle(instance, continuation).await
+        let continuation = self.compute_continuation(step, input, loaded)?;
+        self.settle(step, continuation).await
     }
 
-    /// Like [`decide`](Self::decide), for a continuation that the glue has already computed. `instance`
+    /// Like [`decide`](Self::decide), for a continuation that the glue has already computed. `step`
     /// records what the user functions did.
     pub(crate) async fn decide_on(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         continuation: Continuation,
     ) -> Result<Commit, Fault> {
-        if self.runtime.may_have_expired(&instance.actor.term).await {
+        if self.runtime.may_have_expired(&step.actor.term).await {
             return Ok(Commit::Skipped);
         }
-        self.settle(instance, continuation).await
+        self.settle(step, continuation).await
     }
 
-    /// Runs the glue on the result of an instance's call, and returns the continuation.
+    /// Runs the glue on the result of a step's call, and returns the continuation.
     pub(crate) fn compute_continuation(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         input: Input,
         Loaded { frames, vars, bases }: Loaded,
     ) -> Result<Continuation, Fault> {
-        instance.bases.append(bases);
+        step.bases.append(bases);
         let runtime = self.runtime;
-        let node = runtime.node(instance.node)?;
+        let node = runtime.node(step.node)?;
         let machine = Machine::new(runtime.definition, runtime.code, node.resume, input).with_context(
             &frames,
-            instance.turns.clone(),
+            step.iterations.clone(),
             vars,
         );
-        let continuation = glue(runtime, &instance.actor, (node.name, &instance.frames), machine)?;
-        check_calls(runtime.definition, &instance.frames, &continuation)?;
+        let continuation = glue(runtime, &step.actor, (node.name, &step.frames), machine)?;
+        check_calls(runtime.definition, &step.frames, &continuation)?;
         Ok(continuation)
     }
 
     fn settle(
         self,
-        instance: &'r mut Instance,
+        step: &'r mut Step,
         mut continuation: Continuation,
     ) -> BoxFuture<'r, Result<Commit, Fault>> {
         Box::pin(async move {
-            place_in_batches(self.runtime, &instance.actor, &instance.frames, &mut continuation);
-            let Instance { actor, frames, objects, bases, .. } = instance;
+            place_in_batches(self.runtime, &step.actor, &step.frames, &mut continuation);
+            let Step { actor, frames, objects, bases, .. } = step;
             self.values.fit(actor, (frames, mem::take(bases)), &mut continuation, objects).await?;
-            self.commit(instance, continuation).await
+            self.commit(step, continuation).await
         })
     }
 
-    /// Commits the outcome of an instance, unless it has one.
+    /// Commits the outcome of a step, unless it has one.
     pub(crate) fn commit(
         self,
-        instance: &'r Instance,
+        step: &'r Step,
         continuation: Continuation,
     ) -> BoxFuture<'r, Result<Commit, Fault>> {
         Box::pin(async move {
-            if self.cleaner.has_missed_cancellation(&instance.actor).await? {
+            if self.cleaner.has_missed_cancellation(&step.actor).await? {
                 return Ok(Commit::Superseded);
             }
-            self.runtime.home_rows().store_tags(&instance.actor).await?;
-            let mut objects = instance.objects;
-            let home = instance.home(self.runtime.definition)?;
-            let (stamp, line) = (self.stamp_of(instance), instance.line.clone());
+            self.runtime.home_rows().store_tags(&step.actor).await?;
+            let mut objects = step.objects;
+            let home = step.home(self.runtime.definition)?;
+            let (stamp, line) = (self.stamp_of(step), step.line.clone());
             if home.slot.is_some() {
                 // The arrival is the commit: `dispatch` makes it, and the first one counts.
                 let ended = match continuation {
                     Continuation::Return(value) => Ended::Returned(value),
                     Continuation::Err(value) => Ended::Err(value),
                     _ => {
-                        let node = self.runtime.node(instance.node)?;
+                        let node = self.runtime.node(step.node)?;
                         let why = format!("`{}` is a tail node, but something follows it", node.name);
                         return Err(Fault::Poison(why));
                     }
                 };
                 return Ok(Commit::Continue(
-                    Settled::Ended(Ending { ended, objects, stamp, line }),
-                    CreatedBy::ThisCopy,
+                    Committed::Ended(Ending { ended, objects, stamp, line }),
+                    CreatedBy::ThisExecution,
                 ));
             }
-            let committed = Committed::Next { continuation, objects, stamp, line };
+            let committed = StepRow::Next { continuation, objects, stamp, line };
             let mut body = codec::pack_row(&committed);
-            let Committed::Next { continuation, line, .. } = committed else {
+            let StepRow::Next { continuation, line, .. } = committed else {
                 unreachable!("it was made above")
             };
             if !self.values.fits_row(&body, home.cloud) {
-                let stored = self.values.store(&instance.actor, body, home.cloud, StoredIn::Object);
+                let stored = self.values.store(&step.actor, body, home.cloud, StoredIn::Object);
                 let value = stored.await?;
                 objects |= CloudSet::of(home.cloud);
                 let summary = Summary::of(&continuation);
-                body = codec::pack_row(&Committed::Stored { value, summary, objects, stamp, line });
+                body = codec::pack_row(&StepRow::Stored { value, summary, objects, stamp, line });
             }
-            let body = self.runtime.with_excerpt(home.cloud, body, &instance.excerpt, 0);
-            let around = (&instance.actor, &*instance.frames, objects);
+            let body = self.runtime.with_excerpt(home.cloud, body, &step.excerpt, 0);
+            let around = (&step.actor, &*step.frames, objects);
             let with = outbox::events_with_row(self.runtime, home.cloud, self.process, around, &continuation);
-            match self.create_with(instance, &home, body, &with).await? {
+            match self.create_with(step, &home, body, &with).await? {
                 (None, Sent::Yes) => Ok(Commit::HandedOff),
                 (None, Sent::No) => Ok(Commit::Continue(
-                    Settled::Next(Successor { continuation, objects, stamp }),
-                    CreatedBy::ThisCopy,
+                    Committed::Next(Successor { continuation, objects, stamp }),
+                    CreatedBy::ThisExecution,
                 )),
                 // The run is cancelled, and has refused the transaction.
                 (Some(Row { body: None, .. }), _) => Ok(Commit::Superseded),
-                (Some(row), _) => Box::pin(self.outcome_of_another_copy(instance, objects, row)).await,
+                (Some(row), _) => Box::pin(self.outcome_of_another_copy(step, objects, row)).await,
             }
         })
     }
 
-    /// Returns what another copy committed, if this copy is to continue from it.
+    /// Returns what another execution committed, if this execution is to continue from it.
     async fn outcome_of_another_copy(
         self,
-        instance: &Instance,
+        step: &Step,
         objects: CloudSet,
         row: Row,
     ) -> Result<Commit, Fault> {
-        let settled = self.read(&instance.actor.of, row).await?;
-        let instance = Instance { objects, ..instance.clone() };
-        self.found(&instance, settled).await
+        let committed = self.read(&step.actor.of, row).await?;
+        let step = Step { objects, ..step.clone() };
+        self.found(&step, committed).await
     }
 
     /// What an execution does with an outcome that it finds committed.
-    pub(crate) async fn found(self, instance: &Instance, settled: Settled) -> Result<Commit, Fault> {
-        Ok(match self.should_continue(instance, &settled).await? {
-            true => Commit::Continue(settled, CreatedBy::AnotherCopy),
+    pub(crate) async fn found(self, step: &Step, committed: Committed) -> Result<Commit, Fault> {
+        Ok(match self.should_continue(step, &committed).await? {
+            true => Commit::Continue(committed, CreatedBy::AnotherExecution),
             false => Commit::Superseded,
         })
     }
 
     /// Creates a home row. Returns the existing row, if there is one.
-    pub(crate) async fn create(
-        self,
-        instance: &Instance,
-        home: &Home,
-        body: Bytes,
-    ) -> Result<Option<Row>, Fault> {
-        Ok(self.create_with(instance, home, body, &[]).await?.0)
+    pub(crate) async fn create(self, step: &Step, home: &Home, body: Bytes) -> Result<Option<Row>, Fault> {
+        Ok(self.create_with(step, home, body, &[]).await?.0)
     }
 
     async fn create_with(
         self,
-        instance: &Instance,
+        step: &Step,
         home: &Home,
         body: Bytes,
         with: &[Invocation],
     ) -> Result<(Option<Row>, Sent), Fault> {
-        let actor = &instance.actor;
+        let actor = &step.actor;
         let rows = self.runtime.rows(home.cloud)?;
         match self.transaction {
             Some(open) => rows.commit_in(open, &home.key, actor, body).await.map(|row| (row, Sent::No)),
@@ -427,33 +423,33 @@ impl<'r> Decider<'r> {
         }
     }
 
-    /// Whether a copy continues from an outcome that it finds decided.
+    /// Whether an execution continues from an outcome that it finds decided.
     pub(crate) fn should_continue(
         self,
-        instance: &'r Instance,
-        settled: &'r Settled,
+        step: &'r Step,
+        committed: &'r Committed,
     ) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
-            let Some(stamp) = settled.stamp() else { return Ok(false) };
-            let is_ours = stamp.event == instance.actor.event;
-            // Once the run has ended, nothing is left to continue with. This copy may also have stored values
+            let Some(stamp) = committed.stamp() else { return Ok(false) };
+            let is_ours = stamp.event == step.actor.event;
+            // Once the run has ended, nothing is left to continue with. This execution may also have stored values
             // after the end.
-            let has_failed = matches!(settled, Settled::Ended(Ending { ended: Ended::Failed(_), .. }));
+            let has_failed = matches!(committed, Committed::Ended(Ending { ended: Ended::Failed(_), .. }));
             // An earlier delivery may have stored something after the run was cancelled, and crashed.
-            let was_cancelled = matches!(settled, Settled::Ended(Ending { ended: Ended::Cancelled, .. }));
-            let needs_run_check = is_ours || has_failed || was_cancelled || !instance.objects.is_empty();
-            let is_over = needs_run_check && self.cleaner.is_over(&instance.actor, instance.objects).await?;
-            Ok(match settled {
-                // Any copy that finds a failure fails the run, or the branch that may fail.
+            let was_cancelled = matches!(committed, Committed::Ended(Ending { ended: Ended::Cancelled, .. }));
+            let needs_run_check = is_ours || has_failed || was_cancelled || !step.objects.is_empty();
+            let is_over = needs_run_check && self.cleaner.is_over(&step.actor, step.objects).await?;
+            Ok(match committed {
+                // Any execution that finds a failure fails the run, or the branch that may fail.
                 _ if has_failed => !is_over,
                 _ if was_cancelled => false,
-                _ => instance.actor.continues_any_outcome || is_ours && !is_over,
+                _ => step.actor.continues_any_outcome || is_ours && !is_over,
             })
         })
     }
 
     /// Reads the outcome in a committed row.
-    pub(crate) async fn read(self, of: &Incarnation, row: Row) -> Result<Settled, Fault> {
+    pub(crate) async fn read(self, of: &Incarnation, row: Row) -> Result<Committed, Fault> {
         self.settled_as(of, codec::unpack_row(&row.body.unwrap_or_default(), "a row")?).await
     }
 
@@ -463,33 +459,33 @@ impl<'r> Decider<'r> {
         self,
         of: &Incarnation,
         decided: Option<Decided>,
-    ) -> impl Future<Output = Result<Option<Settled>, Fault>> + Send {
-        let settled = match decided {
+    ) -> impl Future<Output = Result<Option<Committed>, Fault>> + Send {
+        let committed = match decided {
             None => None,
-            Some(Decided::Gone) => Some(Settled::Gone),
-            Some(Decided::Arrived(arrived)) => Some(Settled::Ended(arrived)),
-            Some(Decided::Committed(committed)) => {
+            Some(Decided::Gone) => Some(Committed::Gone),
+            Some(Decided::Arrived(arrived)) => Some(Committed::Ended(arrived)),
+            Some(Decided::Body(committed)) => {
                 return Either::Right(self.settled_as(of, committed).map_ok(Some));
             }
         };
-        Either::Left(ready(Ok(settled)))
+        Either::Left(ready(Ok(committed)))
     }
 
     fn settled_as(
         self,
         of: &Incarnation,
-        committed: Committed,
-    ) -> impl Future<Output = Result<Settled, Fault>> + Send {
-        let settled = match committed {
-            Committed::Next { continuation, objects, stamp, .. } => {
-                Settled::Next(Successor { continuation, objects, stamp })
+        committed: StepRow,
+    ) -> impl Future<Output = Result<Committed, Fault>> + Send {
+        let committed = match committed {
+            StepRow::Next { continuation, objects, stamp, .. } => {
+                Committed::Next(Successor { continuation, objects, stamp })
             }
-            Committed::Ended(arrived) => Settled::Ended(arrived),
-            Committed::Stored { value, objects, stamp, .. } => {
+            StepRow::Ended(arrived) => Committed::Ended(arrived),
+            StepRow::Stored { value, objects, stamp, .. } => {
                 return Either::Right(Box::pin(self.settled_as_stored(of, value, objects, stamp)));
             }
         };
-        Either::Left(ready(Ok(settled)))
+        Either::Left(ready(Ok(committed)))
     }
 
     async fn settled_as_stored(
@@ -498,16 +494,16 @@ impl<'r> Decider<'r> {
         value: Value,
         objects: CloudSet,
         stamp: Stamp,
-    ) -> Result<Settled, Fault> {
+    ) -> Result<Committed, Fault> {
         match codec::unpack_row(&self.values.fetch(of, &value).await?, "a row")? {
-            Committed::Next { continuation, .. } => {
-                Ok(Settled::Next(Successor { continuation, objects, stamp }))
+            StepRow::Next { continuation, .. } => {
+                Ok(Committed::Next(Successor { continuation, objects, stamp }))
             }
             _ => Err(Fault::Poison("a stored row holds no continuation".to_owned())),
         }
     }
 
-    /// Whether the work that a damaged envelope asks for is done: its run is over, or its instance is
+    /// Whether the work that a damaged envelope asks for is done: its run is over, or its step is
     /// decided. The content of the envelope is unchecked, so its home is unknown. This asks every table.
     pub(crate) fn has_continued(self, envelope: &'r Envelope) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
@@ -517,7 +513,7 @@ impl<'r> Decider<'r> {
             }
             let mut homes = Vec::new();
             if let Task::Call(call) = &envelope.task {
-                homes.push((Instance::of_call(&actor, envelope, call).row(), None));
+                homes.push((Step::of_call(&actor, envelope, call).row(), None));
             }
             if let Some((frame, around)) = envelope.frames.split_last() {
                 let (leaf, slot) =
@@ -539,10 +535,10 @@ impl<'r> Decider<'r> {
         })
     }
 
-    /// The stamp of an outcome that is decided for an instance now.
-    pub(crate) fn stamp_of(self, instance: &Instance) -> Stamp {
-        let Ran { times, is_err } = instance.ran;
-        Stamp { ran: times, is_err, ..self.runtime.stamp(&instance.actor) }
+    /// The stamp of an outcome that is committed for a step now.
+    pub(crate) fn stamp_of(self, step: &Step) -> Stamp {
+        let Ran { times, is_err } = step.ran;
+        Stamp { ran: times, is_err, ..self.runtime.stamp(&step.actor) }
     }
 }
 
@@ -551,7 +547,7 @@ enum Decided {
     /// The row belongs to another incarnation of the run, or does not exist.
     Gone,
     Arrived(Ending),
-    Committed(Committed),
+    Body(StepRow),
 }
 
 fn decided_by(row: Row, home: &Home) -> Result<Option<Decided>, Fault> {
@@ -565,7 +561,7 @@ fn decided_by(row: Row, home: &Home) -> Result<Option<Decided>, Fault> {
         }
         None => {
             let committed = row.body.map(|body| codec::unpack_row(&body, "a row")).transpose()?;
-            committed.map(Decided::Committed)
+            committed.map(Decided::Body)
         }
     })
 }

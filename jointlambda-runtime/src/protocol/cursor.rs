@@ -1,19 +1,19 @@
-//! How to get from one part of a run to the next: what a continuation begins with, and what follows a decided
+//! How to get from one part of a run to the next: what a continuation begins with, and what follows a committed
 //! outcome.
 //!
-//! Everything that goes through a run is a [`Visitor`]: copies that dispatch, sweeps, cancellations, reports
-//! and redrives. A [`Step`] is one kind of thing that a workflow can wait for, and each visitor defines what
+//! Everything that goes through a run is a [`Visitor`]: executions that dispatch, sweeps, cancellations, reports
+//! and redrives. A [`Head`] is one kind of thing that a workflow can wait for, and each visitor defines what
 //! it does there.
 
 use std::{iter, sync::Arc};
 
 use crate::{
     protocol::{
-        commit::{Settled, Successor},
+        commit::{Committed, Successor},
         extensions::race,
     },
     runtime::actor::Actor,
-    store::instance::Instance,
+    store::step::Step,
     time::Timestamp,
     wire::envelope::{Call, CloudSet, Continuation, Ended, Ending, FanIn, Fork, Frame},
 };
@@ -117,19 +117,19 @@ pub(crate) trait Visitor: Sync {
         visit: &mut Visit<Self::Mark, Self::Found>,
     ) -> impl Future<Output = Result<(), Self::Fault>> + Send {
         async move {
-            match Step::from(continuation) {
-                Step::Call(call) => self.call(at, call, visit).await,
+            match Head::from(continuation) {
+                Head::Call(call) => self.call(at, call, visit).await,
                 // Fan-outs are rare, and this future is large.
-                Step::FanOut(fan_out) => Box::pin(self.fan_out(at, fan_out, visit)).await,
-                Step::End(ended) => self.end(at, ended, visit).await,
-                Step::Answer => self.answer(at, visit).await,
+                Head::FanOut(fan_out) => Box::pin(self.fan_out(at, fan_out, visit)).await,
+                Head::End(ended) => self.end(at, ended, visit).await,
+                Head::Answer => self.answer(at, visit).await,
             }
         }
     }
 }
 
 /// The first step of a continuation.
-pub(crate) enum Step {
+pub(crate) enum Head {
     /// A call of a function.
     Call(Call),
     /// Branches that end in a fan-in.
@@ -140,15 +140,15 @@ pub(crate) enum Step {
     Answer,
 }
 
-impl From<Continuation> for Step {
+impl From<Continuation> for Head {
     fn from(continuation: Continuation) -> Self {
         match continuation {
-            Continuation::Call(call) => Step::Call(call),
-            Continuation::Fork(fork) => Step::FanOut(FanOut::from(fork)),
-            Continuation::Return(value) => Step::End(Ended::Returned(value)),
-            Continuation::Err(value) => Step::End(Ended::Err(value)),
-            Continuation::Failed(failure) => Step::End(Ended::Failed(failure)),
-            Continuation::Answer => Step::Answer,
+            Continuation::Call(call) => Head::Call(call),
+            Continuation::Fork(fork) => Head::FanOut(FanOut::from(fork)),
+            Continuation::Return(value) => Head::End(Ended::Returned(value)),
+            Continuation::Err(value) => Head::End(Ended::Err(value)),
+            Continuation::Failed(failure) => Head::End(Ended::Failed(failure)),
+            Continuation::Answer => Head::Answer,
         }
     }
 }
@@ -189,7 +189,7 @@ impl FanOut {
         (frame.index..).zip(branches).map(move |(index, continuation)| {
             let mut inside = Frame { index, ..frame.clone() };
             if continuation.is_end() {
-                // This branch is never under way. So it does not count for a limit, and nothing starts in its
+                // This branch is never in flight. So it does not count for a limit, and nothing starts in its
                 // place.
                 inside.fan_in.unlimit();
             }
@@ -199,32 +199,32 @@ impl FanOut {
     }
 
     /// The fan-in. `around` is the position of the fan-out.
-    pub(crate) fn fan_in(&self, actor: &Actor, around: &At) -> Instance {
+    pub(crate) fn fan_in(&self, actor: &Actor, around: &At) -> Step {
         let At { frames, objects, .. } = around;
-        Instance::new(actor, frames.clone(), self.frame.join, self.frame.turns.clone(), *objects)
+        Step::new(actor, frames.clone(), self.frame.join, self.frame.turns.clone(), *objects)
     }
 }
 
-/// What follows a decided outcome of an instance.
+/// What follows a committed outcome of a step.
 pub(crate) enum Follows {
     /// This continuation, in the same frames.
     Next(Vec<Frame>, Successor),
     /// The end of the innermost branch of these frames, or of the run where there are none.
     Arrival(Vec<Frame>, Ending),
-    /// The end of the run: an instance failed, and no branch around it may fail.
+    /// The end of the run: a step failed, and no branch around it may fail.
     Failure(Ending),
     /// Nothing: the run is cancelled, or gone.
     Nothing,
 }
 
 impl Follows {
-    /// What follows when `settled` was decided in `frames`. A failure ends the innermost branch that may
-    /// fail, however deep in it the instance is.
-    pub(crate) fn after(mut frames: Vec<Frame>, settled: Settled) -> Self {
-        match settled {
-            Settled::Next(next) => Follows::Next(frames, next),
-            Settled::Gone | Settled::Ended(Ending { ended: Ended::Cancelled, .. }) => Follows::Nothing,
-            Settled::Ended(arrived @ Ending { ended: Ended::Failed(_), .. }) => {
+    /// What follows when `committed` was committed in `frames`. A failure ends the innermost branch that may
+    /// fail, however deep in it the step is.
+    pub(crate) fn after(mut frames: Vec<Frame>, committed: Committed) -> Self {
+        match committed {
+            Committed::Next(next) => Follows::Next(frames, next),
+            Committed::Gone | Committed::Ended(Ending { ended: Ended::Cancelled, .. }) => Follows::Nothing,
+            Committed::Ended(arrived @ Ending { ended: Ended::Failed(_), .. }) => {
                 match race::innermost(&frames) {
                     Some(branch) => {
                         frames.truncate(branch + 1);
@@ -233,7 +233,7 @@ impl Follows {
                     None => Follows::Failure(arrived),
                 }
             }
-            Settled::Ended(arrived) => Follows::Arrival(frames, arrived),
+            Committed::Ended(arrived) => Follows::Arrival(frames, arrived),
         }
     }
 }

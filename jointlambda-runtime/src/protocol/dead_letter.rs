@@ -6,9 +6,9 @@ use crate::{
     definition::{NodeDef, NodeKind},
     error::{Cause, Failed, Fault, GivenUp},
     lang::machine::Input,
-    protocol::{call::Receiver, commit::Settled, dispatch},
+    protocol::{call::Receiver, commit::Committed, dispatch},
     runtime::actor::Actor,
-    store::instance::{Instance, Ran},
+    store::step::{Ran, Step},
     wire::envelope::{Call, CloudSet, Ended, Envelope, Failure, Task},
 };
 
@@ -16,62 +16,62 @@ use crate::{
 const LOG_TARGET: &str = "jointlambda_runtime::handler::dead_letter";
 
 impl<'r> Receiver<'r> {
-    /// Handles an instance whose event the platform has given up on. If the instance has no outcome, and the
+    /// Handles a step whose event the platform has given up on. If the step has no outcome, and the
     /// call itself is at fault, the failure is its outcome, and the run's. If a store or cloud is at fault,
-    /// the instance stays open, and a sweep sends it again. So an outage never fails a run, however long it
+    /// the step stays open, and a sweep sends it again. So an outage never fails a run, however long it
     /// is.
     pub(crate) fn fail(
         self,
-        mut instance: Instance,
+        mut step: Step,
         call: &'r Call,
         given_up: GivenUp,
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let (node, function) = self.runtime.callee(instance.node)?;
+            let (node, function) = self.runtime.callee(step.node)?;
             let attempts = given_up.attempts;
-            let settled = match given_up.cause {
+            let committed = match given_up.cause {
                 Cause::Function if matches!(node.kind, NodeKind::Call { caught: true, .. }) => {
                     let failed = Failed::of(function.name, &given_up.why);
                     let ran = Ran { times: attempts, is_err: true };
-                    match self.catch(&mut instance, node, call, (failed, ran)).await {
-                        Ok(Some(settled)) => settled,
+                    match self.catch(&mut step, node, call, (failed, ran)).await {
+                        Ok(Some(committed)) => committed,
                         Ok(None) => return Ok(()),
                         // The code after the failed call is broken.
                         Err(fault) if fault.is_of_the_code() => {
-                            let failure = instance.failure(node, fault.to_string(), attempts);
-                            self.decider.commit_end(&instance, Ended::Failed(failure)).await?
+                            let failure = step.failure(node, fault.to_string(), attempts);
+                            self.decider.commit_end(&step, Ended::Failed(failure)).await?
                         }
                         Err(fault) => return Err(fault),
                     }
                 }
                 Cause::Function | Cause::Call => {
-                    let failure = instance.failure(node, given_up.why, attempts);
-                    self.decider.commit_end(&instance, Ended::Failed(failure)).await?
+                    let failure = step.failure(node, given_up.why, attempts);
+                    self.decider.commit_end(&step, Ended::Failed(failure)).await?
                 }
-                Cause::Surroundings => match self.decider.settled(&instance).await? {
-                    Some(settled) => settled,
+                Cause::Surroundings => match self.decider.settled(&step).await? {
+                    Some(committed) => committed,
                     None => {
                         tracing::warn!(target: LOG_TARGET, node = node.name, why = given_up.why, "left open for a sweep");
                         return Ok(());
                     }
                 },
             };
-            dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await
+            dispatch::continue_abandoned(self.runtime, step, committed, attempts).await
         })
     }
 
     /// Commits the failure of a call as its outcome, and runs the glue with it.
     async fn catch(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         node: &NodeDef,
         call: &Call,
         (failed, ran): (Failed, Ran),
-    ) -> Result<Option<Settled>, Fault> {
+    ) -> Result<Option<Committed>, Fault> {
         let executor = self.decider.executor;
-        let of = instance.actor.of;
-        let loaded = executor.load(&of, node.resume, &instance.frames, call.vars.clone()).await?;
-        let decided = self.decider.decide(instance, Input::Failed(failed), ran, loaded).await?;
+        let of = step.actor.of;
+        let loaded = executor.load(&of, node.resume, &step.frames, call.vars.clone()).await?;
+        let decided = self.decider.decide(step, Input::Failed(failed), ran, loaded).await?;
         Ok(decided.into_outcome())
     }
 
@@ -95,7 +95,7 @@ impl<'r> Receiver<'r> {
                 Task::Batch(_) | Task::Chunk(_) | Task::Wake(_) | Task::Limit(..) => true,
                 _ if self.runtime.is_forged(&envelope.term).await => true,
                 _ if self.runtime.is_past(&envelope.term).await => true,
-                // The envelope was damaged in transit, and another copy was not.
+                // The envelope was damaged in transit, and another execution was not.
                 _ if self.decider.has_continued(&envelope).await? => true,
                 _ => given_up.cause == Cause::Surroundings,
             };

@@ -1,6 +1,6 @@
 //! Carries out a committed continuation: invokes successors, and arrives at fan-ins.
 //!
-//! Everything here is idempotent: any number of copies may dispatch the same continuation.
+//! Everything here is idempotent: any number of executions may dispatch the same continuation.
 
 use std::{collections::HashSet, mem, pin::pin};
 
@@ -18,7 +18,7 @@ use crate::{
     definition::FunctionDef,
     error::Fault,
     protocol::{
-        commit::{Decider, Settled, Successor},
+        commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
         end::Cleaner,
         extensions::fusion::follow,
@@ -27,8 +27,8 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::{Full, Instance},
         payload::Values,
+        step::{DueFanIn, Step},
     },
     wire::{
         at_most, continuation,
@@ -66,19 +66,19 @@ impl From<FaultAt> for Fault {
     }
 }
 
-/// Dispatches the decided outcome of an instance, and every fan-in that this completes.
+/// Dispatches the committed outcome of a step, and every fan-in that this completes.
 pub(crate) fn go_on(
     runtime: &Runtime,
-    instance: Instance,
-    settled: Settled,
+    step: Step,
+    committed: Committed,
 ) -> BoxFuture<'_, Result<(), FaultAt>> {
-    Box::pin(async move { Dispatch::new(runtime, &instance.actor).run(instance.frames, settled).await })
+    Box::pin(async move { Dispatch::new(runtime, &step.actor).run(step.frames, committed).await })
 }
 
 /// Continues from a due fan-in, for a sweep or a client. Neither has an event that would be delivered again.
 /// So if the code that follows is broken for good, this fails the innermost branch around it that may fail,
 /// or the run.
-pub(crate) fn fire(runtime: &Runtime, full: Full) -> BoxFuture<'_, Result<(), Fault>> {
+pub(crate) fn fire(runtime: &Runtime, full: DueFanIn) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
         let (join, node) = (full.join.clone(), runtime.node(full.join.node)?);
         let tasks = Tasks { full: vec![full], ..Tasks::default() };
@@ -87,20 +87,20 @@ pub(crate) fn fire(runtime: &Runtime, full: Full) -> BoxFuture<'_, Result<(), Fa
     })
 }
 
-/// Continues with an instance whose event is no longer delivered, or with what that event has decided since.
+/// Continues with a step whose event is no longer delivered, or with what that event has committed since.
 pub(crate) fn continue_abandoned(
     runtime: &Runtime,
-    instance: Instance,
-    settled: Settled,
+    step: Step,
+    committed: Committed,
     attempts: u32,
 ) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
         let decider = Decider::of(runtime);
-        if !decider.should_continue(&instance, &settled).await? {
+        if !decider.should_continue(&step, &committed).await? {
             return Ok(());
         }
-        let Some((instance, settled)) = follow(decider, instance, settled).await? else { return Ok(()) };
-        go_on_or_fail(runtime, instance, settled, attempts).await
+        let Some((step, committed)) = follow(decider, step, committed).await? else { return Ok(()) };
+        go_on_or_fail(runtime, step, committed, attempts).await
     })
 }
 
@@ -108,22 +108,22 @@ pub(crate) fn continue_abandoned(
 /// branch around it that may fail, or the run. If a store or cloud is down, the run waits.
 pub(crate) fn go_on_or_fail(
     runtime: &Runtime,
-    instance: Instance,
-    settled: Settled,
+    step: Step,
+    committed: Committed,
     attempts: u32,
 ) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
-        let node = runtime.node(instance.node)?;
-        let done = go_on(runtime, instance.clone(), settled).await;
-        or_fail(runtime, &instance, done, |fault| instance.failure(node, fault.to_string(), attempts)).await
+        let node = runtime.node(step.node)?;
+        let done = go_on(runtime, step.clone(), committed).await;
+        or_fail(runtime, &step, done, |fault| step.failure(node, fault.to_string(), attempts)).await
     })
 }
 
-/// If the code after an instance is broken for good, fails the innermost branch that may fail, or the run if there is
+/// If the code after a step is broken for good, fails the innermost branch that may fail, or the run if there is
 /// none. If the code after that branch is broken too, this fails the next branch around it.
 pub(crate) async fn or_fail(
     runtime: &Runtime,
-    Instance { actor, objects, .. }: &Instance,
+    Step { actor, objects, .. }: &Step,
     done: Result<(), FaultAt>,
     failure_of: impl FnOnce(&Fault) -> Failure,
 ) -> Result<(), Fault> {
@@ -134,7 +134,7 @@ pub(crate) async fn or_fail(
         done => return Ok(done?),
     };
     for _ in 0..MAX_DEPTH {
-        let failed = Settled::Ended(Ending::of(ended.clone(), *objects, runtime.stamp(actor)));
+        let failed = Committed::Ended(Ending::of(ended.clone(), *objects, runtime.stamp(actor)));
         match Box::pin(Dispatch::new(runtime, actor).run(frames, failed)).await {
             Err(stuck) if stuck.fault.is_of_the_code() => frames = stuck.frames,
             done => return Ok(done?),
@@ -188,10 +188,10 @@ pub(crate) struct Tasks {
     /// Branches that end, with their ends.
     pub(crate) arrivals: Vec<(Vec<Frame>, Ending)>,
     /// Fan-ins that are due at once.
-    pub(crate) full: Vec<Full>,
+    pub(crate) full: Vec<DueFanIn>,
     /// Fan-ins that wait for a time or for answers, with their positions.
     pub(crate) waits: Vec<(At, FanOut)>,
-    /// Waits that end so soon that this copy waits for them.
+    /// Waits that end so soon that this execution waits for them.
     pub(crate) short: Vec<(At, FanOut)>,
     /// Waits for children in arms of a `select!`, until it is known whether an arm above them is ready.
     pub(crate) of_arms: Vec<(At, FanOut)>,
@@ -256,7 +256,7 @@ impl Visitor for Dispatch<'_> {
             let join = fan_out.fan_in(self.actor, &at);
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);
             let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
-            visit.found.full.push(Full::of(join, fan_out.frame, Vec::new(), now));
+            visit.found.full.push(DueFanIn::new(join, fan_out.frame, Vec::new(), now));
             return Ok(());
         }
         if let Some(limit) = fan_out.frame.fan_in.limit() {
@@ -283,7 +283,7 @@ impl Visitor for Dispatch<'_> {
 
 impl<'a> Dispatch<'a> {
     pub(crate) fn new(runtime: &'a Runtime, actor: &'a Actor) -> Self {
-        Dispatch { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime), actor }
+        Dispatch { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime), actor }
     }
 
     /// Makes every arrival. Collects the fan-ins that are now full, and the branches that start in the place
@@ -338,10 +338,10 @@ impl<'a> Dispatch<'a> {
             .await
     }
 
-    /// Continues from a decided outcome in these frames, until nothing is left to do.
-    pub(crate) async fn run(self, frames: Vec<Frame>, settled: Settled) -> Result<(), FaultAt> {
+    /// Continues from a committed outcome in these frames, until nothing is left to do.
+    pub(crate) async fn run(self, frames: Vec<Frame>, committed: Committed) -> Result<(), FaultAt> {
         let mut tasks = Tasks::default();
-        self.follow(frames, settled, &mut tasks).await?;
+        self.follow(frames, committed, &mut tasks).await?;
         // Most outcomes lead to one call or one arrival, which need none of the large futures of `finish`.
         if let Some(call) = tasks.positions.pop_if(|next| matches!(next.continuation, Continuation::Call(_)))
         {
@@ -385,7 +385,7 @@ impl<'a> Dispatch<'a> {
                     // Everything else has been started.
                     self.wait_in_place(&mut tasks).await;
                 }
-                let fire = |full: Full| async move {
+                let fire = |full: DueFanIn| async move {
                     let around = full.join.frames.clone();
                     self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
                 };
@@ -399,8 +399,10 @@ impl<'a> Dispatch<'a> {
                 let mut fired = pin!(stream::iter(full).map(fire).buffer_unordered(CONCURRENCY));
                 while let Some(fired) = fired.next().await {
                     let followed = match fired {
-                        Ok(Some((join, settled))) if self.hands_on(rounds, &join, &settled).await => Ok(()),
-                        Ok(Some((join, settled))) => self.follow(join.frames, settled, &mut tasks).await,
+                        Ok(Some((join, committed))) if self.hands_on(rounds, &join, &committed).await => {
+                            Ok(())
+                        }
+                        Ok(Some((join, committed))) => self.follow(join.frames, committed, &mut tasks).await,
                         Ok(None) => Ok(()),
                         Err(stuck) => Err(stuck),
                     };
@@ -415,10 +417,10 @@ impl<'a> Dispatch<'a> {
     pub(crate) async fn follow(
         self,
         frames: Vec<Frame>,
-        settled: Settled,
+        committed: Committed,
         tasks: &mut Tasks,
     ) -> Result<(), FaultAt> {
-        match Follows::after(frames, settled) {
+        match Follows::after(frames, committed) {
             Follows::Next(frames, Successor { continuation, objects, stamp }) => {
                 let since = self.actor.term.started_at.saturating_add(stamp.at_ms);
                 tasks.positions.push(Position {

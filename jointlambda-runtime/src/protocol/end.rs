@@ -36,8 +36,8 @@ impl<'r> Cleaner<'r> {
     }
 
     /// Whether the run has ended, is being cancelled, or does not exist. Callers ask only if they suspect a
-    /// duplicate. If the run has returned a value, this also deletes its objects: the copy that ended it
-    /// may have crashed before it did so, and a late copy may have stored more, on the clouds `objects`.
+    /// duplicate. If the run has returned a value, this also deletes its objects: the execution that ended it
+    /// may have crashed before it did so, and a late execution may have stored more, on the clouds `objects`.
     pub(crate) fn is_over(self, actor: &'r Actor, objects: CloudSet) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
             let state = self.rows.state_of(actor).await?;
@@ -83,7 +83,7 @@ impl<'r> Cleaner<'r> {
     }
 
     /// Ignores the error of an event if its run has ended: nothing that the event needs has to exist any
-    /// more. A copy that may be late without being a duplicate also checks whether it stored objects after
+    /// more. An execution that may be late without being a duplicate also checks whether it stored objects after
     /// the end. Those are deleted.
     pub(crate) async fn unless_ended(self, actor: &Actor, done: Result<(), Fault>) -> Result<(), Fault> {
         let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
@@ -109,11 +109,11 @@ impl<'r> Cleaner<'r> {
         self.end_as(actor, Ending::of(ended, objects, self.runtime.stamp(actor))).await
     }
 
-    /// Ends the run like [`end`](Self::end), with an end that was decided before.
+    /// Ends the run like [`end`](Self::end), with an end that was committed before.
     pub(crate) fn end_as(self, actor: &'r Actor, arrived: Ending) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             // A run keeps its timer until it is exported, its parent knows, its hold is recorded, and its cleanup has started.
-            // A late copy with a value must not take the timer from a run that has ended otherwise.
+            // A late execution with a value must not take the timer from a run that has ended otherwise.
             let (is_exported, links) = (self.runtime.options.is_exported, &self.runtime.code.links);
             let is_related = links.is_child || links.holds_series || self.runtime.may_have_cleanup();
             if links.cleanup.is_some()

@@ -61,7 +61,7 @@ pub(crate) struct Loaded {
 /// The result of running a call.
 pub(crate) enum Answer<D> {
     Returned(Outcome),
-    /// The call was decided before the next attempt.
+    /// The call was committed before the next attempt.
     Decided(D),
     /// The next attempt does not fit into this delivery.
     Again(Again),
@@ -143,7 +143,7 @@ impl<'r> Executor<'r> {
     }
 
     /// Runs the user function, and retries it as its `retry(…)` says, while there is time. Before each retry
-    /// it checks with `decided` whether another copy has decided the call, or the run was cancelled.
+    /// it checks with `decided` whether another execution has committed the call, or the run was cancelled.
     pub(crate) async fn call<D, F>(
         self,
         node: &NodeDef,

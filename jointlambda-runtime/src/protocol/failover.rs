@@ -11,7 +11,7 @@ use crate::{
     definition::{FunctionDef, NodeDef},
     error::Fault,
     runtime::{Runtime, actor::Actor},
-    store::instance::Instance,
+    store::step::Step,
     time::Timestamp,
     wire::envelope::{Call, CloudSet, Envelope, EventId, Frame, Task},
 };
@@ -56,7 +56,7 @@ pub(crate) struct OpenCall {
     pub(crate) call: Call,
     pub(crate) objects: CloudSet,
     pub(crate) since: Timestamp,
-    /// Whether the call was never sent, because the copy that should send it crashed.
+    /// Whether the call was never sent, because the execution that should send it crashed.
     pub(crate) is_unsent: bool,
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Sender<'r> {
 }
 
 impl<'r> Sender<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+    pub(crate) fn new(runtime: &'r Runtime) -> Self {
         Sender { runtime }
     }
 
@@ -80,15 +80,15 @@ impl<'r> Sender<'r> {
     }
 
     /// Sends a call as an event of its own, for example after its batch was given up.
-    pub(crate) async fn send_alone(self, instance: &Instance, call: &Call) -> Result<(), Fault> {
+    pub(crate) async fn send_alone(self, step: &Step, call: &Call) -> Result<(), Fault> {
         let function = self.runtime.callee(call.node)?.1;
-        let Instance { actor, frames, objects, .. } = instance;
+        let Step { actor, frames, objects, .. } = step;
         let envelope = self.envelope(actor, frames.clone(), *objects, Task::Call(call.clone()));
         self.invoke(&Outgoing { function, envelope, mode: SendMode::Alone }).await
     }
 
     /// Invokes a function on its own cloud, or on its failover clouds if that fails. Each request makes a
-    /// separate event. A copy on another cloud has the same home row, so a lost answer does no harm.
+    /// separate event. An execution on another cloud has the same home row, so a lost answer does no harm.
     pub(crate) fn invoke(self, one: &'r Outgoing) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let keys = &self.runtime.options.keys;

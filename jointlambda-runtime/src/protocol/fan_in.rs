@@ -2,7 +2,7 @@
 //!
 //! A small fan-in has one join row. A larger one has a tree of rows, so that no row becomes large or hot:
 //! branches arrive in leaf rows, as many in each as the fork says, and full rows arrive at the next level. An
-//! arrival is one atomic operation. The copy that fills the last slot of a row continues, and so does a copy
+//! arrival is one atomic operation. The execution that fills the last slot of a row continues, and so does an execution
 //! that finds the row full on a retry. With `at_most(n)`, an arrival also starts the next branch
 //! (`wire/at_most.rs`). Branches that one invocation has run arrive together: one operation fills their slots, if
 //! none of them is filled.
@@ -20,7 +20,7 @@ use crate::{
     id::{Incarnation, RowKey},
     lang::machine::{Input, Machine},
     protocol::{
-        commit::{Decider, Settled, Successor},
+        commit::{Committed, Decider, Successor},
         cursor::At,
         execute::{Loaded, glue},
         extensions::{
@@ -32,21 +32,21 @@ use crate::{
     },
     runtime::actor::Actor,
     store::{
-        instance::{Full, Instance, JoinRows, join_home},
         payload::Bases,
+        step::{DueFanIn, JoinRows, Step, join_home},
     },
     wire::{
         at_most,
         envelope::{CloudSet, Continuation, Ended, Ending, Frame, Stamp},
-        row::Committed,
+        row::StepRow,
         summary::Summary,
     },
 };
 
 /// What follows from an arrival.
 pub(crate) struct ArrivalResult {
-    /// The fan-in, if all its branches have arrived and this copy is to continue from it.
-    pub(crate) full: Option<Full>,
+    /// The fan-in, if all its branches have arrived and this execution is to continue from it.
+    pub(crate) full: Option<DueFanIn>,
     /// The branch that starts now, if some wait for their turn.
     pub(crate) next: Option<(At, Continuation)>,
 }
@@ -55,7 +55,7 @@ pub(crate) struct ArrivalResult {
 struct Freed {
     /// The place of the arrival, see `wire/at_most.rs`.
     place: u32,
-    /// When the branch arrived, in milliseconds since the run's start. All copies of its event see the same
+    /// When the branch arrived, in milliseconds since the run's start. All executions of its event see the same
     /// time.
     at_ms: u64,
     objects: CloudSet,
@@ -63,13 +63,13 @@ struct Freed {
 
 impl<'r> Decider<'r> {
     /// Ends the innermost branch, or the run if there is none. Idempotent. Returns the fan-in, if all its
-    /// branches have arrived and this copy is to continue from it.
+    /// branches have arrived and this execution is to continue from it.
     pub(crate) async fn arrive(
         self,
         actor: &Actor,
         frames: &[Frame],
         arrived: Ending,
-    ) -> Result<Option<Full>, Fault> {
+    ) -> Result<Option<DueFanIn>, Fault> {
         self.fill(actor, frames, arrived, &mut None).await
     }
 
@@ -126,7 +126,7 @@ impl<'r> Decider<'r> {
         self,
         actor: &'r Actor,
         mut ended: Vec<(Vec<Frame>, Ending)>,
-    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
             let fitted: Vec<_> = ended
                 .iter_mut()
@@ -146,7 +146,7 @@ impl<'r> Decider<'r> {
         frames: &'r [Frame],
         mut arrived: Ending,
         freed: &'r mut Option<Freed>,
-    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
             let Some((frame, around)) = frames.split_last() else {
                 self.cleaner.end_as(actor, arrived).await?;
@@ -170,7 +170,7 @@ impl<'r> Decider<'r> {
         actor: &'r Actor,
         ended: &'r [(&'r [Frame], &'r Ending)],
         freed: &'r mut Option<Freed>,
-    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
             let Some(&(frames, arrived)) = ended.first() else { return Ok(None) };
             let Some((frame, around)) = frames.split_last() else { return Ok(None) };
@@ -217,7 +217,7 @@ impl<'r> Decider<'r> {
                         Freed { place, at_ms, objects }
                     });
                 }
-                // This copy may have stored values after the end of the run.
+                // This execution may have stored values after the end of the run.
                 let stored =
                     if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
                 if !stored.is_empty() && self.cleaner.is_over(actor, stored).await? {
@@ -233,7 +233,7 @@ impl<'r> Decider<'r> {
                 }
                 let there = answer.row.unwrap_or_default();
                 // The event that filled the slot continues, with this or its next delivery, unless the run has
-                // ended. (Above the leaves, a slot stands for a full row, so any copy may continue.)
+                // ended. (Above the leaves, a slot stands for a full row, so any execution may continue.)
                 if !answer.fresh && !actor.continues_any_outcome {
                     let filled =
                         slots.iter().filter_map(|(slot, _)| there.slots.get(slot)).filter(|_| level == 0);
@@ -259,11 +259,11 @@ impl<'r> Decider<'r> {
             };
             let arrived = collect(frame, leaves)?;
             let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
-            let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+            let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
             if frame.fan_in.fails_fast() {
                 return Ok(Some(self.full_of(join, frame, &Vec::from_iter(arrived.into_iter().map(Some)))));
             }
-            Ok(Some(Full::of(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
+            Ok(Some(DueFanIn::new(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
         })
     }
 
@@ -296,25 +296,21 @@ impl<'r> Decider<'r> {
         }
     }
 
-    /// Decides that an instance ends without an outcome, unless it is already decided. Returns what counts.
-    pub(crate) fn commit_end(
-        self,
-        instance: &'r Instance,
-        ended: Ended,
-    ) -> BoxFuture<'r, Result<Settled, Fault>> {
+    /// Decides that a step ends without an outcome, unless it is already decided. Returns what counts.
+    pub(crate) fn commit_end(self, step: &'r Step, ended: Ended) -> BoxFuture<'r, Result<Committed, Fault>> {
         Box::pin(async move {
-            let stamp = self.stamp_of(instance);
-            let arrived = Ending::of(ended, instance.objects, stamp);
-            let home = instance.home(self.runtime.definition)?;
+            let stamp = self.stamp_of(step);
+            let arrived = Ending::of(ended, step.objects, stamp);
+            let home = step.home(self.runtime.definition)?;
             if home.slot.is_some() {
-                // The slot is the outcome; another copy may have filled it meanwhile.
-                self.arrive(&instance.actor, &instance.frames, arrived.clone()).await?;
-                return Ok(self.settled(instance).await?.unwrap_or(Settled::Ended(arrived)));
+                // The slot is the outcome; another execution may have filled it meanwhile.
+                self.arrive(&step.actor, &step.frames, arrived.clone()).await?;
+                return Ok(self.settled(step).await?.unwrap_or(Committed::Ended(arrived)));
             }
-            let body = codec::pack_row(&Committed::Ended(arrived.clone()));
-            match self.create(instance, &home, body).await? {
-                Some(row) => self.read(&instance.actor.of, row).await,
-                None => Ok(Settled::Ended(arrived)),
+            let body = codec::pack_row(&StepRow::Ended(arrived.clone()));
+            match self.create(step, &home, body).await? {
+                Some(row) => self.read(&step.actor.of, row).await,
+                None => Ok(Committed::Ended(arrived)),
             }
         })
     }
@@ -333,7 +329,7 @@ impl<'r> Decider<'r> {
     }
 
     /// A fan-in that is due, with these arrivals.
-    pub(crate) fn full_of(self, join: Instance, frame: &Frame, arrived: &[Option<Ending>]) -> Full {
+    pub(crate) fn full_of(self, join: Step, frame: &Frame, arrived: &[Option<Ending>]) -> DueFanIn {
         let count = race::that_count(&frame.fan_in, arrived);
         // Nothing is stored for an answer that has not come.
         let objects = match frame.fan_in.wait() {
@@ -341,62 +337,62 @@ impl<'r> Decider<'r> {
             None => self.runtime.objects_of(arrived),
         };
         let stamp = self.runtime.stamp(&join.actor);
-        Full::of(Instance { objects, ..join }, frame.clone(), count, || stamp)
+        DueFanIn::new(Step { objects, ..join }, frame.clone(), count, || stamp)
     }
 
-    /// Runs the glue after a fan-in, and decides what follows. Returns `None` if the copy of another event
+    /// Runs the glue after a fan-in, and decides what follows. Returns `None` if the execution of another event
     /// was first.
-    pub(crate) fn fan_in(self, full: Full) -> BoxFuture<'r, Result<Option<(Instance, Settled)>, Fault>> {
+    pub(crate) fn fan_in(self, full: DueFanIn) -> BoxFuture<'r, Result<Option<(Step, Committed)>, Fault>> {
         Box::pin(async move {
             let node = self.runtime.node(full.join.node)?;
             self.stop_losers(&full).await?;
             match without_value(&full) {
                 None => {}
                 Some(_) if self.caught_failure(&full).is_some() => {}
-                // Another copy may have seen one more branch, which has a value.
+                // Another execution may have seen one more branch, which has a value.
                 Some(ended) if full.frame.fan_in.counts_ok() => {
-                    let settled = self.commit_end(&full.join, ended.ended).await?;
-                    let goes_on = self.should_continue(&full.join, &settled).await?;
-                    return Ok(goes_on.then_some((full.join, settled)));
+                    let committed = self.commit_end(&full.join, ended.ended).await?;
+                    let goes_on = self.should_continue(&full.join, &committed).await?;
+                    return Ok(goes_on.then_some((full.join, committed)));
                 }
-                Some(ended) => return Ok(Some((full.join, Settled::Ended(ended)))),
+                Some(ended) => return Ok(Some((full.join, Committed::Ended(ended)))),
             }
             if full.frame.of == 0 {
                 Box::pin(self.write_for(&full)).await?;
             }
             let (mut continuation, bases) = self.glue_after(&full, node).await?;
-            let Full { mut join, last, .. } = full;
+            let DueFanIn { mut join, last, .. } = full;
             check_calls(self.runtime.definition, &join.frames, &continuation)?;
             let is_bare = self.is_bare(node, &continuation);
             if !is_bare {
                 place_in_batches(self.runtime, &join.actor, &join.frames, &mut continuation);
             }
             self.values.fit(&join.actor, (&join.frames, bases), &mut continuation, &mut join.objects).await?;
-            let settled = if is_bare {
-                Some(Settled::Next(Successor { continuation, objects: join.objects, stamp: last }))
+            let committed = if is_bare {
+                Some(Committed::Next(Successor { continuation, objects: join.objects, stamp: last }))
             } else {
                 self.commit(&join, continuation).await?.into_outcome()
             };
-            Ok(settled.map(|settled| (join, settled)))
+            Ok(committed.map(|committed| (join, committed)))
         })
     }
 
     /// What follows a fan-in that has no row to decide, or that cannot continue. Returns `None` for a fan-in
     /// with a row to decide. Changes nothing.
-    pub(crate) async fn undecided_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
+    pub(crate) async fn undecided_fan_in(self, full: &DueFanIn) -> Result<Option<Committed>, Fault> {
         let node = self.runtime.node(full.join.node)?;
         if full.frame.fan_in.counts_ok() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {
-            return Ok(Some(Settled::Ended(ended)));
+            return Ok(Some(Committed::Ended(ended)));
         }
         if !node.pure || node.tail {
             return Ok(None);
         }
         let (continuation, _) = self.glue_after(full, node).await?;
         let is_bare = self.is_bare(node, &continuation);
-        Ok(is_bare.then_some(Settled::Next(Successor {
+        Ok(is_bare.then_some(Committed::Next(Successor {
             continuation,
             objects: full.join.objects,
             stamp: full.last,
@@ -405,22 +401,22 @@ impl<'r> Decider<'r> {
 
     /// Like [`undecided_fan_in`](Self::undecided_fan_in), but without the values, which may no longer exist.
     /// It returns the call that follows if the glue does not return early.
-    pub(crate) fn summarised_fan_in(self, full: &Full) -> Result<Option<Settled>, Fault> {
+    pub(crate) fn summarised_fan_in(self, full: &DueFanIn) -> Result<Option<Committed>, Fault> {
         let node = self.runtime.node(full.join.node)?;
         if full.frame.fan_in.counts_ok() {
             return Ok(None);
         }
         if let Some(ended) = without_value(full) {
-            return Ok(Some(Settled::Ended(ended)));
+            return Ok(Some(Committed::Ended(ended)));
         }
         let Some(next) = self.bare_next(node) else { return Ok(None) };
         // Such glue neither leaves nor enters a loop.
-        let summary = Summary::Call { node: next, turns: full.join.turns.clone() };
+        let summary = Summary::Call { node: next, turns: full.join.iterations.clone() };
         let (continuation, _) = summary.unfold(self.runtime.definition)?;
-        Ok(Some(Settled::Next(Successor { continuation, objects: full.join.objects, stamp: full.last })))
+        Ok(Some(Committed::Next(Successor { continuation, objects: full.join.objects, stamp: full.last })))
     }
 
-    /// Whether all copies compute the same continuation after a fan-in: a call of one function, or an end, by
+    /// Whether all executions compute the same continuation after a fan-in: a call of one function, or an end, by
     /// glue that only moves values about. Then it is dispatched without a commit. A call that gathers in
     /// batches is committed, because its row is committed with it.
     fn is_bare(self, node: &NodeDef, continuation: &Continuation) -> bool {
@@ -445,7 +441,7 @@ impl<'r> Decider<'r> {
     }
 
     /// The failure of a fan-in, if it is in a `catch`.
-    fn caught_failure(self, full: &Full) -> Option<Failed> {
+    fn caught_failure(self, full: &DueFanIn) -> Option<Failed> {
         let is_caught = self.runtime.code.catches.contains(&full.join.node.0);
         match is_caught.then(|| without_value(full))??.ended {
             Ended::Failed(failure) => Some(Failed::of_child(&failure.cause)),
@@ -456,11 +452,11 @@ impl<'r> Decider<'r> {
     /// Runs the glue after a full fan-in whose branches all have values, or whose failure is caught.
     pub(crate) fn glue_after(
         self,
-        full: &'r Full,
+        full: &'r DueFanIn,
         node: &'r NodeDef,
     ) -> BoxFuture<'r, Result<(Continuation, Bases), Fault>> {
         Box::pin(async move {
-            let Full { join, frame, arrived, .. } = full;
+            let DueFanIn { join, frame, arrived, .. } = full;
             let values = arrived.iter().filter_map(|arrived| arrived.ended.value().cloned()).collect();
             let of = &join.actor.of;
             let runtime = self.runtime;
@@ -472,7 +468,7 @@ impl<'r> Decider<'r> {
             let input = self.caught_failure(full).map_or(Input::Branches(branches), Input::Failed);
             let machine = Machine::new(runtime.definition, runtime.code, node.resume, input).with_context(
                 &frames,
-                join.turns.clone(),
+                join.iterations.clone(),
                 vars,
             );
             Ok((glue(runtime, &join.actor, (node.name, &join.frames), machine)?, bases))
@@ -480,7 +476,7 @@ impl<'r> Decider<'r> {
     }
 }
 
-/// The number of an arrival among the counted arrivals of its row, and when it was made. `None` if a copy of
+/// The number of an arrival among the counted arrivals of its row, and when it was made. `None` if an execution of
 /// another event made it: then that event starts what follows.
 ///
 /// A store that keeps no numbers only knows the number of a new arrival. The number of an earlier arrival is
@@ -500,7 +496,7 @@ fn number_of(answer: &Arrived, slot: u32, stamp: Stamp, actor: &Actor) -> Result
 }
 
 /// The end of the first branch without a value, if there is one.
-fn without_value(full: &Full) -> Option<Ending> {
+fn without_value(full: &DueFanIn) -> Option<Ending> {
     let ended = full.arrived.iter().find(|arrived| arrived.ended.value().is_none())?;
     Some(Ending { objects: full.join.objects, ..ended.clone() })
 }

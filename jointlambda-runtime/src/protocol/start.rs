@@ -24,7 +24,7 @@ use crate::{
         untyped::AnyInput,
     },
     protocol::{
-        commit::{Settled, Successor},
+        commit::{Committed, Successor},
         dispatch::{go_on, or_fail},
         end::Cleaner,
         execute::glue,
@@ -35,11 +35,11 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::Instance,
         log::Content,
         payload::{Bases, Values, row_bound},
         runs::{Run, unnumbered},
         series::Member,
+        step::Step,
         topics::{self, Entry},
     },
     time::Timestamp,
@@ -498,9 +498,10 @@ pub(crate) async fn dispatch_first(
     continuation: Continuation,
     objects: CloudSet,
 ) -> Result<(), Fault> {
-    let root = Instance::new(actor, Vec::new(), NodeIndex(0), Vec::new(), objects);
+    let root = Step::new(actor, Vec::new(), NodeIndex(0), Vec::new(), objects);
     let stamp = Stamp { at_ms: 0, ..runtime.stamp(actor) };
-    let done = go_on(runtime, root.clone(), Settled::Next(Successor { continuation, objects, stamp })).await;
+    let done =
+        go_on(runtime, root.clone(), Committed::Next(Successor { continuation, objects, stamp })).await;
     or_fail(runtime, &root, done, Failure::at_the_start).await
 }
 

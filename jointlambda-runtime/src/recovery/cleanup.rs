@@ -94,7 +94,7 @@ impl<'r> CleanupStarter<'r> {
             rows.check_at(run, rows.soon()).await?;
         }
         if !runtime.owns(run) {
-            Sender::of(runtime).discard(run.record.deployment, &run.actor.run).await?;
+            Sender::new(runtime).discard(run.record.deployment, &run.actor.run).await?;
         }
         if let Some(reader) = runtime.reader_of(run) {
             match Recoverer::of(&reader).close(run, until).await {

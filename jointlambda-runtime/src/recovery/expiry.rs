@@ -12,13 +12,13 @@ use super::redrive::{self, Branches};
 use crate::{
     error::{Fault, StoreError},
     id::RowKey,
-    protocol::{commit::Settled, cursor::At},
+    protocol::{commit::Committed, cursor::At},
     runtime::Runtime,
     store::{
-        instance::Instance,
         parts::RunPart,
         runs::{MAX_REDRIVES, Run},
         series::{self, Hold},
+        step::Step,
         topics,
     },
     time::Timestamp,
@@ -133,11 +133,11 @@ pub(super) struct Evidence<'a> {
 
 impl Evidence<'_> {
     /// For any step that could not commit before `ready_at`.
-    pub(super) fn is_missing(self, settled: Option<&Settled>, ready_at: Timestamp) -> bool {
+    pub(super) fn is_missing(self, settled: Option<&Committed>, ready_at: Timestamp) -> bool {
         let (term, rows) = (&self.run.record.term, self.runtime.home_rows());
         let seen_at = match settled {
             None => rows.soon(),
-            Some(Settled::Ended(Ending { ended: Ended::Cancelled, stamp, .. })) => {
+            Some(Committed::Ended(Ending { ended: Ended::Cancelled, stamp, .. })) => {
                 term.started_at.saturating_add(stamp.at_ms)
             }
             Some(_) => return false,
@@ -146,15 +146,10 @@ impl Evidence<'_> {
     }
 
     /// For a call. A run that fails at its deadline names one that was open.
-    pub(super) fn is_missing_for_call(
-        self,
-        call: &Instance,
-        settled: Option<&Settled>,
-        at: Timestamp,
-    ) -> bool {
+    pub(super) fn is_missing_for_call(self, call: &Step, settled: Option<&Committed>, at: Timestamp) -> bool {
         let is_named = matches!(self.run.state.ended(), Some(Ended::Failed(failure))
             if self.runtime.node(call.node).is_ok_and(|node| node.name == failure.at)
-                && failure.path == path(&call.frames, &call.turns));
+                && failure.path == path(&call.frames, &call.iterations));
         !is_named && self.is_missing(settled, at)
     }
 
@@ -162,7 +157,7 @@ impl Evidence<'_> {
     pub(super) async fn is_missing_for_wait(
         self,
         (at, frame): (&At, &Frame),
-        settled: Option<&Settled>,
+        settled: Option<&Committed>,
         arrived: &[Option<Ending>],
     ) -> Result<bool, Fault> {
         if !self.is_missing(settled, at.since) {

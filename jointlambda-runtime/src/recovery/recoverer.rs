@@ -76,7 +76,7 @@ pub(crate) struct Recoverer<'r> {
 
 impl<'r> Recoverer<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Recoverer { runtime, cleaner: Cleaner::of(runtime), sender: Sender::of(runtime) }
+        Recoverer { runtime, cleaner: Cleaner::of(runtime), sender: Sender::new(runtime) }
     }
 
     /// Sends the open calls of a run again. A sweep passes `look`, and then only calls are sent that have

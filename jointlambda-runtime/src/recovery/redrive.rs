@@ -18,7 +18,7 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     protocol::{
-        commit::{Decider, Settled, Successor},
+        commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Position, Visit, Visitor},
         extensions::race,
     },
@@ -29,9 +29,9 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::{Full, Instance, call_id},
         payload::Values,
         runs::Run,
+        step::{DueFanIn, Step, call_id},
     },
     wire::{
         continuation::{BEGUN_AT, CALL_ID},
@@ -156,14 +156,14 @@ impl Visitor for TakeOver<'_> {
     type Fault = Fault;
 
     async fn call(&self, at: At, mut call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
-        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
+        let instance = Step::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         let settled = self.settled(&instance, &visit.mark).await?;
         self.doubt_if(self.evidence.is_missing_for_call(&instance, settled.as_ref(), at.since));
         if settled.is_none() {
             note(&self.unsettled, &visit.mark.branch);
         }
         // The call returned the `Err` that ended the branch or run, so it is called again.
-        let gave_it = |settled: &Settled| is_an_end(settled) && settled.stamp().is_some_and(|by| by.is_err);
+        let gave_it = |settled: &Committed| is_an_end(settled) && settled.stamp().is_some_and(|by| by.is_err);
         let settled = settled.filter(|settled| !(visit.mark.gave_err && gave_it(settled)));
         let settled = settled.filter(|_| self.discarded_at(&instance).is_none());
         if self.runtime.definition.lock.is_some() {
@@ -181,8 +181,8 @@ impl Visitor for TakeOver<'_> {
         let discarded = self.discarded_at(&instance);
         let mut settled = self.settled(&instance, &visit.mark).await?.filter(|_| discarded.is_none());
         let frame = fan_out.frame.clone().carried_over(at.since);
-        let is_decided = |settled: &Settled| !(visit.mark.gave_err && is_an_end(settled));
-        if matches!(&settled, Some(Settled::Next(_))) && settled.as_ref().is_some_and(is_decided) {
+        let is_decided = |settled: &Committed| !(visit.mark.gave_err && is_an_end(settled));
+        if matches!(&settled, Some(Committed::Next(_))) && settled.as_ref().is_some_and(is_decided) {
             self.go_on(instance, settled, Left::FanOut(frame, Vec::new(), None), visit);
             return Ok(());
         }
@@ -256,12 +256,12 @@ impl Visitor for TakeOver<'_> {
 }
 
 impl Won {
-    fn of(frame: &Frame, arrived: &[Option<Ending>], settled: &Settled) -> Option<Self> {
+    fn of(frame: &Frame, arrived: &[Option<Ending>], settled: &Committed) -> Option<Self> {
         let end = match settled {
             _ if !frame.fan_in.is_race() || frame.fan_in.fails_fast() => return None,
-            Settled::Next(next) => next.continuation.clone(),
-            Settled::Ended(ending) => ends_with(ending.ended.clone())?,
-            Settled::Gone => return None,
+            Committed::Next(next) => next.continuation.clone(),
+            Committed::Ended(ending) => ends_with(ending.ended.clone())?,
+            Committed::Gone => return None,
         };
 
         // A race in which all branches have failed has no winner.
@@ -303,23 +303,24 @@ impl<'a> TakeOver<'a> {
         Ok(Remainder { left, inherited, failed, unsettled, may_lack_rows: self.may_lack_rows.into_inner() })
     }
 
-    fn discarded_at(&self, step: &Instance) -> Option<&BTreeSet<u32>> {
-        self.discarded.get(&(step.node, path(&step.frames, &step.turns)))
+    fn discarded_at(&self, step: &Step) -> Option<&BTreeSet<u32>> {
+        self.discarded.get(&(step.node, path(&step.frames, &step.iterations)))
     }
 
     /// The outcome of a fan-in that needs no commit, once all its branches have arrived.
     async fn uncommitted(
         &self,
-        fan_in: &Instance,
+        fan_in: &Step,
         frame: &Frame,
         at: &At,
         arrived: &[Option<Ending>],
-    ) -> Result<Option<Settled>, Fault> {
+    ) -> Result<Option<Committed>, Fault> {
         let Some(arrived) = arrived.iter().cloned().collect() else { return Ok(None) };
         let at_ms = at.since.saturating_sub(self.actor.term.started_at);
         let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
 
-        match self.decider.undecided_fan_in(&Full::of(fan_in.clone(), frame.clone(), arrived, now)).await {
+        match self.decider.undecided_fan_in(&DueFanIn::new(fan_in.clone(), frame.clone(), arrived, now)).await
+        {
             // Its glue has failed the run, and runs again.
             Err(fault) if fault.is_of_the_code() && !fault.is_damage() => Ok(None),
             settled => settled,
@@ -330,34 +331,28 @@ impl<'a> TakeOver<'a> {
         self.may_lack_rows.fetch_or(lacks_evidence, Relaxed);
     }
 
-    async fn settled(&self, instance: &Instance, mark: &Mark) -> Result<Option<Settled>, Fault> {
+    async fn settled(&self, instance: &Step, mark: &Mark) -> Result<Option<Committed>, Fault> {
         // The slot of the join row is the home of the branch's last node, and has already been read.
         match &mark.arrived {
             Some(arrived) if self.runtime.node(instance.node)?.tail => {
-                Ok(Some(Settled::Ended(arrived.clone())))
+                Ok(Some(Committed::Ended(arrived.clone())))
             }
             _ => self.decider.settled(instance).await,
         }
     }
 
     /// Continues after what is committed. If nothing is committed, `left` is what is left of the branch.
-    fn go_on(
-        &self,
-        instance: Instance,
-        settled: Option<Settled>,
-        left: Left,
-        visit: &mut Visit<Mark, Found>,
-    ) {
+    fn go_on(&self, instance: Step, settled: Option<Committed>, left: Left, visit: &mut Visit<Mark, Found>) {
         let left = match settled {
-            Some(Settled::Next(Successor { continuation, stamp, .. })) => {
+            Some(Committed::Next(Successor { continuation, stamp, .. })) => {
                 let since = self.actor.term.started_at.saturating_add(stamp.at_ms);
                 let at = At::new(instance.frames, CloudSet::NONE, since);
                 let mark = Mark { is_first: false, ..visit.mark.clone() };
                 visit.positions.push(Position { at, continuation, mark });
                 return;
             }
-            Some(Settled::Ended(arrived)) => ends_with(arrived.ended).map_or(left, Left::All),
-            Some(Settled::Gone) | None => left,
+            Some(Committed::Ended(arrived)) => ends_with(arrived.ended).map_or(left, Left::All),
+            Some(Committed::Gone) | None => left,
         };
         visit.found.push((visit.mark.branch.clone(), left));
     }
@@ -414,11 +409,11 @@ fn whole(branch: &[u32], found: &mut HashMap<Vec<u32>, Left>) -> Result<Continua
 }
 
 /// Whether this outcome ends the branch, or the run.
-fn is_an_end(settled: &Settled) -> bool {
+fn is_an_end(settled: &Committed) -> bool {
     match settled {
-        Settled::Next(next) => matches!(next.continuation, Continuation::Return(_) | Continuation::Err(_)),
-        Settled::Ended(arrived) => arrived.ended.value().is_some(),
-        Settled::Gone => false,
+        Committed::Next(next) => matches!(next.continuation, Continuation::Return(_) | Continuation::Err(_)),
+        Committed::Ended(arrived) => arrived.ended.value().is_some(),
+        Committed::Gone => false,
     }
 }
 

@@ -21,7 +21,7 @@ use crate::{
     definition::{CloudIndex, NodeDef, WaitKind},
     error::{Fault, StoreError},
     protocol::{
-        commit::{Decider, Settled, Successor, Summarised},
+        commit::{Committed, Decider, Successor, Summarised},
         cursor::{At, FanOut, Position, Visit, Visitor},
         extensions::race,
     },
@@ -31,8 +31,8 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::{Full, Instance},
         runs::Run,
+        step::{DueFanIn, Step},
     },
     time::Timestamp,
     waits::Gate,
@@ -153,22 +153,22 @@ impl Visitor for Report<'_> {
 
     async fn call(&self, at: At, call: Call, visit: &mut Visit<Mark, Found>) -> Result<(), Fault> {
         let node = self.runtime.node(call.node)?;
-        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
+        let instance = Step::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         let Some(found) = self.settled(&instance, node, &visit.mark).await? else {
             let reported = self.instance_report(node, &instance, at.since, InstanceState::Unseen);
             self.found(visit, visit.mark.order.clone(), reported);
             return Ok(());
         };
         let bytes = found.as_ref().map_or(0, |found| found.bytes);
-        let (settled, line) = found.map(|found| (found.settled, found.line)).unzip();
+        let (settled, line) = found.map(|found| (found.committed, found.line)).unzip();
         // The time limit of the call was over, and its fan-in ended in its place.
-        let ended_without_it = |settled: &Settled| match settled {
-            Settled::Ended(Ending { ended: Ended::Returned(_), stamp, .. }) => stamp.ran == 0,
+        let ended_without_it = |settled: &Committed| match settled {
+            Committed::Ended(Ending { ended: Ended::Returned(_), stamp, .. }) => stamp.ran == 0,
             _ => false,
         };
         let is_timed_out = instance.frames.last().is_some_and(|frame| frame.fan_in.wait().is_some())
             && settled.as_ref().is_some_and(ended_without_it);
-        let ran = settled.as_ref().and_then(Settled::stamp).filter(|stamp| stamp.ran > 0);
+        let ran = settled.as_ref().and_then(Committed::stamp).filter(|stamp| stamp.ran > 0);
         let led = visit.mark.led.filter(|(event, _)| ran.is_some_and(|ran| ran.event == *event));
         visit.mark.led = ran.map(|ran| (ran.event, led.map_or(node.name, |(_, name)| name)));
         let with = led.map(|(_, name)| name.to_owned());
@@ -176,13 +176,13 @@ impl Visitor for Report<'_> {
         // After an early return, the call has no row, or the outcome in its place does not come from a
         // function.
         let is_made = match &settled {
-            Some(Settled::Ended(Ending { ended: Ended::Returned(_) | Ended::Err(_), stamp, .. })) => {
+            Some(Committed::Ended(Ending { ended: Ended::Returned(_) | Ended::Err(_), stamp, .. })) => {
                 stamp.ran > 0
             }
             Some(_) => true,
             None => !visit.mark.returned,
         };
-        if let (Some(line), Some(stamp)) = (&line, settled.as_ref().and_then(Settled::stamp))
+        if let (Some(line), Some(stamp)) = (&line, settled.as_ref().and_then(Committed::stamp))
             && !line.is_empty()
         {
             let mut reported = self.line_reports(node, &instance, at.since, stamp, line);
@@ -216,7 +216,7 @@ impl Visitor for Report<'_> {
         let arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame);
         let arrived = self.seen(self.runtime.definition.home_of(node), arrived).await?;
         let is_unseen = settled.is_none() || arrived.is_none();
-        let mut settled = settled.flatten().map(|found| found.settled);
+        let mut settled = settled.flatten().map(|found| found.committed);
         let arrived = arrived.unwrap_or_else(|| vec![None; frame.of as usize]);
         let there = arrived.iter().flatten().count() as u32;
         // Nothing arrives at a wait for a time.
@@ -228,8 +228,12 @@ impl Visitor for Report<'_> {
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);
             let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
             let arrived = arrived.iter().flatten().cloned().collect();
-            settled =
-                self.decider.summarised_fan_in(&Full::of(instance.clone(), frame.clone(), arrived, now))?;
+            settled = self.decider.summarised_fan_in(&DueFanIn::new(
+                instance.clone(),
+                frame.clone(),
+                arrived,
+                now,
+            ))?;
         }
         let state = match &settled {
             None if is_unseen => InstanceState::Unseen,
@@ -345,7 +349,7 @@ impl<'a> Report<'a> {
     /// The outcome of an instance, with its calls if there were several. `None` if its table does not answer.
     async fn settled(
         &self,
-        instance: &Instance,
+        instance: &Step,
         node: &NodeDef,
         mark: &Mark,
     ) -> Result<Option<Option<Summarised>>, Fault> {
@@ -376,8 +380,8 @@ impl<'a> Report<'a> {
     }
 
     /// Continues with the next step of the same branch.
-    fn go_on(&self, instance: Instance, settled: Option<Settled>, visit: &mut Visit<Mark, Found>) {
-        let Some(Settled::Next(Successor { continuation, stamp, .. })) = settled else { return };
+    fn go_on(&self, instance: Step, settled: Option<Committed>, visit: &mut Visit<Mark, Found>) {
+        let Some(Committed::Next(Successor { continuation, stamp, .. })) = settled else { return };
         let at = At::new(instance.frames, CloudSet::NONE, self.at(&stamp));
         let mut mark = visit.mark.clone();
         if let Some(step) = mark.order.last_mut() {
@@ -389,11 +393,11 @@ impl<'a> Report<'a> {
     fn instance_report(
         &self,
         node: &NodeDef,
-        instance: &Instance,
+        instance: &Step,
         since: Timestamp,
         state: InstanceState,
     ) -> InstanceReport {
-        let path = path(&instance.frames, &instance.turns);
+        let path = path(&instance.frames, &instance.iterations);
         let place = match &state {
             InstanceState::Committed { on, .. } | InstanceState::Failed { on, .. } => {
                 self.runtime.place_of(on)
@@ -437,7 +441,7 @@ impl<'a> Report<'a> {
     fn line_reports(
         &self,
         first: &NodeDef,
-        instance: &Instance,
+        instance: &Step,
         mut since: Timestamp,
         stamp: &Stamp,
         line: &[Inside],
@@ -467,7 +471,7 @@ impl<'a> Report<'a> {
         self.actor.term.started_at.saturating_add(stamp.at_ms)
     }
 
-    fn state(&self, node: &NodeDef, settled: Option<&Settled>) -> InstanceState {
+    fn state(&self, node: &NodeDef, settled: Option<&Committed>) -> InstanceState {
         let on = |stamp: &Stamp| self.name_of(stamp.on);
         let committed = |stamp: &Stamp| InstanceState::Committed {
             at: self.at(stamp),
@@ -478,9 +482,9 @@ impl<'a> Report<'a> {
             is_err: stamp.is_err,
         };
         match settled {
-            None | Some(Settled::Gone) => InstanceState::Running,
-            Some(Settled::Next(Successor { stamp, .. })) => committed(stamp),
-            Some(Settled::Ended(Ending { ended, stamp, .. })) => match ended {
+            None | Some(Committed::Gone) => InstanceState::Running,
+            Some(Committed::Next(Successor { stamp, .. })) => committed(stamp),
+            Some(Committed::Ended(Ending { ended, stamp, .. })) => match ended {
                 Ended::Returned(_) | Ended::Err(_) => committed(stamp),
                 // The run ended at this slot because another instance had failed.
                 Ended::Failed(failure) if failure.at != node.name => InstanceState::Running,

@@ -32,7 +32,7 @@ impl Stranded {
             return Cleaner::of(&self.0).end_cancelled(run).await;
         }
         // Workers of the release 54cf1f5 do not report, so only the events that they hold show them.
-        let is_held = Sender::of(&self.0).discard(run.record.deployment, &run.actor.run).await?;
+        let is_held = Sender::new(&self.0).discard(run.record.deployment, &run.actor.run).await?;
         if is_held || self.0.owner_of(run.record.deployment).await? != Owner::Nobody {
             return Ok(());
         }

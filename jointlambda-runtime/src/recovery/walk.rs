@@ -22,7 +22,7 @@ use crate::{
     error::Fault,
     id::RowKey,
     protocol::{
-        commit::{Decider, Settled, Successor},
+        commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
         extensions::{
             limits::Limits,
@@ -36,7 +36,7 @@ use crate::{
         walk::loops::Loops,
     },
     runtime::{Runtime, actor::Actor, clocks::APART_MS},
-    store::instance::Instance,
+    store::step::Step,
     time::Timestamp,
     waits::signal::Watchers,
     wire::{
@@ -133,7 +133,7 @@ impl Visitor for Walker<'_> {
         if node.tail && self.has_stopped(&frames) {
             return Ok(());
         }
-        let instance = Instance::new(self.actor, frames, call.node, call.turns.clone(), objects);
+        let instance = Step::new(self.actor, frames, call.node, call.turns.clone(), objects);
         match (self.decider.settled(&instance).await?, self.purpose) {
             (Some(settled), _) => {
                 let (instance, settled) = self.skip_decided_turns(instance, settled, found).await?;
@@ -252,11 +252,11 @@ impl<'a> Walker<'a> {
     async fn is_queued(&self, function: &FunctionDef, mark: Mark) -> bool {
         matches!(self.purpose, Purpose::Resume { .. })
             && !mark.is_unsent
-            && Sender::of(self.runtime).is_queued(function, &self.actor.run).await
+            && Sender::new(self.runtime).is_queued(function, &self.actor.run).await
     }
 
     /// Checks the key of one open call of each limited call site. A call is sent again far more rarely than its run is checked.
-    async fn revive_limit(&self, instance: &Instance) -> Result<(), Fault> {
+    async fn revive_limit(&self, instance: &Step) -> Result<(), Fault> {
         let is_first = || self.revived.lock().unwrap_or_else(PoisonError::into_inner).insert(instance.node);
         if matches!(self.purpose, Purpose::Resume { .. })
             && self.runtime.limit_at(instance.node).is_some()
@@ -268,13 +268,13 @@ impl<'a> Walker<'a> {
     }
 
     /// Whether a limiter has an open call, and sends it in its turn.
-    async fn is_at_limit(&self, instance: &Instance) -> Result<bool, Fault> {
+    async fn is_at_limit(&self, instance: &Step) -> Result<bool, Fault> {
         Ok(matches!(self.purpose, Purpose::Resume { .. })
             && Box::pin(Limits::of(self.runtime).keeps(instance)).await?)
     }
 
     /// Whether an open call has its own row, which sends it again when its time has come.
-    async fn has_retry_row(&self, instance: &Instance) -> Result<bool, Fault> {
+    async fn has_retry_row(&self, instance: &Step) -> Result<bool, Fault> {
         let Purpose::Resume { look } = self.purpose else { return Ok(false) };
         Ok(match retry::phase(self.runtime, instance).await? {
             Some(Phase::Waits) => true,
@@ -305,7 +305,7 @@ impl<'a> Walker<'a> {
     }
 
     /// Decides an instance as cancelled. If it is already decided, continues from there.
-    async fn cancel(&self, instance: Instance, found: &mut Found) -> Result<(), Fault> {
+    async fn cancel(&self, instance: Step, found: &mut Found) -> Result<(), Fault> {
         let is_tail = self.runtime.node(instance.node)?.tail;
         if is_tail && instance.frames.is_empty() {
             // This is the end of the run, which comes after everything else has been stopped.
@@ -314,16 +314,16 @@ impl<'a> Walker<'a> {
         let settled = if is_tail {
             // The arrival is the commit.
             let stamp = self.runtime.stamp(self.actor);
-            Settled::Ended(Ending::of(Ended::Cancelled, instance.objects, stamp))
+            Committed::Ended(Ending::of(Ended::Cancelled, instance.objects, stamp))
         } else {
             self.decider.commit_end(&instance, Ended::Cancelled).await?
         };
         self.go_on(instance, settled, found).await
     }
 
-    async fn go_on(&self, instance: Instance, settled: Settled, found: &mut Found) -> Result<(), Fault> {
+    async fn go_on(&self, instance: Step, settled: Committed, found: &mut Found) -> Result<(), Fault> {
         // If this makes a fan-in due, every walk that sees this decides it.
-        if let Settled::Ended(arrived @ Ending { ended: Ended::Cancelled, .. }) = settled {
+        if let Committed::Ended(arrived @ Ending { ended: Ended::Cancelled, .. }) = settled {
             return match self.purpose {
                 Purpose::Stop if self.is_tail(&instance) => {
                     self.arrive(instance.frames, arrived, found).await
@@ -370,7 +370,7 @@ impl<'a> Walker<'a> {
     }
 
     /// Whether the outcome of an instance ends its branch.
-    fn is_tail(&self, instance: &Instance) -> bool {
+    fn is_tail(&self, instance: &Step) -> bool {
         let node: Option<&NodeDef> = self.runtime.definition.node(instance.node);
         !instance.frames.is_empty() && node.is_some_and(|node| node.tail)
     }

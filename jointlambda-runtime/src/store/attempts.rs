@@ -9,13 +9,14 @@ use jointlambda_providers::bounds::SLOTS;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
-use super::{instance::Instance, rows::Rows};
+use super::rows::Rows;
 use crate::{
     backend::Arrival,
     backoff, codec,
     error::{Fault, chain},
     id::Digest,
     random,
+    store::step::Step,
     time::Timestamp,
     wire::note::Note,
 };
@@ -55,12 +56,12 @@ impl Why {
 /// Counts the failed attempts of a call. One that the table has not confirmed is sent again with the next request.
 pub(crate) struct AttemptCounter<'r> {
     rows: Rows<'r>,
-    call: &'r Instance,
+    call: &'r Step,
     unconfirmed: Vec<Arrival>,
 }
 
 impl<'r> AttemptCounter<'r> {
-    pub(crate) fn of(rows: Rows<'r>, call: &'r Instance) -> Self {
+    pub(crate) fn of(rows: Rows<'r>, call: &'r Step) -> Self {
         AttemptCounter { rows, call, unconfirmed: Vec::new() }
     }
 
@@ -105,7 +106,7 @@ impl<'r> AttemptCounter<'r> {
 
 impl Rows<'_> {
     /// Records the fault of a delivery. Sweeps may repeat one for days, so equal faults share a few slots.
-    pub(crate) async fn record_fault(self, call: &Instance, fault: &Fault) -> Result<(), Fault> {
+    pub(crate) async fn record_fault(self, call: &Step, fault: &Fault) -> Result<(), Fault> {
         let why = Why::fault(fault);
         let slot = SLOTS + Digest::of(&codec::pack(&why)).short() % 8 * 4 + call.actor.attempt % 4;
         let arrival = self.arrival(&call.actor.term, slot, Arrival::NEVER_FULL);
@@ -118,12 +119,7 @@ impl Rows<'_> {
     }
 
     /// Copies the counted attempts of a call to one in another run, whose rows are in `to`. Returns how many there are.
-    pub(crate) async fn copy_attempts(
-        self,
-        old: &Instance,
-        to: Rows<'_>,
-        new: &Instance,
-    ) -> Result<u32, Fault> {
+    pub(crate) async fn copy_attempts(self, old: &Step, to: Rows<'_>, new: &Step) -> Result<u32, Fault> {
         let slots = self.get(&old.row().attempts()).await?.unwrap_or_default().slots;
         let key = new.row().attempts();
         for (&slot, value) in &slots {
@@ -135,7 +131,7 @@ impl Rows<'_> {
     }
 
     /// When the pause after the last failed attempt of a call ends, if it has not yet.
-    pub(crate) async fn pause_until(self, call: &Instance) -> Result<Option<Timestamp>, Fault> {
+    pub(crate) async fn pause_until(self, call: &Step) -> Result<Option<Timestamp>, Fault> {
         let slots = self.get(&call.row().attempts()).await?.unwrap_or_default().slots;
         let ends = slots
             .values()
@@ -144,7 +140,7 @@ impl Rows<'_> {
     }
 
     /// The failed attempts of a call with their times, in order. `None` where the error was not kept.
-    pub(crate) async fn attempts(self, call: &Instance) -> Result<Vec<Option<(Timestamp, Why)>>, Fault> {
+    pub(crate) async fn attempts(self, call: &Step) -> Result<Vec<Option<(Timestamp, Why)>>, Fault> {
         let rows = self.get_many(&[call.row().attempts(), call.row().faults()]).await?;
         let slots = rows.into_iter().flatten().flat_map(|row| row.slots.into_values());
         let mut all: Vec<Option<(Timestamp, u32, Why)>> =

@@ -6,7 +6,6 @@ pub(crate) mod attempts;
 pub(crate) mod cell;
 pub(crate) mod compensations;
 pub(crate) mod events;
-pub(crate) mod instance;
 #[doc(hidden)]
 pub mod layout;
 pub(crate) mod log;
@@ -19,6 +18,7 @@ pub(crate) mod repairs;
 pub(crate) mod rows;
 pub(crate) mod runs;
 pub(crate) mod series;
+pub(crate) mod step;
 pub(crate) mod streams;
 pub(crate) mod tags;
 pub(crate) mod timers;

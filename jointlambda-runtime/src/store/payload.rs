@@ -12,15 +12,13 @@ mod successors;
 
 use std::iter;
 
-pub(crate) use deltas::Bases;
-pub(crate) use leaves::leaf_width;
-
 use bytes::Bytes;
 use futures_util::{
     StreamExt, TryStreamExt,
     future::{BoxFuture, try_join_all},
     stream,
 };
+use jointlambda_providers::Prices;
 
 use crate::{
     backoff::{self, CONCURRENCY},
@@ -29,7 +27,7 @@ use crate::{
     error::{Fault, StoreError},
     id::{Digest, Incarnation, ObjectKey, ObjectsOf, RowKey},
     runtime::{Runtime, actor::Actor},
-    store::instance::join_home,
+    store::step::join_home,
     wire::{
         continuation::{BEGUN_AT, PartMut},
         envelope::{CloudSet, Continuation, Ended, Ending, Frame, Stored, StoredIn, Value, path},
@@ -37,7 +35,8 @@ use crate::{
         value::ROW_INLINE_MAX,
     },
 };
-use jointlambda_providers::Prices;
+pub(crate) use deltas::Bases;
+pub(crate) use leaves::leaf_width;
 
 /// The size of an envelope without its values, in bytes.
 const ENVELOPE_OVERHEAD: usize = 1024;

@@ -10,7 +10,7 @@ use crate::{
     id::{Incarnation, RowKey},
     protocol::{cursor::At, extensions::race},
     runtime::{Runtime, actor::Actor},
-    store::instance::{Instance, JoinRows},
+    store::step::{JoinRows, Step},
     time::Timestamp,
     wire::{
         envelope::{Ended, Ending, Frame, Wait, path},
@@ -50,8 +50,8 @@ impl Waiting {
     }
 
     /// Its fan-in.
-    pub(crate) fn join(&self, actor: &Actor) -> Instance {
-        Instance::new(actor, self.frames.clone(), self.frame.join, self.frame.turns.clone(), self.objects)
+    pub(crate) fn join(&self, actor: &Actor) -> Step {
+        Step::new(actor, self.frames.clone(), self.frame.join, self.frame.turns.clone(), self.objects)
     }
 
     /// The cloud whose table holds its row, and the row's key.

@@ -13,8 +13,8 @@ use crate::{
     },
     runtime::{Runtime, clocks::APART_MS},
     store::{
-        instance::JoinRows,
         runs::{Cancel, MAX_REDRIVES, Run, RunState},
+        step::JoinRows,
     },
     wire::{
         envelope::{Ended, Ending},

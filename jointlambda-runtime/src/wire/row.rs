@@ -15,7 +15,7 @@ use crate::{
 
 /// The body of an instance's row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Committed {
+pub(crate) enum StepRow {
     /// The continuation, in place.
     #[serde(rename = "n")]
     Next {

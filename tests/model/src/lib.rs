@@ -26,7 +26,7 @@
 //! | `Node::line` | `extensions/pure.rs`, and the loop in `protocol/call.rs`. A crash between two calls of a line has the same effect as one before the first |
 //! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `protocol/commit.rs`: `should_continue`; `protocol/end.rs`: `is_over` |
 //! | `Fail`, `ReadBack` | `protocol/dead_letter.rs`: `fail`; `protocol/fan_in.rs`: `commit_end`, its write and its read |
-//! | `commit::home`, `settled`, `create` | `store/instance.rs`: `home`; `protocol/commit.rs`: `settled`; `Table::create` |
+//! | `commit::home`, `settled`, `create` | `store/step.rs`: `home`; `protocol/commit.rs`: `settled`; `Table::create` |
 //! | `Todo::Arrive`, `join::fill`, `end` | `protocol/fan_in.rs`: `arrive`; `protocol/end.rs`: `end`; `Table::arrive` |
 //! | `join::fan_in` | `protocol/fan_in.rs`: `arrived`, `fan_in` |
 //! | `join::is_due`, `that_count`, `Todo::Settle` | `extensions/race/mod.rs`: `is_due`, `that_count`; `protocol/fan_in.rs`: `fan_in`, for a fan-in without a value |

@@ -11,7 +11,7 @@ use crate::{
     },
     codec::{shape, splice::listed},
     definition::StateIndex,
-    edit::{Repair, steps::Step},
+    edit::{Repair, steps::EditableStep},
     error::{Fault, StoreError},
     id::{Digest, RunId},
     lang::machine::{self, Input, Machine, SHAPES},
@@ -78,7 +78,7 @@ pub(in crate::carryover) fn of_fork<'a>(
         }
 
         let EarlierCall { call, past } = EarlierCall::find(runtime, latest, from).await?;
-        let step = Step::at(call.node, call.turns.clone()).title(runtime);
+        let step = EditableStep::at(call.node, call.turns.clone()).title(runtime);
         if let Some(variable) = live_answer(runtime, &call) {
             return Err(ForkRefusal::LiveAnswer { variable, step });
         }

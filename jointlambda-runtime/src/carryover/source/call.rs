@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::Source;
 use crate::{
     carryover::ForkRefusal,
-    edit::steps::Step,
+    edit::steps::EditableStep,
     error::{Fault, StoreError},
     id::Incarnation,
     lang::topic::read_cursor,
@@ -60,7 +60,7 @@ impl EarlierCall {
                     past.add(run.actor.of, fork);
                 } else if let Continuation::Call(call) = step {
                     // The name of a function could mean another of its calls in each run of the key.
-                    let title = Step::at(call.node, call.turns.clone()).title(source.reader());
+                    let title = EditableStep::at(call.node, call.turns.clone()).title(source.reader());
                     found = (title.replace(' ', "") == wanted.replace(' ', "")).then(|| call.clone());
                     titles.push(title);
                 }

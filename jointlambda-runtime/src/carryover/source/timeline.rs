@@ -8,7 +8,7 @@ use super::Source;
 use crate::{
     carryover::Obstacle,
     definition::NodeIndex,
-    edit::steps::Step,
+    edit::steps::EditableStep,
     error::{Fault, StoreError},
     recovery::redrive::{Reached, survey},
     runtime::Runtime,
@@ -99,8 +99,8 @@ impl<'r> Timeline<'r> {
 }
 
 impl PastStep {
-    pub(in crate::carryover) fn as_step(&self) -> Step<'static> {
-        Step::at(self.reached.node, self.reached.path.clone())
+    pub(in crate::carryover) fn as_step(&self) -> EditableStep<'static> {
+        EditableStep::at(self.reached.node, self.reached.path.clone())
     }
 }
 

@@ -40,7 +40,7 @@ pub(super) enum Loss {
 }
 
 /// It breaks with the run that it has found, or with `None` if the follower needs no run before the end.
-type Step = ControlFlow<Option<Followed>>;
+type Progress = ControlFlow<Option<Followed>>;
 
 impl Search {
     /// For a follower that knows the runs up to one, whose numbers the series may have used again.
@@ -93,7 +93,7 @@ impl Search {
     }
 
     /// Looks at one page. It is safe to drop this future.
-    pub(super) async fn step(&mut self, core: &Core) -> Result<Step, Fault> {
+    pub(super) async fn step(&mut self, core: &Core) -> Result<Progress, Fault> {
         let restarts = *self.restarts.get_or_insert(core.rows().restarts());
         let step = self.read_page(core).await?;
         if core.rows().restarts() == restarts {
@@ -102,10 +102,10 @@ impl Search {
 
         // A restore may have brought back runs that it has passed over.
         *self = Search::before(&self.series, self.end, self.known, Loss::Possible);
-        Ok(Step::Continue(()))
+        Ok(Progress::Continue(()))
     }
 
-    async fn read_page(&mut self, core: &Core) -> Result<Step, Fault> {
+    async fn read_page(&mut self, core: &Core) -> Result<Progress, Fault> {
         if self.needs_check && self.has_passed_a_new_run(core).await? {
             *self = Search { restarts: self.restarts, ..Search::of_all(&self.series, self.end) };
         }
@@ -128,13 +128,13 @@ impl Search {
         if first_new.is_none() && page.end < self.end.number() {
             // The pages overlap, so that one of them has both the oldest new run and the run before it.
             self.advance_to(page.end - 1);
-            return Ok(Step::Continue(()));
+            return Ok(Progress::Continue(()));
         }
 
         let boundary = first_new.as_ref().map_or(self.end.number(), |run| run.rank.number);
         let cut_short =
             last_known.filter(|run| self.loss == Loss::Possible && run.rank.number + 1 == boundary);
-        Ok(Step::Break(cut_short.or(first_new)))
+        Ok(Progress::Break(cut_short.or(first_new)))
     }
 
     fn advance_to(&mut self, first: u32) {

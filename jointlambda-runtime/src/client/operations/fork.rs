@@ -10,7 +10,7 @@ use crate::client::{
     reports::report::Versions,
 };
 use crate::{
-    carryover::{self, Committer, Edits, ForkRefusal, ForkRequest},
+    carryover::{self, Carrier, Edits, ForkRefusal, ForkRequest},
     codec::{self, splice::listed},
     edit::{
         EditKind, Repair,
@@ -95,7 +95,7 @@ impl Core {
             edited.warnings.extend(warnings);
 
             let committer =
-                Committer::with_edits(runtime, Edits { repair, of: latest.actor.of, record: Some(&entry) });
+                Carrier::with_edits(runtime, Edits { repair, of: latest.actor.of, record: Some(&entry) });
             if mode == RepairMode::Apply
                 && let Some(existing) = committer.commit(plan).await.map_err(RedriveError::from)?
             {

@@ -18,7 +18,7 @@ use crate::{
     edit::{
         self, EditKind, Edited, Editor, Repair,
         records::{self, DecidingRow, Entry},
-        steps::{Step, one_call},
+        steps::{EditableStep, one_call},
     },
     error::{Fault, chain},
     id::RunId,
@@ -29,8 +29,8 @@ use crate::{
     },
     runtime::actor::Actor,
     store::{
-        instance::{Instance, Ran},
         runs::Run,
+        step::{Ran, Step},
     },
     wire::envelope::{Continuation, Ended, path},
 };
@@ -210,7 +210,7 @@ impl Core {
         &self,
         run: &Run,
         repair: &Repair,
-    ) -> Result<Option<(Instance, Continuation)>, RepairError> {
+    ) -> Result<Option<(Step, Continuation)>, RepairError> {
         let (runtime, fails) = (&self.runtime, repair.edits.iter().any(|edit| edit.kind == EditKind::Fail));
         let Some(first) =
             repair.outcomes().next().filter(|_| run.is_open() && repair.child.is_none() && runtime.owns(run))
@@ -225,8 +225,10 @@ impl Core {
         };
         let mut resting = Walker::resting(runtime, run, Reach::All).await?.ok_or(RepairError::Busy)?;
         let work = resting.open.work.iter();
-        let steps: Vec<_> = work.map(|step| Step::at(step.node, path(&step.frames, &step.turns))).collect();
-        let is_named = |step: &Step<'_>| repair.outcomes().any(|edit| step.is_named(runtime, &edit.name));
+        let steps: Vec<_> =
+            work.map(|step| EditableStep::at(step.node, path(&step.frames, &step.iterations))).collect();
+        let is_named =
+            |step: &EditableStep<'_>| repair.outcomes().any(|edit| step.is_named(runtime, &edit.name));
         // The call may be in a branch that has failed.
         if !fails && !steps.iter().any(is_named) && !failed_branches(runtime, run).await?.is_empty() {
             return Ok(None);
@@ -246,7 +248,7 @@ impl Core {
     async fn commit_edited(
         &self,
         request: &Request<'_>,
-        mut instance: Instance,
+        mut instance: Step,
         mut left: Continuation,
     ) -> Result<(Entry, Edited), RepairError> {
         let (runtime, decider, Request { run, repair, .. }) =

@@ -1,4 +1,4 @@
-//! Calls with `at_most_once`: a row records that a copy has begun the call, and no other copy begins it
+//! Calls with `at_most_once`: a row records that an execution has begun the call, and no other execution begins it
 //! again. A call that has moved uses the row of the run that it came from.
 
 use std::{
@@ -12,27 +12,27 @@ use crate::{
     error::Fault,
     random,
     runtime::{Runtime, clocks::APART_MS},
-    store::instance::Instance,
+    store::step::Step,
     wire::{continuation::BEGUN_AT, envelope::Call, row::Begun},
 };
 
 static HAS_FOUND_A_BEGUN_CALL: AtomicBool = AtomicBool::new(false);
 
-/// Whether this process has left a call alone because another copy had begun it.
+/// Whether this process has left a call alone because another execution had begun it.
 #[doc(hidden)]
 pub fn has_found_a_begun_call() -> bool {
     HAS_FOUND_A_BEGUN_CALL.load(Relaxed)
 }
 
-/// Records that this copy begins a call. The copy may run it for as long as the delivery and the function's
+/// Records that this execution begins a call. The execution may run it for as long as the delivery and the function's
 /// timeout allow.
 ///
 /// # Errors
-/// [`Fault::Interrupted`] if another copy began the call and has ended without an outcome.
-/// [`Fault::Underway`] if that copy may still commit an outcome.
+/// [`Fault::Interrupted`] if another execution began the call and has ended without an outcome.
+/// [`Fault::Underway`] if that execution may still commit an outcome.
 pub(crate) async fn begin(
     runtime: &Runtime,
-    instance: &Instance,
+    step: &Step,
     call: &Call,
     function: &FunctionDef,
     remaining: Duration,
@@ -41,8 +41,8 @@ pub(crate) async fn begin(
     let longest_ms = function.timeout_ms.min(remaining.as_millis() as u64);
     let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
     let ours = Begun { by: random::rng().u64(..), at, until };
-    let (cloud, key) = call.carried(BEGUN_AT).unwrap_or_else(|| (function.on, instance.row().begun()));
-    let there = runtime.rows(cloud)?.create(&key, &instance.actor.term, codec::pack_row(&ours)).await?;
+    let (cloud, key) = call.carried(BEGUN_AT).unwrap_or_else(|| (function.on, step.row().begun()));
+    let there = runtime.rows(cloud)?.create(&key, &step.actor.term, codec::pack_row(&ours)).await?;
     let Some(row) = there else { return Ok(()) };
     let begun: Begun = codec::unpack_row(&row.body.unwrap_or_default(), "the beginning of a call")?;
     if begun == ours {

@@ -16,7 +16,7 @@ use crate::{
     protocol::{commit::Decider, end::Cleaner},
     runtime::Runtime,
     store::{
-        instance::{Instance, call_id},
+        step::{Step, call_id},
         streams::StreamWriter,
     },
     wire::{
@@ -29,25 +29,25 @@ use crate::{
 /// The rows of one call.
 struct Rows {
     runtime: Runtime,
-    /// The instance whose row has the outcome.
-    instance: Instance,
-    /// The call itself, if it is only a part of that instance.
-    call: Option<Instance>,
+    /// The step whose row has the outcome.
+    step: Step,
+    /// The call itself, if it is only a part of that step.
+    call: Option<Step>,
     carried_id: Option<Digest>,
     args: Bytes,
 }
 
-/// What a function may know that runs for this instance, or for `call`, a part of it.
+/// What a function may know that runs for this step, or for `call`, a part of it.
 pub(crate) fn about(
     runtime: &Runtime,
-    instance: &Instance,
-    call: Option<&Instance>,
+    step: &Step,
+    call: Option<&Step>,
     carried_id: Option<Digest>,
     args: Bytes,
 ) -> About {
     About::of(Arc::new(Rows {
         runtime: runtime.clone(),
-        instance: instance.clone(),
+        step: step.clone(),
         call: call.cloned(),
         carried_id,
         args,
@@ -57,23 +57,25 @@ pub(crate) fn about(
 /// The id of a call, as its function sees it.
 pub(crate) fn id_of(
     runtime: &Runtime,
-    Instance { actor, frames, node, turns, .. }: &Instance,
+    Step { actor, frames, node, iterations, .. }: &Step,
     carried: Option<Digest>,
 ) -> String {
-    carried.unwrap_or_else(|| call_id(runtime.definition, actor, *node, &path(frames, turns))).to_string()
+    carried
+        .unwrap_or_else(|| call_id(runtime.definition, actor, *node, &path(frames, iterations)))
+        .to_string()
 }
 
 impl Home for Rows {
     fn id(&self) -> String {
-        id_of(&self.runtime, self.call.as_ref().unwrap_or(&self.instance), self.carried_id)
+        id_of(&self.runtime, self.call.as_ref().unwrap_or(&self.step), self.carried_id)
     }
 
     fn place(&self) -> CallPlace {
-        let call = self.call.as_ref().unwrap_or(&self.instance);
+        let call = self.call.as_ref().unwrap_or(&self.step);
         let (definition, of) = (self.runtime.definition(), &call.actor.of);
         let node = definition.node(call.node);
         let here = definition.clouds.get(usize::from(self.runtime.here));
-        let path = path(&call.frames, &call.turns);
+        let path = path(&call.frames, &call.iterations);
         CallPlace {
             run: call.actor.run.clone(),
             function: node.and_then(|node| definition.function_of(node)).map_or("", |function| function.name),
@@ -87,11 +89,11 @@ impl Home for Rows {
     }
 
     fn context(&self) -> Context {
-        self.instance.actor.term.context.clone()
+        self.step.actor.term.context.clone()
     }
 
     fn parent_span(&self) -> TraceParent {
-        let (actor, is_exported) = (&self.instance.actor, self.runtime.options.is_exported);
+        let (actor, is_exported) = (&self.step.actor, self.runtime.options.is_exported);
         let context = &actor.term.context;
         context
             .caller()
@@ -100,12 +102,12 @@ impl Home for Rows {
     }
 
     fn tags(&self) -> NewTags {
-        self.instance.actor.tags.clone()
+        self.step.actor.tags.clone()
     }
 
     fn run_key(&self) -> BoxFuture<'_, Result<String, Fault>> {
         async {
-            let run = self.runtime.home_rows().run_of(&self.instance.actor).await?;
+            let run = self.runtime.home_rows().run_of(&self.step.actor).await?;
             Ok(run.ok_or_else(|| Fault::Poison("the run is gone".to_owned()))?.record.key)
         }
         .boxed()
@@ -117,13 +119,13 @@ impl Home for Rows {
             self.runtime.code.links.streams.iter().any(|known| known.name == name),
             "the workflow has no stream `{name}`: write `#[stream]` above its constant, in the module of the workflow"
         );
-        Box::new(StreamWriter::new(&self.runtime, &self.instance.actor, (self.id(), &self.args), opening))
+        Box::new(StreamWriter::new(&self.runtime, &self.step.actor, (self.id(), &self.args), opening))
     }
 
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
         async {
-            Ok(Decider::of(&self.runtime).settled_or_lost(&self.instance).await?.is_some()
-                || Cleaner::of(&self.runtime).is_over(&self.instance.actor, CloudSet::NONE).await?)
+            Ok(Decider::of(&self.runtime).settled_or_lost(&self.step).await?.is_some()
+                || Cleaner::of(&self.runtime).is_over(&self.step.actor, CloudSet::NONE).await?)
         }
         .boxed()
     }

@@ -1,8 +1,8 @@
-//! Calls that run in the process of the call before them, and what the other copies of that event do.
+//! Calls that run in the process of the call before them, and what the other executions of that event do.
 //!
-//! Only the copy whose own request created the row of a call may run the next call in its process, under the
-//! same event. So at most one copy of an event does this. Every other copy *follows*: it reads the rows that
-//! this event decided, and sends the first open call as an event of its own. If another event decided a row,
+//! Only the execution whose own request created the row of a call may run the next call in its process, under the
+//! same event. So at most one execution of an event does this. Every other execution *follows*: it reads the rows that
+//! this event committed, and sends the first open call as an event of its own. If another event committed a row,
 //! that event continues, as everywhere.
 //!
 //! So if a process crashes, the event loses one delivery. The call that was running gets an event, a
@@ -17,31 +17,31 @@ use tokio::time::Instant;
 use crate::{
     definition::NodeIndex,
     error::Fault,
-    protocol::commit::{CreatedBy, Decider, Settled, Successor},
+    protocol::commit::{Committed, CreatedBy, Decider, Successor},
     runtime::{Runtime, actor::Actor, process::Process},
-    store::instance::Instance,
+    store::step::Step,
     wire::envelope::{Call, CloudSet, Continuation},
 };
 
-/// A copy checks after this many calls whether its run is over. Otherwise a canceller could never catch up
+/// An execution checks after this many calls whether its run is over. Otherwise a canceller could never catch up
 /// with it.
 pub(crate) const CALLS_PER_RUN_CHECK: u32 = 16;
 
-/// How a copy continues from the outcome of a call.
+/// How an execution continues from the outcome of a call.
 pub(crate) enum NextStep {
     /// In its own process, with this call.
-    NextCall(Instance, Call),
+    NextCall(Step, Call),
     /// With the dispatch of this outcome: events, or the end of a branch.
-    Dispatch(Instance, Settled),
-    /// Not at all: the run is over, or the copy of another event continues.
+    Dispatch(Step, Committed),
+    /// Not at all: the run is over, or the execution of another event continues.
     Nothing,
 }
 
-/// The calls that one copy of an event runs in its process, one after another.
+/// The calls that one execution of an event runs in its process, one after another.
 pub(crate) struct FusedCalls<'r> {
     decider: Decider<'r>,
     pub(crate) process: Process,
-    /// How many calls the copy has run after the first.
+    /// How many calls the execution has run after the first.
     ran: u32,
 }
 
@@ -63,33 +63,34 @@ impl<'r> FusedCalls<'r> {
         self.ran > 0
     }
 
-    /// Decides how this copy continues from an outcome that it has decided or found.
+    /// Decides how this execution continues from an outcome that it has committed or found.
     pub(crate) async fn onward(
         &mut self,
-        instance: Instance,
-        settled: Settled,
+        step: Step,
+        committed: Committed,
         made: CreatedBy,
     ) -> Result<NextStep, Fault> {
-        if made == CreatedBy::AnotherCopy {
-            let followed = follow(self.decider, instance, settled).await?;
-            return Ok(followed
-                .map_or(NextStep::Nothing, |(instance, settled)| NextStep::Dispatch(instance, settled)));
+        if made == CreatedBy::AnotherExecution {
+            let followed = follow(self.decider, step, committed).await?;
+            return Ok(
+                followed.map_or(NextStep::Nothing, |(step, committed)| NextStep::Dispatch(step, committed))
+            );
         }
-        match settled {
-            Settled::Next(Successor { continuation: Continuation::Call(call), objects, .. })
+        match committed {
+            Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. })
                 if self.process.takes(self.decider.runtime, &call) =>
             {
                 self.ran += 1;
-                let Instance { actor, frames, .. } = instance;
+                let Step { actor, frames, .. } = step;
                 if self.is_over(&actor).await {
                     return Ok(NextStep::Nothing);
                 }
                 Ok(NextStep::NextCall(
-                    Instance::new(&actor.next_call(), frames, call.node, call.turns.clone(), objects),
+                    Step::new(&actor.next_call(), frames, call.node, call.turns.clone(), objects),
                     call,
                 ))
             }
-            settled => Ok(NextStep::Dispatch(instance, settled)),
+            committed => Ok(NextStep::Dispatch(step, committed)),
         }
     }
 
@@ -103,43 +104,44 @@ impl<'r> FusedCalls<'r> {
     }
 }
 
-/// Whether a call with this fault may be decided all the same: a store may have carried out a request whose
+/// Whether a call with this fault may be committed all the same: a store may have carried out a request whose
 /// answer was lost, or may still do so. Then this event must be delivered again, because no other event would
 /// continue from there.
 pub(crate) fn may_be_decided(fault: &Fault) -> bool {
     matches!(fault, Fault::Store(_)) && !fault.is_of_the_code()
 }
 
-/// Follows the outcomes that this event has decided, from one call to the next, as far as a crashed process
-/// may have gone. Returns the last outcome, from which this copy continues. Returns `None` if the copy of
+/// Follows the outcomes that this event has committed, from one call to the next, as far as a crashed process
+/// may have gone. Returns the last outcome, from which this execution continues. Returns `None` if the execution of
 /// another event continues.
 pub(crate) fn follow(
     decider: Decider<'_>,
-    mut instance: Instance,
-    mut settled: Settled,
-) -> BoxFuture<'_, Result<Option<(Instance, Settled)>, Fault>> {
+    mut step: Step,
+    mut committed: Committed,
+) -> BoxFuture<'_, Result<Option<(Step, Committed)>, Fault>> {
     Box::pin(async move {
-        // One check of the run is enough for all calls that this event decided.
+        // One check of the run is enough for all calls that this event committed.
         let mut needs_run_check = false;
-        while let Settled::Next(Successor { continuation: Continuation::Call(call), objects, .. }) = &settled
-            && may_have_continued(decider.runtime, instance.node, call.node)
+        while let Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. }) =
+            &committed
+            && may_have_continued(decider.runtime, step.node, call.node)
         {
-            let Instance { actor, frames, .. } = &instance;
-            let next = Instance::new(actor, frames.clone(), call.node, call.turns.clone(), *objects);
+            let Step { actor, frames, .. } = &step;
+            let next = Step::new(actor, frames.clone(), call.node, call.turns.clone(), *objects);
             let Some(found) = decider.settled(&next).await? else { break };
-            let is_next = matches!(&found, Settled::Next(found) if found.stamp.event == next.actor.event);
+            let is_next = matches!(&found, Committed::Next(found) if found.stamp.event == next.actor.event);
             if !is_next && !decider.should_continue(&next, &found).await? {
                 return Ok(None);
             }
-            (instance, settled, needs_run_check) = (next, found, is_next);
+            (step, committed, needs_run_check) = (next, found, is_next);
         }
-        let goes_on = !needs_run_check || decider.should_continue(&instance, &settled).await?;
-        Ok(goes_on.then_some((instance, settled)))
+        let goes_on = !needs_run_check || decider.should_continue(&step, &committed).await?;
+        Ok(goes_on.then_some((step, committed)))
     })
 }
 
 /// Whether the process of `call` may have run `next` after it, under any version of the functions'
-/// attributes. Only two facts stay the same while a run is under way: which table has their rows, and which
+/// attributes. Only two facts stay the same while a run is in flight: which table has their rows, and which
 /// functions gather in batches.
 fn may_have_continued(runtime: &Runtime, call: NodeIndex, next: NodeIndex) -> bool {
     let called = |node| Some(runtime.callee(node).ok()?.1);

@@ -1,11 +1,11 @@
 //! `max_calls`: how many calls a run may make at one place.
 //!
-//! A place is a call site. No copy sees the whole run, so calls are not counted. A copy computes a bound when
-//! it commits: it multiplies the branches of each fan-out around the place by the turns so far of each loop
+//! A place is a call site. No execution sees the whole run, so calls are not counted. An execution computes a bound when
+//! it commits: it multiplies the branches of each fan-out around the place by the iterations so far of each loop
 //! around it. It checks the product before it commits. So a run fails at the first place that may exceed the
 //! bound.
 //!
-//! No copy knows how wide the fan-outs of earlier turns were. If they get narrower from turn to turn, each
+//! No execution knows how wide the fan-outs of earlier turns were. If they get narrower from turn to turn, each
 //! product can be within the bound while the total exceeds it.
 
 use std::convert::Infallible;
@@ -64,7 +64,7 @@ pub(crate) fn repetitions(frames: &[Frame], counters: &[u32]) -> u64 {
     )
 }
 
-/// Multiplies by the turns so far of each loop. A counter begins at 0.
+/// Multiplies by the iterations so far of each loop. A counter begins at 0.
 fn turns(around: u64, counters: &[u32]) -> u64 {
     counters.iter().fold(around, |all, &counter| all.saturating_mul(u64::from(counter) + 1))
 }

@@ -28,7 +28,7 @@ pub(crate) fn events_with_row(
 
 /// The event that makes a sweeper dispatch the first continuation of a run.
 pub(crate) fn beginning(runtime: &Runtime, actor: &Actor) -> Invocation {
-    let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
+    let envelope = Sender::new(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
     sealed(runtime, SWEEPER, &envelope)
 }
 
@@ -68,10 +68,10 @@ fn events(
         let frames = frames.iter().cloned().chain(branch).collect();
         let function = runtime.callee(call.node).ok()?.1;
         let is_there = runtime.cloud(function.on).ok()?.place == home.place;
-        if !is_there || function.batch.is_some() || !Sender::of(runtime).is_known_to_stay(function) {
+        if !is_there || function.batch.is_some() || !Sender::new(runtime).is_known_to_stay(function) {
             return None;
         }
-        let envelope = Sender::of(runtime).envelope(actor, frames, objects, Task::Call(call.clone()));
+        let envelope = Sender::new(runtime).envelope(actor, frames, objects, Task::Call(call.clone()));
         // A single call only takes the place of the one before it, but a fan-out adds to a backlog.
         if fork.is_some() && envelope.rank().is_some() {
             return None;

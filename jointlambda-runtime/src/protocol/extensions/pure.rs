@@ -1,9 +1,9 @@
-//! Lines: successive calls of `pure` functions that run as one instance.
+//! Lines: successive calls of `pure` functions that run as one step.
 //!
-//! The instance has the name, row and stamp of the first call. It runs the first function, the glue, the
+//! The step has the name, row and stamp of the first call. It runs the first function, the glue, the
 //! second function, and so on, until the glue returns something other than a call of the line: a call with an
-//! effect, branches, a wait, or the end. Only that is committed. So every rule for an instance also holds for
-//! a line, and after a crash the next copy starts again with the first call.
+//! effect, branches, a wait, or the end. Only that is committed. So every rule for a step also holds for
+//! a line, and after a crash the next execution starts again with the first call.
 
 use std::borrow::Cow;
 
@@ -12,8 +12,8 @@ use crate::{
     lang::machine::{Input, Outcome},
     protocol::{commit::Decider, execute::Loaded},
     store::{
-        instance::{Instance, Ran},
         payload::Bases,
+        step::{Ran, Step},
     },
     wire::{
         envelope::{Call, Continuation, Frame},
@@ -39,7 +39,7 @@ pub(crate) struct CompletedLine {
 /// The position in a line. A call that is not `pure` is a line of one.
 pub(crate) struct Line<'a> {
     /// The place of the current call.
-    pub(crate) at: Cow<'a, Instance>,
+    pub(crate) at: Cow<'a, Step>,
     /// The current call.
     pub(crate) call: Cow<'a, Call>,
     /// The frames around it, with the variables that were loaded for earlier calls.
@@ -49,13 +49,13 @@ pub(crate) struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    pub(crate) fn begin(instance: &'a Instance, first: &'a Call) -> Self {
-        let frames = Cow::Borrowed(&instance.frames[..]);
-        Line { at: Cow::Borrowed(instance), call: Cow::Borrowed(first), frames, returned: Vec::new() }
+    pub(crate) fn begin(step: &'a Step, first: &'a Call) -> Self {
+        let frames = Cow::Borrowed(&step.frames[..]);
+        Line { at: Cow::Borrowed(step), call: Cow::Borrowed(first), frames, returned: Vec::new() }
     }
 
     /// The place of the current call, unless that is the first one.
-    pub(crate) fn inner_call(&self) -> Option<&Instance> {
+    pub(crate) fn inner_call(&self) -> Option<&Step> {
         (!self.returned.is_empty()).then_some(&self.at)
     }
 
@@ -76,7 +76,7 @@ impl<'a> Line<'a> {
         let excerpt = decider.runtime.excerpt(decider.runtime.node(at.node)?, &*outcome.value);
         match decider.compute_continuation(at, Input::One(outcome.value), loaded)? {
             Continuation::Call(next) if decider.runtime.node(at.node)?.line.contains(&next.node) => {
-                (at.node, at.turns) = (next.node, next.turns.clone());
+                (at.node, at.iterations) = (next.node, next.turns.clone());
                 self.call = Cow::Owned(next);
                 Ok(None)
             }
@@ -92,7 +92,7 @@ impl<'a> Line<'a> {
 }
 
 /// What the row says about a call that has just returned.
-fn recorded(at: &Instance) -> Inside {
+fn recorded(at: &Step) -> Inside {
     let Ran { times: ran, is_err } = at.ran;
-    Inside { node: at.node, turns: at.turns.clone(), by_ms: at.actor.took_ms(), ran, is_err }
+    Inside { node: at.node, turns: at.iterations.clone(), by_ms: at.actor.took_ms(), ran, is_err }
 }

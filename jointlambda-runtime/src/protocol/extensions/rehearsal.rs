@@ -10,7 +10,7 @@ use crate::{
     lang::child::{ChildOutcome, LAUNCH, Launch},
     protocol::{
         commit::Decider,
-        cursor::{At, FanOut, Step},
+        cursor::{At, FanOut, Head},
         extensions::{
             race::{self, select::arm},
             waits::until,
@@ -46,11 +46,11 @@ impl Rehearsal<'_> {
     /// The end of a branch or of the run, if it comes at once. A fault stops the rehearsal, and the real dispatch reports it.
     fn advance(&self, at: &At, mut continuation: Continuation) -> Option<Ending> {
         loop {
-            continuation = match Step::from(continuation) {
-                Step::Call(_) | Step::Answer => return None,
-                Step::End(ended) => return Some(self.ending(ended)),
-                Step::FanOut(_) if self.actor.took_ms() > TO_BEGIN_MS => return None,
-                Step::FanOut(fan_out) => self.continue_after(at, fan_out)?,
+            continuation = match Head::from(continuation) {
+                Head::Call(_) | Head::Answer => return None,
+                Head::End(ended) => return Some(self.ending(ended)),
+                Head::FanOut(_) if self.actor.took_ms() > TO_BEGIN_MS => return None,
+                Head::FanOut(fan_out) => self.continue_after(at, fan_out)?,
             };
         }
     }

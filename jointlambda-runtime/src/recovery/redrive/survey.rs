@@ -7,11 +7,11 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     protocol::{
-        commit::Settled,
+        commit::Committed,
         cursor::{At, FanOut, Position, Visit, Visitor},
     },
     runtime::Runtime,
-    store::{instance::Instance, runs::Run},
+    store::{runs::Run, step::Step},
     wire::{
         envelope::{Call, CloudSet, Continuation, Ended, Ending, path},
         wait::WaitFor,
@@ -50,12 +50,12 @@ impl Visitor for Survey<'_> {
     type Fault = Fault;
 
     async fn call(&self, at: At, call: Call, visit: &mut Visited) -> Result<(), Fault> {
-        let step = Instance::new(self.0.actor, at.frames, call.node, call.turns, at.objects);
+        let step = Step::new(self.0.actor, at.frames, call.node, call.turns, at.objects);
         let settled = self.0.decider.settled(&step).await?;
         let has_failed = match &settled {
-            Some(Settled::Next(next)) => next.stamp.is_err,
-            Some(Settled::Ended(ending)) => is_failure(ending),
-            Some(Settled::Gone) | None => false,
+            Some(Committed::Next(next)) => next.stamp.is_err,
+            Some(Committed::Ended(ending)) => is_failure(ending),
+            Some(Committed::Gone) | None => false,
         };
 
         visit.found.push(Reached { has_failed, ..reached(&step, visit) });
@@ -97,8 +97,8 @@ impl Visitor for Survey<'_> {
 }
 
 impl Survey<'_> {
-    fn follow(&self, step: Instance, settled: Option<Settled>, visit: &mut Visited) {
-        let Some(Settled::Next(next)) = settled else { return };
+    fn follow(&self, step: Step, settled: Option<Committed>, visit: &mut Visited) {
+        let Some(Committed::Next(next)) = settled else { return };
         let since = self.0.actor.term.started_at.saturating_add(next.stamp.at_ms);
         let mut mark = visit.mark.clone();
         *mark.last_mut().expect("a position ends with a step") += 1;
@@ -108,8 +108,8 @@ impl Survey<'_> {
     }
 }
 
-fn reached(step: &Instance, visit: &Visited) -> Reached {
-    let path = path(&step.frames, &step.turns);
+fn reached(step: &Step, visit: &Visited) -> Reached {
+    let path = path(&step.frames, &step.iterations);
     Reached {
         node: step.node,
         path,

@@ -13,12 +13,12 @@ use crate::{
     error::{Fault, StoreError},
     id::Incarnation,
     protocol::{
-        commit::Settled,
+        commit::Committed,
         extensions::{limits::Limits, retry},
         failover::Sender,
     },
     runtime::Runtime,
-    store::{attempts::Why, instance::Instance, payload::Values},
+    store::{attempts::Why, payload::Values, step::Step},
     time::Timestamp,
     wire::{
         envelope::{Call, Ended, Ending, Frame, Value, Vars},
@@ -143,9 +143,9 @@ impl Report<'_> {
     pub(super) async fn detail_call(
         &self,
         steps: &mut [InstanceReport],
-        instance: &Instance,
+        instance: &Step,
         call: &Call,
-        settled: Option<&Settled>,
+        settled: Option<&Committed>,
     ) -> Result<(), Fault> {
         let (Some(_), Some(last)) = (self.details, steps.len().checked_sub(1)) else { return Ok(()) };
         let (runtime, of) = (self.runtime, &self.actor.of);
@@ -187,7 +187,7 @@ impl Report<'_> {
             match settled {
                 _ if at < last => values.result = Some(Kept::IN_LINE),
                 _ if !matches!(step.state, InstanceState::Committed { .. }) => {}
-                Some(Settled::Ended(Ending {
+                Some(Committed::Ended(Ending {
                     ended: Ended::Returned(value) | Ended::Err(value), ..
                 })) => {
                     values.passed_on = Some(Kept::fetch(runtime, of, value).await?);
@@ -261,7 +261,7 @@ impl Report<'_> {
 
         let mut known = self.waiting_for_python.lock().await;
         if !known.contains_key(function.name) {
-            let waits = Sender::of(runtime).is_queued(function, run).await
+            let waits = Sender::new(runtime).is_queued(function, run).await
                 && !catalog.has_begun(function.name, run).await?;
             known.insert(function.name, waits);
         }

@@ -5,13 +5,13 @@ use crate::{
     definition::NodeDef,
     error::Fault,
     protocol::{
-        commit::Settled,
+        commit::Committed,
         cursor::{At, FanOut, Position},
         extensions::race,
     },
     random,
     recovery::traversal::note,
-    store::instance::{Full, Instance},
+    store::step::{DueFanIn, Step},
     time::Timestamp,
     wire::{
         at_most::{self, Started},
@@ -30,7 +30,7 @@ impl Walker<'_> {
             // If the fan-in ends its branch or the run, its slot may show how one part ended, while other
             // parts are still under way. After a wait for answers, nothing is under way.
             let may_be_late = fan_out.frame.fan_in.is_race();
-            let has_no_value = matches!(&settled, Settled::Ended(end) if end.ended.value().is_none());
+            let has_no_value = matches!(&settled, Committed::Ended(end) if end.ended.value().is_none());
             let is_loose = may_be_late || self.loops.branches(instance.node) || has_no_value;
             // There may also have been waits in its branches.
             if self.runtime.has_waits() {
@@ -60,7 +60,7 @@ impl Walker<'_> {
             let at_ms = around.since.saturating_sub(self.actor.term.started_at);
             // No copy made the fan-in full, and neither did this walk.
             let now = || Stamp { at_ms, event: EventId::NONE, ..self.runtime.stamp(self.actor) };
-            return self.fire(Full::of(instance, fan_out.frame, Vec::new(), now), found).await;
+            return self.fire(DueFanIn::new(instance, fan_out.frame, Vec::new(), now), found).await;
         }
         let frame = fan_out.frame.clone();
         let arrived = self.decider.arrived(&self.actor.of, &around.frames, &frame).await?;
@@ -145,13 +145,13 @@ impl Walker<'_> {
 
     /// Continues from the call after a fan-in without a row of its own, if that call is decided. Then the
     /// branches need not be read.
-    async fn follows_bare(&self, join: &Instance, node: &NodeDef, found: &mut Found) -> Result<bool, Fault> {
+    async fn follows_bare(&self, join: &Step, node: &NodeDef, found: &mut Found) -> Result<bool, Fault> {
         if self.stops_everything() {
             return Ok(false);
         }
         let Some(next) = self.decider.bare_next(node) else { return Ok(false) };
-        let Instance { frames, turns, objects, .. } = join;
-        let instance = Instance::new(self.actor, frames.clone(), next, turns.clone(), *objects);
+        let Step { frames, iterations, objects, .. } = join;
+        let instance = Step::new(self.actor, frames.clone(), next, iterations.clone(), *objects);
         let Some(settled) = self.decider.settled(&instance).await? else { return Ok(false) };
         if self.runtime.has_waits() {
             self.note_woken(&settled, found.since);
@@ -162,7 +162,7 @@ impl Walker<'_> {
     }
 
     /// Handles a full fan-in: continues from it, or cancels it.
-    pub(super) async fn fire(&self, full: Full, found: &mut Found) -> Result<(), Fault> {
+    pub(super) async fn fire(&self, full: DueFanIn, found: &mut Found) -> Result<(), Fault> {
         if self.stops_everything() {
             self.stopped.note_full(&full);
         }
@@ -183,7 +183,7 @@ impl Walker<'_> {
                             self.runtime.stamp(self.actor),
                         );
                         let arrived = Ending::of(ended, join.objects, stamp);
-                        Some((join, Settled::Ended(arrived)))
+                        Some((join, Committed::Ended(arrived)))
                     }
                     fired => fired?,
                 }
@@ -208,7 +208,7 @@ impl Walker<'_> {
 
     /// Whether a look fires a full fan-in. If it has only just become full, the copy that made it full fires
     /// it. A fan-in without a row of its own is fired only to send again what follows it.
-    fn should_fire(&self, full: &Full, look: LookTimes, before: Timestamp) -> bool {
+    fn should_fire(&self, full: &DueFanIn, look: LookTimes, before: Timestamp) -> bool {
         let since = self.committed_at(&full.last, before);
         if look.now.saturating_sub(since) < self.least_ms {
             return false;

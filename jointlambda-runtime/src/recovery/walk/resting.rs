@@ -8,14 +8,14 @@ use crate::{
     codec,
     error::Fault,
     protocol::{
-        commit::Settled,
-        cursor::{At, FanOut, Follows, Position, Step, Visit},
+        commit::Committed,
+        cursor::{At, FanOut, Follows, Head, Position, Visit},
         extensions::race,
     },
     runtime::Runtime,
     store::{
-        instance::{Instance, call_id},
         runs::Run,
+        step::{Step, call_id},
     },
     wire::{
         at_most::{self, Started},
@@ -43,7 +43,7 @@ pub(crate) struct Resting {
 pub(crate) struct OpenSteps {
     pub(crate) waits: Vec<Waiting>,
     /// The calls, and the fan-ins that are due.
-    pub(crate) work: Vec<Instance>,
+    pub(crate) work: Vec<Step>,
     /// Ends that are committed, and have not arrived at their fan-in or in the run row.
     pub(crate) arrivals: Vec<(Vec<Frame>, Ending)>,
     /// Waits that the new run will not open, each with its slot. Their children may have to be cancelled.
@@ -94,7 +94,7 @@ impl<'a> Walker<'a> {
     ) -> Result<(), Fault> {
         let (walk, Position { at, continuation: mut step, .. }) = Walker::reading(runtime, run).await?;
         while visit(&step)
-            && let Some((_, Settled::Next(next))) = walk.outcome_of(&at, &step, true).await?
+            && let Some((_, Committed::Next(next))) = walk.outcome_of(&at, &step, true).await?
         {
             step = next.continuation;
         }
@@ -114,7 +114,7 @@ impl<'a> Walker<'a> {
         at: &At,
         mut step: Continuation,
         follows_bare: bool,
-    ) -> Result<(Continuation, u64, Option<Settled>), Fault> {
+    ) -> Result<(Continuation, u64, Option<Committed>), Fault> {
         let mut at_ms = at.since.saturating_sub(self.actor.term.started_at);
         let mut visit = Visit::new(Mark::default(), 0);
         loop {
@@ -122,7 +122,7 @@ impl<'a> Walker<'a> {
                 return Ok((step, at_ms, None));
             };
             match self.skip_decided_turns(instance, settled, &mut visit).await?.1 {
-                Settled::Next(next) if !next.continuation.is_end() => {
+                Committed::Next(next) if !next.continuation.is_end() => {
                     (step, at_ms) = (next.continuation, next.stamp.at_ms)
                 }
                 settled => return Ok((step, at_ms, Some(settled))),
@@ -136,13 +136,13 @@ impl<'a> Walker<'a> {
         at: &At,
         step: &Continuation,
         follows_bare: bool,
-    ) -> Result<Option<(Instance, Settled)>, Fault> {
+    ) -> Result<Option<(Step, Committed)>, Fault> {
         let (node, turns) = match step {
             Continuation::Call(call) => (call.node, call.turns.clone()),
             Continuation::Fork(fork) => (fork.join, fork.turns.clone()),
             _ => return Ok(None),
         };
-        let instance = Instance::new(self.actor, at.frames.clone(), node, turns, at.objects);
+        let instance = Step::new(self.actor, at.frames.clone(), node, turns, at.objects);
         let settled = match (self.decider.settled(&instance).await?, step) {
             (None, Continuation::Fork(fork)) if follows_bare => self.after_bare(&instance, fork).await?,
             (settled, _) => settled,
@@ -151,7 +151,7 @@ impl<'a> Walker<'a> {
     }
 
     /// What follows a full fan-in that commits nothing. Only a workflow without a lock file has those.
-    async fn after_bare(&self, join: &Instance, fork: &Fork) -> Result<Option<Settled>, Fault> {
+    async fn after_bare(&self, join: &Step, fork: &Fork) -> Result<Option<Committed>, Fault> {
         if !self.runtime.node(join.node)?.pure {
             return Ok(None);
         }
@@ -172,27 +172,27 @@ impl<'a> Walker<'a> {
         Box::pin(async move {
             let (step, at_ms, settled) = self.last_step(&at, first, true).await?;
             let at = At { since: self.actor.term.started_at.saturating_add(at_ms), ..at };
-            let is_fenced = matches!(settled, Some(Settled::Ended(Ending { ended: Ended::Cancelled, .. })));
+            let is_fenced = matches!(settled, Some(Committed::Ended(Ending { ended: Ended::Cancelled, .. })));
             let may_take_work = is_fenced || reach == Reach::All;
             let (mut open, step) = match settled.filter(|_| !is_fenced) {
-                None => (OpenSteps { is_fenced, ..OpenSteps::default() }, Step::from(step)),
-                Some(Settled::Next(next)) => (OpenSteps::default(), Step::from(next.continuation)),
-                Some(Settled::Ended(ending)) => (OpenSteps::default(), Step::End(ending.ended)),
-                Some(Settled::Gone) => return Ok(None),
+                None => (OpenSteps { is_fenced, ..OpenSteps::default() }, Head::from(step)),
+                Some(Committed::Next(next)) => (OpenSteps::default(), Head::from(next.continuation)),
+                Some(Committed::Ended(ending)) => (OpenSteps::default(), Head::End(ending.ended)),
+                Some(Committed::Gone) => return Ok(None),
             };
             let left = match step {
-                Step::FanOut(fan_out) => return self.rest_of_fan_out(at, fan_out, open, reach).await,
-                Step::Call(call) if may_take_work => self.take_call(at, call, &mut open)?,
-                Step::End(ended) if may_take_work => {
+                Head::FanOut(fan_out) => return self.rest_of_fan_out(at, fan_out, open, reach).await,
+                Head::Call(call) if may_take_work => self.take_call(at, call, &mut open)?,
+                Head::End(ended) if may_take_work => {
                     let ending = Ending::of(ended, at.objects, self.runtime.stamp(self.actor));
-                    open.arrivals.extend(match Follows::after(at.frames, Settled::Ended(ending.clone())) {
+                    open.arrivals.extend(match Follows::after(at.frames, Committed::Ended(ending.clone())) {
                         Follows::Arrival(frames, ending) => Some((frames, ending)),
                         Follows::Failure(ending) => Some((Vec::new(), ending)),
                         Follows::Next(..) | Follows::Nothing => None,
                     });
                     end_of(Some(ending)).expect("a fence is no end")
                 }
-                Step::Call(_) | Step::End(_) | Step::Answer => return Ok(None),
+                Head::Call(_) | Head::End(_) | Head::Answer => return Ok(None),
             };
             Ok(Some(Resting { left, open }))
         })
@@ -201,7 +201,7 @@ impl<'a> Walker<'a> {
     /// The call as the new run makes it: with the same id, and not at all if it is `at_most_once` and has begun.
     fn take_call(&self, at: At, mut call: Call, open: &mut OpenSteps) -> Result<Continuation, Fault> {
         let id = call_id(self.runtime.definition, self.actor, call.node, &path(&at.frames, &call.turns));
-        let instance = Instance::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
+        let instance = Step::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         call.carry(CALL_ID, &id);
         call.carry(BEGUN_AT, &(self.runtime.callee(call.node)?.1.on, instance.row().begun()));
         open.work.push(instance);

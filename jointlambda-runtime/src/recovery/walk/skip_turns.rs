@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::{Found, Purpose, Walker, loops::Body};
-use crate::{error::Fault, protocol::commit::Settled, store::instance::Instance};
+use crate::{error::Fault, protocol::commit::Committed, store::step::Step};
 
 /// How many rows are read at once to find a turn with a decided instance.
 const READ: usize = 64;
@@ -27,12 +27,12 @@ impl Walker<'_> {
     /// steps.
     pub(super) async fn skip_decided_turns(
         &self,
-        mut at: Instance,
-        mut settled: Settled,
+        mut at: Step,
+        mut settled: Committed,
         found: &mut Found,
-    ) -> Result<(Instance, Settled), Fault> {
+    ) -> Result<(Step, Committed), Fault> {
         let mut depth = 0;
-        while let Some(body) = self.loops.around(at.node, depth).filter(|_| depth < at.turns.len()) {
+        while let Some(body) = self.loops.around(at.node, depth).filter(|_| depth < at.iterations.len()) {
             let leaves_something = matches!(self.purpose, Purpose::Stop) && body.is_loose;
             let is_last = self.runtime.definition.node(at.node).is_none_or(|node| node.tail);
             if !leaves_something
@@ -53,12 +53,12 @@ impl Walker<'_> {
     /// The last turn of one loop, after that of `at`, with a decided instance.
     async fn last_turn(
         &self,
-        at: &Instance,
+        at: &Step,
         depth: usize,
         body: &Body,
         found: &mut Found,
-    ) -> Result<Option<(Instance, Settled)>, Fault> {
-        let (mut reached, mut last) = (at.turns[depth], None);
+    ) -> Result<Option<(Step, Committed)>, Fault> {
+        let (mut reached, mut last) = (at.iterations[depth], None);
         let (mut step, mut beyond) = (1_u32, self.runtime.definition.max_turns);
         let mut search = Search::OneNode;
         while reached + 1 < beyond {
@@ -70,7 +70,7 @@ impl Walker<'_> {
             let turns = from..from.saturating_add(turns).min(beyond);
             match self.decided_in(at, depth, body, search, turns, found).await? {
                 Some(later) => {
-                    reached = later.0.turns[depth];
+                    reached = later.0.iterations[depth];
                     last = Some(later);
                     step = step.saturating_mul(2);
                 }
@@ -88,31 +88,31 @@ impl Walker<'_> {
     /// The latest of these turns of a loop with a decided instance, and its outcome.
     async fn decided_in(
         &self,
-        at: &Instance,
+        at: &Step,
         depth: usize,
         body: &Body,
         search: Search,
         turns: Range<u32>,
         found: &mut Found,
-    ) -> Result<Option<(Instance, Settled)>, Fault> {
-        let own = [(at.node, at.turns.len())];
+    ) -> Result<Option<(Step, Committed)>, Fault> {
+        let own = [(at.node, at.iterations.len())];
         let nodes = match search {
             Search::OneNode => &own[..],
             Search::AnyNode => &body.nodes,
         };
         let instances = turns.rev().flat_map(|turn| {
             nodes.iter().map(move |&(node, loops)| {
-                let mut turns = at.turns[..depth].to_vec();
+                let mut turns = at.iterations[..depth].to_vec();
                 turns.push(turn);
                 turns.resize(loops, 0);
-                Instance::new(self.actor, at.frames.clone(), node, turns, at.objects)
+                Step::new(self.actor, at.frames.clone(), node, turns, at.objects)
             })
         });
         let instances: Vec<_> = instances.collect();
         found.looked_at += instances.len();
         let latest = self.decider.first_settled(instances).await?;
         let has_variables =
-            |settled: &Settled| matches!(settled, Settled::Next(next) if !next.continuation.is_end());
+            |settled: &Committed| matches!(settled, Committed::Next(next) if !next.continuation.is_end());
         Ok(latest.filter(|(_, settled)| !self.needs_variables || has_variables(settled)))
     }
 }

@@ -9,7 +9,7 @@ use crate::{
     error::Fault,
     id::RowKey,
     protocol::{
-        commit::Settled,
+        commit::Committed,
         cursor::{At, FanOut, Position},
     },
     time::Timestamp,
@@ -69,7 +69,7 @@ impl Walker<'_> {
 
     /// Records that the run has continued from a wait, because this was decided. The wait was committed at
     /// `before`.
-    pub(super) fn note_woken(&self, settled: &Settled, before: Timestamp) {
+    pub(super) fn note_woken(&self, settled: &Committed, before: Timestamp) {
         if let Some(stamp) = settled.stamp() {
             let at = self.committed_at(stamp, before);
             self.note(|waits| waits.woken = waits.woken.max(Some(at)));

@@ -16,7 +16,7 @@ use crate::{
     id::RowKey,
     protocol::{cursor::Position, failover::Sender},
     recovery::traversal::note,
-    store::instance::{Full, Instance, join_home},
+    store::step::{DueFanIn, Step, join_home},
     wire::envelope::{CloudSet, Continuation, Ended, Ending, Frame, WIDE},
 };
 
@@ -32,7 +32,7 @@ pub(super) struct Stopped {
 }
 
 impl Stopped {
-    pub(super) fn note_full(&self, full: &Full) {
+    pub(super) fn note_full(&self, full: &DueFanIn) {
         if full.frame.of as usize > WIDE {
             self.full().insert(full.join.row());
         }
@@ -47,9 +47,8 @@ impl Walker<'_> {
     /// Whether the walk has already found the innermost fan-in full, and handled it.
     pub(super) fn has_stopped(&self, frames: &[Frame]) -> bool {
         frames.split_last().is_some_and(|(frame, around)| {
-            let fan_in = || {
-                Instance::new(self.actor, around.to_vec(), frame.join, frame.turns.clone(), CloudSet::NONE)
-            };
+            let fan_in =
+                || Step::new(self.actor, around.to_vec(), frame.join, frame.turns.clone(), CloudSet::NONE);
             frame.of as usize > WIDE && self.stopped.full().contains(&fan_in().row())
         })
     }
@@ -57,7 +56,7 @@ impl Walker<'_> {
     /// Removes the run's waiting events. Otherwise workers would read a row for each, only to drop it.
     pub(super) async fn discard_backlog(&self) -> Result<(), Fault> {
         if !self.stopped.has_discarded.swap(true, Relaxed) {
-            Sender::of(self.runtime).discard(self.runtime.deployment, &self.actor.run).await?;
+            Sender::new(self.runtime).discard(self.runtime.deployment, &self.actor.run).await?;
         }
         Ok(())
     }

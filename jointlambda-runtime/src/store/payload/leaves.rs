@@ -6,17 +6,18 @@
 
 use std::{collections::BTreeSet, iter};
 
+use jointlambda_providers::{Prices, bounds::SLOTS};
+
 use super::Values;
 use crate::{
     definition::NodeIndex,
     error::Fault,
-    store::instance::join_home,
+    store::step::join_home,
     wire::{
         continuation::{Continuation, Fork},
         envelope::{FanIn, Launch},
     },
 };
-use jointlambda_providers::{Prices, bounds::SLOTS};
 
 /// The size of a slot whose branch returns a number, in a run of up to a minute, in bytes.
 const SLOT: usize = 36;

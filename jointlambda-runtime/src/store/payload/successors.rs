@@ -9,7 +9,7 @@ use crate::{
     codec,
     error::Fault,
     runtime::actor::Actor,
-    store::instance::join_home,
+    store::step::join_home,
     wire::{
         at_most,
         envelope::{AtMost, CloudSet, Continuation, FanIn, Fork, Launch, Stored, StoredIn, Value},

@@ -24,7 +24,7 @@ pub(crate) use self::{
     state::RunState,
     transitions::{Cancel, OnEnd},
 };
-use super::{instance::Home, payload::Values, rows::Rows};
+use super::{payload::Values, rows::Rows};
 use crate::{
     backend::{Fence, Row, Subscription, Watched},
     codec,
@@ -32,10 +32,11 @@ use crate::{
     error::Fault,
     id::{RowKey, RunId},
     runtime::actor::Actor,
+    store::step::Home,
     time::Timestamp,
-    wire::note::Note,
     wire::{
         envelope::{Continuation, Ended},
+        note::Note,
         record::RunRecord,
     },
 };

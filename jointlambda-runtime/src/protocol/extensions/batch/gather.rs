@@ -1,10 +1,10 @@
 //! Batch functions: the calls of many runs gather in a row, and the function runs on all of them at once.
 //!
 //! A call becomes a *member* of the first of its rows that has room. The commit time of the call, and data
-//! committed with it (`extensions/batch/placement.rs`), decide which rows these are. So every copy that dispatches the call
-//! finds it in the same place. A row is closed when it has all its members or is sealed. A copy seals it when
-//! it is full or has waited long enough. That copy then runs the function, and decides the outcome of each
-//! member separately. A member that cannot be decided together with the others is sent alone. A sweep also
+//! committed with it (`extensions/batch/placement.rs`), decide which rows these are. So every execution that dispatches the call
+//! finds it in the same place. A row is closed when it has all its members or is sealed. An execution seals it when
+//! it is full or has waited long enough. That execution then runs the function, and decides the outcome of each
+//! member separately. A member that cannot be committed together with the others is sent alone. A sweep also
 //! sends a lost call alone.
 
 use std::collections::VecDeque;
@@ -25,8 +25,8 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::Instance,
         payload::{Values, fits_batch},
+        step::Step,
     },
     time::Timestamp,
     wire::{
@@ -44,7 +44,7 @@ const ROWS_PER_READ: usize = 16;
 /// A slot of a batch row.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Slot {
-    /// The clouds that hold objects of the run, as far as the copy that filled the slot knew. Copies may know
+    /// The clouds that hold objects of the run, as far as the execution that filled the slot knew. Executions may know
     /// of different clouds, so this does not identify the member.
     pub(crate) objects: CloudSet,
     /// The incarnation that owns the envelope's value, if the value is stored elsewhere.
@@ -52,7 +52,7 @@ pub(crate) struct Slot {
     /// The envelope of the member's call.
     pub(crate) envelope: Value,
     /// Proof that the workflow made this call. Without it, anyone who can write to the table could have any
-    /// call run. Copies may know different secrets, so this does not identify the member either.
+    /// call run. Executions may know different secrets, so this does not identify the member either.
     pub(crate) proof: Bytes,
 }
 
@@ -67,13 +67,13 @@ impl Slot {
 /// The body of a batch row that is sealed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Seal {
-    /// The event whose copies run the function.
+    /// The event whose executions run the function.
     pub(crate) event: EventId,
 }
 
 impl<'r> Sender<'r> {
     /// Adds a call, committed at `since`, to a batch, and makes sure that the batch is flushed. Idempotent.
-    /// If the call is sent `again` and its batch is already under way, the call is also sent alone, because
+    /// If the call is sent `again` and its batch is already in flight, the call is also sent alone, because
     /// that batch may be lost.
     pub(crate) fn gather(
         self,
@@ -123,7 +123,7 @@ impl<'r> Sender<'r> {
                         None => table.get(&key).await?.unwrap_or_default(),
                     };
                     if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
-                        // The member is in the row. The copy that added it may have crashed right after that.
+                        // The member is in the row. The execution that added it may have crashed right after that.
                         if row.body.is_some() {
                             return if again { self.invoke(one).await } else { Ok(()) };
                         }
@@ -189,7 +189,7 @@ impl<'r> Sender<'r> {
         self.invoke(&Outgoing { function: one.function, envelope, mode: SendMode::Alone }).await
     }
 
-    /// The slot of a member, and its content. They are the same for every copy that dispatches the call.
+    /// The slot of a member, and its content. They are the same for every execution that dispatches the call.
     async fn slot(self, one: &Outgoing, def: &FunctionDef, gathers: &BatchDef) -> Result<(u32, Slot), Fault> {
         let objects = one.envelope.objects;
         let envelope = Envelope { event: EventId::NONE, objects: CloudSet::NONE, ..one.envelope.clone() };
@@ -197,7 +197,7 @@ impl<'r> Sender<'r> {
             return Err(Fault::Poison("only calls gather in batches".to_owned()));
         };
         let actor = Actor::client_or_sweep(envelope.run.clone(), envelope.term.clone());
-        let name = Instance::of_call(&actor, &envelope, call).row();
+        let name = Step::of_call(&actor, &envelope, call).row();
         let wire = envelope.encode();
         let proof = self.runtime.options.keys.proof(&as_member(def.name), &wire);
         let bytes = wire.len() + proof.len();

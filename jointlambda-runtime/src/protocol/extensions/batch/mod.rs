@@ -34,7 +34,7 @@ use crate::{
         failover::Sender,
     },
     runtime::{Runtime, actor::Actor},
-    store::instance::{Instance, Ran},
+    store::step::{Ran, Step},
     wire::{
         envelope::{Batch, Call, Envelope, Task, Value},
         keys::as_member,
@@ -46,7 +46,7 @@ const LOG_TARGET: &str = "jointlambda_runtime::handler::batch";
 
 /// A call in a batch.
 struct Member {
-    instance: Instance,
+    step: Step,
     node: &'static NodeDef,
     call: Call,
 }
@@ -61,7 +61,7 @@ pub(crate) struct Batches<'r> {
 
 impl<'r> Batches<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Batches { runtime, decider: Decider::of(runtime), sender: Sender::of(runtime) }
+        Batches { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime) }
     }
 
     /// How long a batch still waits for more members.
@@ -71,7 +71,7 @@ impl<'r> Batches<'r> {
         Ok(Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms)))
     }
 
-    /// Runs the function on the members of a batch, once the batch is due. Each outcome is decided
+    /// Runs the function on the members of a batch, once the batch is due. Each outcome is committed
     /// separately, so that a fault of one member does not affect the others.
     pub(crate) fn flush(
         self,
@@ -91,7 +91,7 @@ impl<'r> Batches<'r> {
             let checked_at = runtime.now();
             let looks = stream::iter(members)
                 .map(|member| async move {
-                    let actor = member.instance.actor.clone();
+                    let actor = member.step.actor.clone();
                     let looked = self.look_at(member).await;
                     match looked {
                         Ok(open) => (open, Ok(())),
@@ -110,7 +110,7 @@ impl<'r> Batches<'r> {
 
             // The process may have been frozen while it looked at the other members.
             for (member, _) in &open {
-                late::check_run(runtime, &member.instance.actor, checked_at).await?;
+                late::check_run(runtime, &member.step.actor, checked_at).await?;
             }
 
             let remaining = delivery.remaining.saturating_sub(early);
@@ -119,10 +119,10 @@ impl<'r> Batches<'r> {
             let mut members: Vec<_> = open.iter().map(|(member, _)| member).collect();
             members.sort_unstable_by_key(|member| member.call.node);
             members.dedup_by_key(|member| member.call.node);
-            let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.instance.frames));
+            let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.step.frames));
             let ids = open
                 .iter()
-                .map(|(member, _)| id_of(self.runtime, &member.instance, member.call.carried_id()))
+                .map(|(member, _)| id_of(self.runtime, &member.step, member.call.carried_id()))
                 .collect();
             let about = About::of_batch(ids).with(def, &actor.external_work);
             let (ran, loaded, _) = future::join3(
@@ -140,12 +140,12 @@ impl<'r> Batches<'r> {
             };
             let members = open.into_iter().map(|(member, _)| member);
             let all = members.zip(outcomes).zip(loaded).map(|((member, outcome), loaded)| async move {
-                let actor = member.instance.actor.clone();
-                let settled = match outcome {
+                let actor = member.step.actor.clone();
+                let committed = match outcome {
                     Some(outcome) => self.settle(member, outcome, loaded).await,
-                    None => sender.send_alone(&member.instance, &member.call).await,
+                    None => sender.send_alone(&member.step, &member.call).await,
                 };
-                decider.cleaner.unless_ended(&actor, settled).await
+                decider.cleaner.unless_ended(&actor, committed).await
             });
             stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
         })
@@ -163,14 +163,14 @@ impl<'r> Batches<'r> {
             let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
             let (members, done) = self.members(actor, batch.function, row).await;
             let all = members.into_iter().map(|member| async move {
-                let actor = member.instance.actor.clone();
-                let Member { instance, call, .. } = member;
+                let actor = member.step.actor.clone();
+                let Member { step, call, .. } = member;
                 let done = async {
-                    match decider.settled(&instance).await? {
-                        Some(settled) => {
-                            dispatch::continue_abandoned(runtime, instance, settled, attempts).await
+                    match decider.settled(&step).await? {
+                        Some(committed) => {
+                            dispatch::continue_abandoned(runtime, step, committed, attempts).await
                         }
-                        None => sender.send_alone(&instance, &call).await,
+                        None => sender.send_alone(&step, &call).await,
                     }
                 };
                 decider.cleaner.unless_ended(&actor, done.await).await
@@ -212,8 +212,8 @@ impl<'r> Batches<'r> {
         let (mut members, mut done) = (Vec::new(), Ok(()));
         while let Some(member) = all.next().await {
             match member {
-                Ok(member) if self.runtime.is_forged(&member.instance.actor.term).await => {}
-                Ok(member) if self.runtime.is_past(&member.instance.actor.term).await => {}
+                Ok(member) if self.runtime.is_forged(&member.step.actor.term).await => {}
+                Ok(member) if self.runtime.is_past(&member.step.actor.term).await => {}
                 Ok(member) => members.push(member),
                 Err(fault) if fault.is_transient() => done = done.and(Err(fault)),
                 Err(fault) => {
@@ -251,23 +251,23 @@ impl<'r> Batches<'r> {
         let (event, ends) = (actor.event, actor.ends);
         let mut actor = Actor::copy(&envelope, actor.attempt);
         (actor.event, actor.ends) = (event, ends);
-        Ok(Member { instance: Instance::of_call(&actor, &envelope, call), node, call: call.clone() })
+        Ok(Member { step: Step::of_call(&actor, &envelope, call), node, call: call.clone() })
     }
 
-    /// Returns a member with its arguments, if it is open. If an earlier delivery of this batch decided the
+    /// Returns a member with its arguments, if it is open. If an earlier delivery of this batch committed the
     /// member, this continues from its outcome.
     async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
-        let instance = &member.instance;
-        match self.decider.settled_or_lost(instance).await? {
-            None if self.decider.cleaner.is_too_late_to_undo(&instance.actor).await? => Ok(None),
+        let step = &member.step;
+        match self.decider.settled_or_lost(step).await? {
+            None if self.decider.cleaner.is_too_late_to_undo(&step.actor).await? => Ok(None),
             None => {
-                late::check_run(self.runtime, &instance.actor, instance.actor.term.started_at).await?;
-                let args = self.decider.values.fetch(&instance.actor.of, &member.call.args).await?;
+                late::check_run(self.runtime, &step.actor, step.actor.term.started_at).await?;
+                let args = self.decider.values.fetch(&step.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))
             }
-            Some(settled) => {
-                if self.decider.should_continue(instance, &settled).await? {
-                    dispatch::go_on(self.runtime, member.instance, settled).await?;
+            Some(committed) => {
+                if self.decider.should_continue(step, &committed).await? {
+                    dispatch::go_on(self.runtime, member.step, committed).await?;
                 }
                 Ok(None)
             }
@@ -275,9 +275,9 @@ impl<'r> Batches<'r> {
     }
 
     async fn load_for(self, member: &Member) -> Result<Loaded, Fault> {
-        let Member { instance, node, call } = member;
+        let Member { step, node, call } = member;
         let executor = self.decider.executor;
-        executor.load(&instance.actor.of, node.resume, &instance.frames, call.vars.clone()).await
+        executor.load(&step.actor.of, node.resume, &step.frames, call.vars.clone()).await
     }
 
     /// Decides a member, and continues from there. If its own code is at fault, the call is sent again alone.
@@ -287,18 +287,18 @@ impl<'r> Batches<'r> {
         outcome: Outcome,
         loaded: Result<Loaded, Fault>,
     ) -> Result<(), Fault> {
-        let Member { mut instance, call, .. } = member;
+        let Member { mut step, call, .. } = member;
         let decided = match loaded {
             Ok(loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
-                self.decider.decide(&mut instance, Input::One(outcome.value), ran, loaded).await
+                self.decider.decide(&mut step, Input::One(outcome.value), ran, loaded).await
             }
             Err(fault) => Err(fault),
         };
         match decided.map(Commit::into_outcome) {
-            Ok(Some(settled)) => Ok(dispatch::go_on(self.runtime, instance, settled).await?),
+            Ok(Some(committed)) => Ok(dispatch::go_on(self.runtime, step, committed).await?),
             Ok(None) => Ok(()),
-            Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&instance, &call).await,
+            Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&step, &call).await,
             Err(fault) => Err(fault),
         }
     }

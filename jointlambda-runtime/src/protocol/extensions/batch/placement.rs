@@ -1,7 +1,7 @@
 //! Chooses the rows where the calls of one epoch gather, so that most calls find room at the first try.
 //!
 //! No process knows how many calls there are at a time. A process commits its best guess together with the
-//! call: the row where the call looks first ([`Call::gathers`](crate::wire::envelope::Call)). Each copy that
+//! call: the row where the call looks first ([`Call::gathers`](crate::wire::envelope::Call)). Each execution that
 //! dispatches the call looks in the same rows in the same order, and takes the first one with room. So a call
 //! is in one batch, and a wrong guess only costs a few more reads.
 //!
@@ -9,7 +9,7 @@
 //!   begins at a random row. The fuller the rows were recently, the more rows it chooses from.
 //! - A fan-out that begins with calls of one function fills rows of its *own*, because it knows how many
 //!   calls there are, and dispatches them together. Calls that do not fill a row go to shared rows. If only
-//!   some branches may be under way at once, each epoch has rows for that many.
+//!   some branches may be in flight at once, each epoch has rows for that many.
 
 use crate::{
     definition::{BatchDef, FunctionIndex},
@@ -41,8 +41,8 @@ pub(crate) fn rows(first: Option<u32>) -> impl Iterator<Item = u32> {
     own.chain(shared..shared.saturating_add(SHARED_TRIES).min(SHARED))
 }
 
-/// Sets the row where each call of a continuation looks first, if it gathers in batches. Only the copy that
-/// commits the continuation may do this. If a continuation is not committed, all its copies must agree, so
+/// Sets the row where each call of a continuation looks first, if it gathers in batches. Only the execution that
+/// commits the continuation may do this. If a continuation is not committed, all its executions must agree, so
 /// they set nothing.
 pub(crate) fn place_in_batches(
     runtime: &Runtime,

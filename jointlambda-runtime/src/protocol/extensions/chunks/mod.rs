@@ -1,4 +1,4 @@
-//! An event that brings the calls of several branches. They run side by side, as if each had its own event.
+//! An event that brings the calls of several branches. They run concurrently, as if each had its own event.
 //! The calls that end their branches arrive together, when all calls have ended. The others continue one by
 //! one.
 
@@ -16,11 +16,11 @@ use crate::{
     error::{Fault, GivenUp, chain},
     protocol::{
         call::{Order, Read, Receiver},
-        commit::Settled,
+        commit::Committed,
         dispatch,
     },
     runtime::actor::Actor,
-    store::instance::Instance,
+    store::step::Step,
     wire::envelope::{Call, Ending, Envelope, Frame},
 };
 
@@ -47,14 +47,14 @@ impl<'r> Receiver<'r> {
             let reserved = (delivery.remaining / 10).min(RESERVED);
             let delivery = Delivery { remaining: delivery.remaining - reserved, ..delivery };
             let members = members(actor, envelope);
-            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
+            let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
             // One read serves all calls whose outcomes are in one row.
-            let read = async { self.decider.all_settled(&instances).await.map(Arc::new) }.shared();
+            let read = async { self.decider.all_settled(&steps).await.map(Arc::new) }.shared();
             let runs: Vec<_> = iter::zip(0_usize.., members)
-                .map(|(number, (instance, call))| {
+                .map(|(number, (step, call))| {
                     let read = read.clone();
-                    let settled = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
-                    self.member(instance, call, order, delivery, settled.boxed())
+                    let committed = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
+                    self.member(step, call, order, delivery, committed.boxed())
                 })
                 .collect();
             let (mut ended, mut done) = (Vec::new(), Ok(()));
@@ -72,7 +72,7 @@ impl<'r> Receiver<'r> {
     /// causes a failure, it is sent again alone, so that it does not affect the others.
     async fn member(
         self,
-        mut instance: Instance,
+        mut step: Step,
         call: Call,
         order: Order,
         delivery: Delivery,
@@ -80,53 +80,53 @@ impl<'r> Receiver<'r> {
     ) -> Result<Option<End>, Fault> {
         if self.runtime.callee(call.node)?.1.at_most_once {
             // Only a newer version of the program declares `at_most_once`, and the event is older.
-            self.sender.send_alone(&instance, &call).await?;
+            self.sender.send_alone(&step, &call).await?;
             return Ok(None);
         }
-        let settled = match self.outcome(&mut instance, &call, order, delivery, read).await {
-            Ok(settled) => settled,
+        let committed = match self.outcome(&mut step, &call, order, delivery, read).await {
+            Ok(committed) => committed,
             Err(fault) if !fault.is_of_the_code() => return Err(fault),
             Err(fault) if fault.is_transient() => {
                 tracing::warn!(target: LOG_TARGET, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
-                self.sender.send_alone(&instance, &call).await?;
+                self.sender.send_alone(&step, &call).await?;
                 return Ok(None);
             }
             // Another delivery cannot help.
             Err(fault) => {
                 let attempts = fault.attempts().unwrap_or(delivery.attempt);
                 let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
-                self.fail(instance, &call, given_up).await?;
+                self.fail(step, &call, given_up).await?;
                 return Ok(None);
             }
         };
-        match settled {
+        match committed {
             None => {}
-            Some(Settled::Ended(arrived)) if self.ends_branch(&instance, &arrived)? => {
-                return Ok(Some((instance.frames, arrived)));
+            Some(Committed::Ended(arrived)) if self.ends_branch(&step, &arrived)? => {
+                return Ok(Some((step.frames, arrived)));
             }
-            Some(settled) => dispatch::go_on(self.runtime, instance, settled).await?,
+            Some(committed) => dispatch::go_on(self.runtime, step, committed).await?,
         }
         Ok(None)
     }
 
-    /// Runs a call unless it is decided, and decides its outcome. Returns the outcome from which this copy
+    /// Runs a call unless it is committed, and decides its outcome. Returns the outcome from which this execution
     /// continues.
     async fn outcome(
         self,
-        instance: &mut Instance,
+        step: &mut Step,
         call: &Call,
         order: Order,
         delivery: Delivery,
         read: Read<'_>,
-    ) -> Result<Option<Settled>, Fault> {
-        let found = self.run_unless_settled(instance, call, order, delivery, read).await?;
+    ) -> Result<Option<Committed>, Fault> {
+        let found = self.run_unless_settled(step, call, order, delivery, read).await?;
         // No call of a chunk continues in its process, so there is nothing to follow.
-        Ok(self.decide(instance, found).await?.into_outcome())
+        Ok(self.decide(step, found).await?.into_outcome())
     }
 
-    /// Whether this outcome of an instance is the value of its branch.
-    fn ends_branch(self, instance: &Instance, arrived: &Ending) -> Result<bool, Fault> {
-        Ok(arrived.ended.value().is_some() && self.runtime.node(instance.node)?.tail)
+    /// Whether this outcome of a step is the value of its branch.
+    fn ends_branch(self, step: &Step, arrived: &Ending) -> Result<bool, Fault> {
+        Ok(arrived.ended.value().is_some() && self.runtime.node(step.node)?.tail)
     }
 
     /// Handles an event that the platform has given up on: each call continues as an event of its own.
@@ -138,35 +138,34 @@ impl<'r> Receiver<'r> {
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             let members = members(actor, envelope);
-            let instances: Vec<Instance> = members.iter().map(|(instance, _)| instance.clone()).collect();
-            let all = self.decider.all_settled(&instances).await?;
+            let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
+            let all = self.decider.all_settled(&steps).await?;
             let (mut done, mut has_arrived) = (Ok(()), false);
-            for ((instance, call), settled) in members.into_iter().zip(all) {
-                let Some(settled) = settled else {
-                    done = done.and(self.sender.send_alone(&instance, &call).await);
+            for ((step, call), committed) in members.into_iter().zip(all) {
+                let Some(committed) = committed else {
+                    done = done.and(self.sender.send_alone(&step, &call).await);
                     continue;
                 };
                 // Each arrival of the event would fire a full fan-in, and one is enough.
-                if let Settled::Ended(arrived) = &settled
+                if let Committed::Ended(arrived) = &committed
                     && arrived.stamp.event == actor.event
-                    && self.ends_branch(&instance, arrived)?
+                    && self.ends_branch(&step, arrived)?
                     && std::mem::replace(&mut has_arrived, true)
                 {
                     continue;
                 }
-                done =
-                    done.and(dispatch::continue_abandoned(self.runtime, instance, settled, attempts).await);
+                done = done.and(dispatch::continue_abandoned(self.runtime, step, committed, attempts).await);
             }
             done
         })
     }
 }
 
-/// The calls of an envelope, with their instances.
-fn members(actor: &Actor, envelope: &Envelope) -> Vec<(Instance, Call)> {
+/// The calls of an envelope, with their steps.
+fn members(actor: &Actor, envelope: &Envelope) -> Vec<(Step, Call)> {
     let member = |(frames, call): (Vec<Frame>, &Call)| {
-        let instance = Instance::new(actor, frames, call.node, call.turns.clone(), envelope.objects);
-        (instance, call.clone())
+        let step = Step::new(actor, frames, call.node, call.turns.clone(), envelope.objects);
+        (step, call.clone())
     };
     envelope.calls().into_iter().map(member).collect()
 }

@@ -69,7 +69,7 @@ pub(crate) async fn send_at(runtime: &Runtime, actor: &Actor, task: Task, at: Ti
 }
 
 async fn send_after(runtime: &Runtime, actor: &Actor, task: Task, delay: Duration) {
-    let envelope = Sender::of(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
+    let envelope = Sender::new(runtime).envelope(actor, Vec::new(), CloudSet::NONE, task);
     let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
     let home = &runtime.clouds[usize::from(runtime.definition.home)];
     let why = match home.functions.wake_after(wire, delay).await {

@@ -65,7 +65,7 @@ impl<'r> SweeperOf<'r> {
         Box::pin(async move {
             let SweeperOf { runtime, workflow, deployment } = self;
             let envelope =
-                Envelope { deployment, ..Sender::of(runtime).envelope(actor, frames, CloudSet::NONE, task) };
+                Envelope { deployment, ..Sender::new(runtime).envelope(actor, frames, CloudSet::NONE, task) };
             let wire = runtime.options.keys.seal(SWEEPER, envelope.encode());
             let home = runtime.canonical_cloud(runtime.definition.home);
             let others = (0..runtime.clouds.len()).map(CloudIndex::from);

@@ -14,8 +14,8 @@ use crate::{
     protocol::{commit::Decider, fan_in::arrival_in},
     runtime::actor::Actor,
     store::{
-        instance::{Full, Instance, JoinRows},
         rows::Rows,
+        step::{DueFanIn, JoinRows, Step},
     },
     wire::envelope::{Ended, Ending, Frame},
 };
@@ -67,7 +67,7 @@ impl Decider<'_> {
         Ok(arrival_in(answer.row.as_ref(), slot)?.filter(stops))
     }
 
-    /// The fan-in that such an end has made due, if this copy is to continue from it.
+    /// The fan-in that such an end has made due, if this execution is to continue from it.
     pub(crate) async fn stopped_by(
         self,
         actor: &Actor,
@@ -75,7 +75,7 @@ impl Decider<'_> {
         frame: &Frame,
         end: Ending,
         is_fresh: bool,
-    ) -> Result<Option<Full>, Fault> {
+    ) -> Result<Option<DueFanIn>, Fault> {
         // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
         if !is_fresh
             && !actor.continues_any_outcome
@@ -86,12 +86,12 @@ impl Decider<'_> {
 
         // The other branches may have objects anywhere.
         let objects = self.runtime.objects_of(&[None]);
-        let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-        Ok(Some(Full::of(join, frame.clone(), vec![end], || self.runtime.stamp(actor))))
+        let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+        Ok(Some(DueFanIn::new(join, frame.clone(), vec![end], || self.runtime.stamp(actor))))
     }
 
     /// Writes the stop row of a fan-in that is due.
-    pub(crate) async fn stop(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
+    pub(crate) async fn stop(self, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
         let keys = JoinRows::of(self.runtime.definition, &join.actor.of, &join.frames, frame);
         let rows = self.runtime.rows(keys.cloud)?;
         rows.arrive(&keys.stop(), &rows.arrival(&join.actor.term, 0, 1)).await.map(drop)

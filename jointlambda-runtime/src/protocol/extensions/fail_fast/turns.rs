@@ -15,7 +15,7 @@ use crate::{
     error::Fault,
     protocol::{commit::Decider, cursor::FanOut},
     runtime::actor::Actor,
-    store::instance::JoinRows,
+    store::step::JoinRows,
     wire::{
         at_most,
         envelope::{AtMost, Frame},

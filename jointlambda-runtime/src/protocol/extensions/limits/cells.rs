@@ -161,7 +161,7 @@ impl<'r> Cells<'r> {
         if let Task::Invited(_, stored) = &mut envelope.task {
             stored.clone_from(key);
         }
-        Sender::of(runtime).invoke(&Outgoing { function, envelope, mode: SendMode::Alone }).await
+        Sender::new(runtime).invoke(&Outgoing { function, envelope, mode: SendMode::Alone }).await
     }
 
     /// The sender of a wake, which belongs to no run.

@@ -21,7 +21,7 @@ use crate::{
     error::{Fault, chain},
     lang::limited::Limited,
     runtime::{Runtime, actor::Actor},
-    store::instance::Instance,
+    store::step::Step,
     wire::envelope::{LimitKey, LimitTask},
 };
 
@@ -41,7 +41,7 @@ impl<'r> Limits<'r> {
     }
 
     /// The key that a call waits for.
-    pub(crate) async fn awaited_by(&self, call: &Instance) -> Result<Option<LimitKey>, Fault> {
+    pub(crate) async fn awaited_by(&self, call: &Step) -> Result<Option<LimitKey>, Fault> {
         Ok(match self.limiter().find(&call.row()).await? {
             Standing::Waits(key) => Some(key),
             Standing::Unknown | Standing::Admitted => None,
@@ -49,7 +49,7 @@ impl<'r> Limits<'r> {
     }
 
     /// Whether an open call needs no further event. A waiter in a cell does: its execution may have crashed before it told the cell.
-    pub(crate) async fn keeps(&self, call: &Instance) -> Result<bool, Fault> {
+    pub(crate) async fn keeps(&self, call: &Step) -> Result<bool, Fault> {
         if self.0.runtime.limit_at(call.node).is_none() {
             return Ok(false);
         }
@@ -61,7 +61,7 @@ impl<'r> Limits<'r> {
     }
 
     /// Makes sure that the key of a waiting call wakes again. PostgreSQL's workers check their keys themselves.
-    pub(crate) async fn revive(&self, call: &Instance) -> Result<(), Fault> {
+    pub(crate) async fn revive(&self, call: &Step) -> Result<(), Fault> {
         if self.0.runtime.home_rows().limiter().is_some() { Ok(()) } else { self.0.revive(&call.row()).await }
     }
 

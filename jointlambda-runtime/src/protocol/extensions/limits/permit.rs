@@ -23,7 +23,7 @@ use crate::{
     lang::limited::Limited,
     random,
     runtime::{Runtime, actor::Actor},
-    store::instance::Instance,
+    store::step::Step,
     wire::envelope::{Call, Envelope, EventId, LimitKey, Task},
 };
 
@@ -75,7 +75,7 @@ impl<'r> Permit<'r> {
             _ => return None,
         };
         let (limited, (_, function)) = (runtime.limit_at(call.node)?, runtime.callee(call.node).ok()?);
-        let row = Instance::of_call(actor, envelope, call).row();
+        let row = Step::of_call(actor, envelope, call).row();
         let holder = invited_by.map(|key| Holder { key, call: row.clone(), execution: 0 });
         let (limits, state) = (Limits::of(runtime), Mutex::new(State { holder, ..State::default() }));
         Some(Box::new(Permit {

@@ -25,7 +25,7 @@ use crate::{
     wire::envelope::{LimitKey, LimitTask, Task},
 };
 
-/// How long a key trusts its copy of the rules.
+/// How long a key trusts its execution of the rules.
 const RULES_KEPT_MS: u64 = 10_000;
 /// How often a step reads the cell at most.
 const TRIES: u32 = 200;
@@ -42,7 +42,7 @@ pub(super) struct Served {
 }
 
 /// One request on its way.
-struct Step<'a> {
+struct KeyStep<'a> {
     cells: &'a Cells<'a>,
     runtime: &'a Runtime,
     key: &'a LimitKey,
@@ -50,7 +50,7 @@ struct Step<'a> {
     post: Option<Post>,
 }
 
-/// What a step has decided about the waiters.
+/// What a step has committed about the waiters.
 #[derive(Default)]
 struct Turn {
     invited: Vec<Waiter>,
@@ -71,12 +71,12 @@ impl Cells<'_> {
             rows.learn_time().await?;
 
             let request = Request { action, at: rows.now() };
-            Step { cells: self, runtime: self.runtime, key, request, post: None }.run().await
+            KeyStep { cells: self, runtime: self.runtime, key, request, post: None }.run().await
         })
     }
 }
 
-impl Step<'_> {
+impl KeyStep<'_> {
     async fn run(mut self) -> Result<Served, Fault> {
         for _ in 0..TRIES {
             let (cell, read) = self.cells.read(self.key).await?;
@@ -243,7 +243,7 @@ impl Step<'_> {
 
     /// Sends invitations, and the next wake. If one is lost, its reservation lapses, and a sweep sends the waiters again.
     async fn send(&self, invited: &[Waiter], wake_at: Option<Timestamp>) {
-        let Step { cells, runtime, key, .. } = *self;
+        let KeyStep { cells, runtime, key, .. } = *self;
 
         let invitations = invited.iter().map(|waiter| async move {
             let sweeper = SweeperOf { runtime, workflow: &waiter.workflow, deployment: waiter.deployment };

@@ -17,13 +17,13 @@ use crate::{
     error::{Fault, chain},
     id::{Digest, Incarnation, RowKey},
     protocol::{
-        commit::{Decider, Settled},
+        commit::{Committed, Decider},
         extensions::{delivery::sweepers::SweeperOf, fail_fast, race},
         fan_in::arrivals_in,
     },
     runtime::actor::Actor,
     store::{
-        instance::{Full, Instance, JoinRows},
+        step::{DueFanIn, JoinRows, Step},
         timers::{Timer, Timers},
     },
     wire::{
@@ -58,12 +58,12 @@ pub(crate) enum Guard {
 
 impl<'r> Decider<'r> {
     /// Whether a call must read join rows before it begins.
-    pub(crate) fn is_guarded(self, call: &Instance, guard: Guard) -> bool {
+    pub(crate) fn is_guarded(self, call: &Step, guard: Guard) -> bool {
         self.guards(call, guard).next().is_some()
     }
 
     /// The depths of the races that a call looks at.
-    fn guards(self, call: &Instance, guard: Guard) -> impl Iterator<Item = usize> {
+    fn guards(self, call: &Step, guard: Guard) -> impl Iterator<Item = usize> {
         races(&call.frames).filter(move |&depth| {
             let frame = &call.frames[depth];
             guard == Guard::All
@@ -73,17 +73,17 @@ impl<'r> Decider<'r> {
         })
     }
 
-    /// What counts in the place of an open call's outcome: [`Settled::Gone`] if its branch has lost.
-    pub(crate) async fn if_lost(self, call: &Instance, guard: Guard) -> Result<Option<Settled>, Fault> {
+    /// What counts in the place of an open call's outcome: [`Committed::Gone`] if its branch has lost.
+    pub(crate) async fn if_lost(self, call: &Step, guard: Guard) -> Result<Option<Committed>, Fault> {
         let depths = self.guards(call, guard).collect();
-        Ok(self.has_lost(&call.actor.of, &call.frames, depths).await?.then_some(Settled::Gone))
+        Ok(self.has_lost(&call.actor.of, &call.frames, depths).await?.then_some(Committed::Gone))
     }
 
     /// Reads the outcome of a call that has begun before, or finds that its branch has lost.
-    pub(crate) async fn settled_or_lost(self, call: &Instance) -> Result<Option<Settled>, Fault> {
+    pub(crate) async fn settled_or_lost(self, call: &Step) -> Result<Option<Committed>, Fault> {
         match self.settled(call).await? {
             None => self.if_lost(call, Guard::All).await,
-            settled => Ok(settled),
+            committed => Ok(committed),
         }
     }
 
@@ -146,7 +146,7 @@ impl<'r> Decider<'r> {
 
     /// Tells the other branches of a fan-in that it is due, and cancels their timers. A timer that is left does no harm, so
     /// the run continues if that fails, unless a loser may have a child.
-    pub(crate) async fn stop_losers(self, full: &Full) -> Result<(), Fault> {
+    pub(crate) async fn stop_losers(self, full: &DueFanIn) -> Result<(), Fault> {
         if full.frame.fan_in.fails_fast() {
             if !full.arrived.iter().any(fail_fast::stops) {
                 return Ok(());
@@ -165,7 +165,7 @@ impl<'r> Decider<'r> {
         Ok(())
     }
 
-    async fn close_enlisted(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
+    async fn close_enlisted(self, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
         let (rows, actor) = (self.runtime.home_rows(), &join.actor);
         let race = JoinRows::of(self.runtime.definition, &actor.of, &join.frames, frame);
         let keys = [vec![list_of(&actor.of, &join.frames, frame)], race.leaves(frame.of)].concat();

@@ -2,10 +2,10 @@
 //! count.
 //!
 //! The step that fills a slot of the join row also counts how many arrivals are `Ok`. The fan-in is due when
-//! enough are `Ok`, or when so many others have arrived that this is impossible. The copy whose arrival makes
+//! enough are `Ok`, or when so many others have arrived that this is impossible. The execution whose arrival makes
 //! it due continues. Later arrivals change nothing.
 //!
-//! Copies may read the row at different times, and see different arrivals. So which branches count is decided
+//! Executions may read the row at different times, and see different arrivals. So which branches count is committed
 //! once, together with what follows: it is committed under the fan-in's own name.
 
 pub(crate) mod losers;
@@ -22,11 +22,11 @@ use crate::{
     error::{Fault, StoreError},
     protocol::{commit::Decider, extensions::fail_fast},
     runtime::actor::Actor,
-    store::instance::{Full, Instance, JoinRows},
+    store::step::{DueFanIn, JoinRows, Step},
     wire::envelope::{Ended, Ending, FanIn, Frame},
 };
 
-/// The innermost fan-out around an instance whose branches may fail.
+/// The innermost fan-out around a step whose branches may fail.
 pub(crate) fn innermost(frames: &[Frame]) -> Option<usize> {
     frames.iter().rposition(|frame| frame.fan_in.counts_ok())
 }
@@ -79,7 +79,7 @@ fn is_ok(fan_in: &FanIn, arrived: &Ending) -> bool {
 
 impl<'r> Decider<'r> {
     /// Ends a branch of a fan-in that waits for the `first` branches that are `Ok`. Returns the fan-in, if
-    /// this copy is to continue from it.
+    /// this execution is to continue from it.
     pub(crate) fn arrive_first(
         self,
         actor: &'r Actor,
@@ -87,7 +87,7 @@ impl<'r> Decider<'r> {
         frame: &'r Frame,
         first: u32,
         arrived: Ending,
-    ) -> BoxFuture<'r, Result<Option<Full>, Fault>> {
+    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
             let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
             let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
@@ -117,7 +117,7 @@ impl<'r> Decider<'r> {
                 }
             }
             let objects = self.runtime.objects_of(&all);
-            let join = Instance::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
+            let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
             if !is_due(&frame.fan_in, &all) {
                 if frame.fan_in.wait().is_some() {
                     // The run had ended. A slot that is counted took the wait out of the run index.
@@ -126,7 +126,7 @@ impl<'r> Decider<'r> {
                 return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
             }
             let count = that_count(&frame.fan_in, &all);
-            Ok(Some(Full::of(join, frame.clone(), count, || self.runtime.stamp(actor))))
+            Ok(Some(DueFanIn::new(join, frame.clone(), count, || self.runtime.stamp(actor))))
         })
     }
 }

@@ -1,8 +1,8 @@
 //! Retries that wait too long for one execution. If a function with `retry(…)` has failed and its next
-//! attempt does not fit into the execution, no process waits. The copy creates a row for the call, and tells
+//! attempt does not fit into the execution, no process waits. The execution creates a row for the call, and tells
 //! its platform that all is well. A sweep sends the call again when its time has come, or in a database a delayed event.
 //!
-//! The row stays in the run index until the call is decided. During that time only this row causes the call
+//! The row stays in the run index until the call is committed. During that time only this row causes the call
 //! to be sent again. If its event is lost, the sweep returns to the row, with pauses that double. Two times
 //! in the row show the state of the call:
 //!
@@ -36,8 +36,8 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
-        instance::Instance,
         rows::Rows,
+        step::Step,
         timers::{Timer, Timers},
     },
     wire::{
@@ -71,15 +71,15 @@ impl Phase {
     }
 }
 
-/// Schedules the next attempt of a call, which is `at` in the line of `instance`. If the run ends before that
+/// Schedules the next attempt of a call, which is `at` in the line of `step`. If the run ends before that
 /// attempt, there is none: then this returns the last `Err`, which is the outcome.
 ///
 /// # Errors
 /// The call has failed for good, or this delivery has failed and the platform makes another one.
 pub(crate) fn schedule_retry<'a>(
     runtime: &'a Runtime,
-    instance: &'a Instance,
-    at: &'a Instance,
+    step: &'a Step,
+    at: &'a Step,
     call: &'a Call,
     again: Again,
 ) -> BoxFuture<'a, Result<Option<Outcome>, Fault>> {
@@ -88,7 +88,7 @@ pub(crate) fn schedule_retry<'a>(
         let err = last.as_ref().ok().and_then(|outcome| encode_err(runtime, at, outcome));
         let noted = async {
             keep_err(runtime, at, made, err).await?;
-            note(runtime, instance, call, wait).await
+            note(runtime, step, call, wait).await
         };
         match tokio::time::timeout_at(by, noted).await {
             Ok(Ok(true)) => Ok(None),
@@ -96,21 +96,21 @@ pub(crate) fn schedule_retry<'a>(
             Ok(Err(fault)) => Err(fault),
             Err(_) => {
                 let function = runtime.callee(call.node)?.1.name.to_owned();
-                let given_ms = instance.actor.took_ms();
+                let given_ms = step.actor.took_ms();
                 Err(last.err().unwrap_or(Fault::OutOfTime { function, given_ms }))
             }
         }
     })
 }
 
-pub(crate) fn encode_err(runtime: &Runtime, call: &Instance, outcome: &Outcome) -> Option<Bytes> {
+pub(crate) fn encode_err(runtime: &Runtime, call: &Step, outcome: &Outcome) -> Option<Bytes> {
     (runtime.err_codec(call.node)?.encode)(&*outcome.value).ok()
 }
 
 /// Keeps the `Err` of an attempt. It is the outcome if no later attempt returns.
 pub(crate) async fn keep_err(
     runtime: &Runtime,
-    call: &Instance,
+    call: &Step,
     attempt: u32,
     err: Option<Bytes>,
 ) -> Result<(), Fault> {
@@ -122,7 +122,7 @@ pub(crate) async fn keep_err(
 /// Reads what earlier deliveries have recorded about the attempts of a call.
 pub(crate) fn earlier_attempts<'a>(
     runtime: &'a Runtime,
-    call: &'a Instance,
+    call: &'a Step,
 ) -> BoxFuture<'a, Result<Attempts, Fault>> {
     Box::pin(async move {
         let Some(codec) = runtime.err_codec(call.node) else { return Ok(Attempts::default()) };
@@ -145,14 +145,14 @@ async fn last_err(rows: Rows<'_>, call: &RowKey, made: u32) -> Result<Option<Byt
 }
 
 /// When the next attempt of a call is due, or the last one was sent, if it had a long pause.
-pub(crate) async fn attempt_at(runtime: &Runtime, call: &Instance) -> Result<Option<u64>, Fault> {
+pub(crate) async fn attempt_at(runtime: &Runtime, call: &Step) -> Result<Option<u64>, Fault> {
     Ok(runtime.home_rows().get(&call.row().later()).await?.and_then(|row| row.looked_at.or(row.check_at)))
 }
 
 /// Records that a call is to be sent again after a wait. Returns whether its run will still be open then.
-async fn note(runtime: &Runtime, instance: &Instance, call: &Call, wait: Duration) -> Result<bool, Fault> {
+async fn note(runtime: &Runtime, step: &Step, call: &Call, wait: Duration) -> Result<bool, Fault> {
     let (rows, timers) = (runtime.home_rows(), Timers::of(runtime));
-    let (key, term) = (instance.row().later(), &instance.actor.term);
+    let (key, term) = (step.row().later(), &step.actor.term);
     rows.learn_time().await?;
     let until = rows.now().saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
     if until >= term.deadline {
@@ -160,18 +160,18 @@ async fn note(runtime: &Runtime, instance: &Instance, call: &Call, wait: Duratio
     }
     let mut there = rows.get(&key).await?.filter(|row| row.body.is_some());
     if there.is_none() {
-        let Instance { actor, frames, objects, .. } = instance;
+        let Step { actor, frames, objects, .. } = step;
         let envelope =
-            Sender::of(runtime).envelope(actor, frames.clone(), *objects, Task::Call(call.clone()));
+            Sender::new(runtime).envelope(actor, frames.clone(), *objects, Task::Call(call.clone()));
         let body = KeptCall::body(runtime, actor, envelope).await?;
         there = timers.start(&key, Timer::Retry, until, term, body).await?;
     }
-    // If another copy has failed too, the call already waits. If the call was decided, its timer is cancelled.
+    // If another execution has failed too, the call already waits. If the call was committed, its timer is cancelled.
     if there.is_some_and(|row| row.check_at.is_some() && Phase::of(&row) == Phase::UnderWay) {
         timers.set(&key, Timer::Retry, until, until).await?;
     }
 
-    delayed::send_for_retry(runtime, &instance.actor, &key, until).await;
+    delayed::send_for_retry(runtime, &step.actor, &key, until).await;
     Ok(true)
 }
 
@@ -221,8 +221,8 @@ pub(crate) fn send<'a>(
         let Task::Call(call) = &envelope.task else {
             return Err(Fault::Poison("only calls are tried again".to_owned()));
         };
-        let instance = Instance::of_call(&actor, &envelope, call);
-        let is_decided = decider.settled(&instance).await?.is_some();
+        let step = Step::of_call(&actor, &envelope, call);
+        let is_decided = decider.settled(&step).await?.is_some();
         if is_decided || is_late(decider, &actor, &envelope.frames).await? {
             if objects.is_empty() {
                 return cancel().await;
@@ -239,21 +239,21 @@ pub(crate) fn send<'a>(
             (Phase::UnderWay, Some(sent_at)) => (SendMode::Again, sent_at),
             _ => (SendMode::Alone, now),
         };
-        // Sweeps of several clouds may have read the same row, and two copies would be two attempts. So the sweep that
+        // Sweeps of several clouds may have read the same row, and two executions would be two attempts. So the sweep that
         // claims the next slot sends the call. If it crashes, the next sweep claims the slot after that.
         if !rows.claim(key, &actor.term, SPARE_SLOT + 1 + row.slots.len() as u32).await? {
             return Ok(false);
         }
         // This comes first, so that no other sweep also sends the call if this one crashes.
         timers.set(key, Timer::Retry, runtime.repeats(function).next(since, now), since).await?;
-        // A second copy of a call that only waits would skip the pause after the first.
+        // A second execution of a call that only waits would skip the pause after the first.
         if matches!(mode, SendMode::Again)
-            && (Limits::of(runtime).keeps(&instance).await?
-                || Sender::of(runtime).is_queued(function, &actor.run).await)
+            && (Limits::of(runtime).keeps(&step).await?
+                || Sender::new(runtime).is_queued(function, &actor.run).await)
         {
             return Ok(false);
         }
-        Sender::of(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
+        Sender::new(runtime).invoke(&Outgoing { function, envelope, mode }).await.map(|()| true)
     })
 }
 
@@ -263,16 +263,13 @@ pub(crate) fn run_of(body: &[u8]) -> Result<(Actor, u32), Fault> {
 }
 
 /// The state of an open call that its own row sends again. `None` for any other call.
-pub(crate) fn phase<'a>(
-    runtime: &'a Runtime,
-    instance: &'a Instance,
-) -> BoxFuture<'a, Result<Option<Phase>, Fault>> {
+pub(crate) fn phase<'a>(runtime: &'a Runtime, step: &'a Step) -> BoxFuture<'a, Result<Option<Phase>, Fault>> {
     Box::pin(async move {
-        if !is_tried_again(runtime, instance.node) {
+        if !is_tried_again(runtime, step.node) {
             return Ok(None);
         }
         let rows = runtime.home_rows();
-        let Some(row) = rows.get(&instance.row().later()).await? else { return Ok(None) };
+        let Some(row) = rows.get(&step.row().later()).await? else { return Ok(None) };
         let now = rows.now();
         let is_looked_after = row.check_at.is_some_and(|at| now < at.saturating_add(LATE_MS));
         Ok(is_looked_after.then(|| Phase::of(&row)))
@@ -294,7 +291,7 @@ async fn is_late(decider: Decider<'_>, actor: &Actor, frames: &[Frame]) -> Resul
             continue;
         }
         let around = frames[..depth].to_vec();
-        let join = Instance::new(actor, around, frame.join, frame.turns.clone(), CloudSet::NONE);
+        let join = Step::new(actor, around, frame.join, frame.turns.clone(), CloudSet::NONE);
         if decider.settled(&join).await?.is_some() {
             return Ok(true);
         }

@@ -13,18 +13,13 @@ use crate::{
     error::Fault,
     protocol::extensions::retry::{Phase, is_tried_again, keep_err, last_err, note},
     runtime::Runtime,
-    store::instance::Instance,
+    store::step::Step,
     time::Timestamp,
     wire::{continuation::BEGUN_AT, envelope::Call},
 };
 
 /// Copies what a call has tried. `reader` has the definition of the old run, in which the call is fenced.
-pub(crate) async fn copy(
-    reader: &Runtime,
-    old: &Instance,
-    runtime: &Runtime,
-    new: &Instance,
-) -> Result<(), Fault> {
+pub(crate) async fn copy(reader: &Runtime, old: &Step, runtime: &Runtime, new: &Step) -> Result<(), Fault> {
     let from = reader.rows(reader.callee(old.node)?.1.on)?;
     let to = runtime.rows(runtime.callee(new.node)?.1.on)?;
     let made = from.copy_attempts(old, to, new).await?;
@@ -42,7 +37,7 @@ pub(crate) async fn copy(
 }
 
 /// When the next attempt of a call is due, if that is in the future.
-pub(crate) async fn end_of_pause(runtime: &Runtime, call: &Instance) -> Result<Option<Timestamp>, Fault> {
+pub(crate) async fn end_of_pause(runtime: &Runtime, call: &Step) -> Result<Option<Timestamp>, Fault> {
     let home = runtime.home_rows();
     let mut rows = home.get_many(&[call.row().later(), call.row().pause()]).await?;
 
@@ -60,16 +55,16 @@ pub(crate) fn may_have_attempts(runtime: &Runtime, call: &Call) -> bool {
 /// Schedules the next attempt of such a call, if its pause is not over. Returns whether the call waits.
 pub(crate) fn resume_pause<'a>(
     runtime: &'a Runtime,
-    instance: &'a Instance,
+    step: &'a Step,
     call: &'a Call,
 ) -> BoxFuture<'a, Result<bool, Fault>> {
     Box::pin(async move {
         let rows = runtime.home_rows();
-        let until = pause_in(rows.get(&instance.row().pause()).await?)?;
+        let until = pause_in(rows.get(&step.row().pause()).await?)?;
         rows.learn_time().await?;
         match until.map_or(0, |until| until.saturating_sub(rows.now())) {
             0 => Ok(false),
-            left_ms => note(runtime, instance, call, Duration::from_millis(left_ms)).await,
+            left_ms => note(runtime, step, call, Duration::from_millis(left_ms)).await,
         }
     })
 }

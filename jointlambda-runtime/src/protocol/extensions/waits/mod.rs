@@ -1,4 +1,4 @@
-//! Fan-ins that wait for a time or for answers. The copy that dispatches such a fan-in creates its row, and a
+//! Fan-ins that wait for a time or for answers. The execution that dispatches such a fan-in creates its row, and a
 //! sweep or a client continues from there. Only a short wait for a time needs no row.
 
 pub(crate) mod write;
@@ -12,7 +12,7 @@ use crate::{
     definition::FunctionDef,
     error::Fault,
     protocol::{
-        commit::{Decider, Settled},
+        commit::{Committed, Decider},
         cursor::{At, FanOut, Position},
         dispatch::{Dispatch, FaultAt, Tasks, go_on_or_fail, positions},
         extensions::{
@@ -21,7 +21,7 @@ use crate::{
         },
     },
     runtime::Runtime,
-    store::instance::{Full, Instance},
+    store::step::{DueFanIn, Step},
     time::Timestamp,
     waits::{Gate, Poller},
     wire::{
@@ -30,9 +30,9 @@ use crate::{
     },
 };
 
-/// The longest wait that a copy makes in place. A sweep is soon enough for longer ones.
+/// The longest wait that an execution makes in place. A sweep is soon enough for longer ones.
 const MAX_WAIT_IN_PLACE: Duration = Duration::from_secs(2);
-/// How much time a copy needs after such a wait, to decide and start what follows.
+/// How much time an execution needs after such a wait, to decide and start what follows.
 const TIME_AFTER_WAIT: Duration = Duration::from_millis(500);
 
 /// If the arms of a `select!` open within this many milliseconds, those that are ready count as ready together.
@@ -124,7 +124,7 @@ impl<'r> Dispatch<'r> {
     }
 
     /// The task to continue from a wait that is over, unless another arm of its `select!` was ready earlier.
-    async fn unless_yielding(self, gate: Gate<'_>, full: Full) -> Result<Tasks, Fault> {
+    async fn unless_yielding(self, gate: Gate<'_>, full: DueFanIn) -> Result<Tasks, Fault> {
         let began = gate.waiting.frames.last().map(|select| select.selects_since(gate.waiting.since));
         let is_late = began.is_some_and(|began| self.runtime.now().saturating_sub(began) > TOGETHER_MS);
         let yields = is_late && gate.earlier_arm().await?.is_some();
@@ -133,14 +133,14 @@ impl<'r> Dispatch<'r> {
 
     /// Leaves what is committed for a fan-in to the sweeper, if this execution has continued in place for long enough. A
     /// backlog of messages, or a loop around detached runs, never has to wait. Returns whether the sweeper has it.
-    pub(crate) async fn hands_on(self, rounds: u32, join: &Instance, settled: &Settled) -> bool {
+    pub(crate) async fn hands_on(self, rounds: u32, join: &Step, committed: &Committed) -> bool {
         let links = &self.runtime.code.links;
         rounds > MAX_ROUNDS_IN_PLACE
             && (!links.topics.is_empty() || !links.children.is_empty() || self.runtime.definition.sends())
-            && matches!(settled, Settled::Next(_))
+            && matches!(committed, Committed::Next(_))
             && self.runtime.node(join.node).is_ok_and(|node| !node.pure)
             && SweeperOf::own(self.runtime)
-                .send(self.actor, join.frames.clone(), Task::Dispatch(join.node, join.turns.clone()))
+                .send(self.actor, join.frames.clone(), Task::Dispatch(join.node, join.iterations.clone()))
                 .await
     }
 
@@ -174,12 +174,12 @@ impl<'r> Dispatch<'r> {
 }
 
 /// Dispatches what another execution has committed for a fan-in, and [handed on](Dispatch::hands_on).
-pub(crate) fn take_over(runtime: &Runtime, join: Instance) -> BoxFuture<'_, Result<(), Fault>> {
+pub(crate) fn take_over(runtime: &Runtime, join: Step) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
         let decider = Decider::of(runtime);
         match decider.settled(&join).await? {
-            Some(settled) if !decider.cleaner.is_over(&join.actor, join.objects).await? => {
-                go_on_or_fail(runtime, join, settled, 1).await
+            Some(committed) if !decider.cleaner.is_over(&join.actor, join.objects).await? => {
+                go_on_or_fail(runtime, join, committed, 1).await
             }
             _ => Ok(()),
         }

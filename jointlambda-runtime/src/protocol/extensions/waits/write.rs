@@ -4,7 +4,7 @@ use crate::{
     codec,
     error::Fault,
     protocol::commit::Decider,
-    store::{compensations, instance::Full, topics},
+    store::{compensations, step::DueFanIn, topics},
     wire::{
         continuation::REQUEST,
         note::{Note, OuterStep},
@@ -15,7 +15,7 @@ use crate::{
 
 impl Decider<'_> {
     /// Makes the write of a wait that is over, if it has one. It can be repeated.
-    pub(crate) async fn write_for(self, Full { join, frame, .. }: &Full) -> Result<(), Fault> {
+    pub(crate) async fn write_for(self, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
         let write = frame.vars.iter().rfind(|(index, _)| *index == REQUEST);
         let (Some(WaitFor::Time), Some((_, write))) = (frame.wait_for(), write) else { return Ok(()) };
         let (runtime, actor) = (self.runtime, &join.actor);

@@ -1,5 +1,5 @@
-//! The place of an instance in a run, and the one row that holds its outcome. Both are derived from the
-//! instance's name alone.
+//! The place of a step in a run, and the one row that holds its outcome. Both are derived from the
+//! step's name alone.
 
 use bytes::Bytes;
 use jointlambda_providers::bounds::SLOTS;
@@ -19,21 +19,21 @@ use crate::{
     },
 };
 
-/// The place of an instance in a run, from which its names are derived, and who acts for it.
+/// The place of a step in a run, from which its names are derived, and who acts for it.
 #[derive(Clone, Debug)]
-pub(crate) struct Instance {
+pub(crate) struct Step {
     pub(crate) actor: Actor,
     pub(crate) frames: Vec<Frame>,
     pub(crate) node: NodeIndex,
-    pub(crate) turns: Vec<u32>,
+    pub(crate) iterations: Vec<u32>,
     pub(crate) objects: CloudSet,
-    /// What the user function did, if this copy has run it.
+    /// What the user function did, if this execution has run it.
     pub(crate) ran: Ran,
-    /// The calls that this copy has run for the instance, if there were several: see `extensions/pure.rs`.
+    /// The calls that this execution has run for the step, if there were several: see `extensions/pure.rs`.
     pub(crate) line: Vec<Inside>,
     /// The beginning of what the last of them returned.
     pub(crate) excerpt: Bytes,
-    /// The large values that this copy has read for the instance, until it stores the next ones.
+    /// The large values that this execution has read for the step, until it stores the next ones.
     pub(crate) bases: Bases,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Ran {
     pub(crate) is_err: bool,
 }
 
-/// The row that holds the outcome of an instance.
+/// The row that holds the outcome of a step.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Home {
     /// The cloud whose table has the row.
@@ -58,37 +58,36 @@ pub(crate) struct Home {
     pub(crate) inc: Option<Timestamp>,
 }
 
-impl Instance {
-    /// An instance whose user function this copy has not run.
+impl Step {
+    /// A step whose user function this execution has not run.
     pub(crate) fn new(
         actor: &Actor,
         frames: Vec<Frame>,
         node: NodeIndex,
-        turns: Vec<u32>,
+        iterations: Vec<u32>,
         objects: CloudSet,
     ) -> Self {
-        let (actor, ran, line) = (actor.clone(), Ran::default(), Vec::new());
-        Instance {
-            actor,
+        Step {
+            actor: actor.clone(),
             frames,
             node,
-            turns,
+            iterations,
             objects,
-            ran,
-            line,
+            ran: Ran::default(),
+            line: Vec::new(),
             excerpt: Bytes::new(),
             bases: Bases::default(),
         }
     }
 
-    /// The instance that an envelope asks for.
+    /// The step that an envelope asks for.
     pub(crate) fn of_call(actor: &Actor, envelope: &Envelope, call: &Call) -> Self {
-        Instance::new(actor, envelope.frames.clone(), call.node, call.turns.clone(), envelope.objects)
+        Step::new(actor, envelope.frames.clone(), call.node, call.turns.clone(), envelope.objects)
     }
 
-    /// The instance's own row. It is the home row, unless the outcome is an arrival.
+    /// The step's own row. It is the home row, unless the outcome is an arrival.
     pub(crate) fn row(&self) -> RowKey {
-        RowKey::instance(&self.actor.of, self.node, &path(&self.frames, &self.turns))
+        RowKey::instance(&self.actor.of, self.node, &path(&self.frames, &self.iterations))
     }
 
     /// The row that holds the outcome. If only the end of its branch or run can follow, the outcome is the
@@ -113,9 +112,9 @@ impl Instance {
         })
     }
 
-    /// The failure of this instance, which is at `node`.
+    /// The failure of this step, which is at `node`.
     pub(crate) fn failure(&self, node: &NodeDef, cause: String, attempts: u32) -> Failure {
-        Failure::new(node.name, path(&self.frames, &self.turns), cause, attempts)
+        Failure::new(node.name, path(&self.frames, &self.iterations), cause, attempts)
     }
 }
 
@@ -190,9 +189,9 @@ impl<'i> JoinRows<'i> {
 }
 
 /// A fan-in that is due: all branches that it waits for have arrived.
-pub(crate) struct Full {
+pub(crate) struct DueFanIn {
     /// The fan-in itself.
-    pub(crate) join: Instance,
+    pub(crate) join: Step,
     /// The frame of its fan-out, with the variables.
     pub(crate) frame: Frame,
     /// The ends of the branches that count, in order.
@@ -201,16 +200,11 @@ pub(crate) struct Full {
     pub(crate) last: Stamp,
 }
 
-impl Full {
+impl DueFanIn {
     /// The fan-in of branches that have arrived. `now` is its stamp if it waits for none.
-    pub(crate) fn of(
-        join: Instance,
-        frame: Frame,
-        arrived: Vec<Ending>,
-        now: impl FnOnce() -> Stamp,
-    ) -> Self {
+    pub(crate) fn new(join: Step, frame: Frame, arrived: Vec<Ending>, now: impl FnOnce() -> Stamp) -> Self {
         let last = arrived.iter().map(|arrived| arrived.stamp).max_by_key(|stamp| stamp.at_ms);
-        Full { join, frame, arrived, last: last.unwrap_or_else(now) }
+        DueFanIn { join, frame, arrived, last: last.unwrap_or_else(now) }
     }
 }
 
