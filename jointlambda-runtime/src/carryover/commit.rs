@@ -19,7 +19,7 @@ use crate::{
     id::{Incarnation, RunId},
     protocol::{
         commit::{Committed, Decider},
-        end::Cleaner,
+        end,
         extensions::{delivery::sweepers::SweeperOf, limits::Limits},
         failover::Sender,
         start::{self, RunSpec},
@@ -212,7 +212,7 @@ impl<'r> Carrier<'r> {
         let new = Actor::client_or_sweep(run, Term { started_at, ..plan.term.clone() });
         let created = self.create(plan, &new, left).await?;
 
-        Cleaner::of(self.runtime).hand_over(old, created.has_failed_branch).await?;
+        end::delete_moved_objects(self.runtime, old, created.has_failed_branch).await?;
         Ok(created.existing)
     }
 
@@ -228,7 +228,6 @@ impl<'r> Carrier<'r> {
         let run @ Run { actor: old, .. } = &plan.old;
         let source = Source::new(self.runtime, run)?;
         let reader = source.reader();
-        let cleaner = Cleaner::of(reader);
         let gate = |waiting| Gate { runtime: reader, actor: old, waiting };
 
         if !children.is_empty() {
@@ -255,7 +254,7 @@ impl<'r> Carrier<'r> {
             // would find the run, so an event stands in.
             let is_queued =
                 self.is_queued || SweeperOf::own(self.runtime).send(old, Vec::new(), Task::Move).await;
-            if !is_queued || !cleaner.end_moved(old).await? {
+            if !is_queued || !end::end_moved(reader, old).await? {
                 return Err(Obstacle::Busy);
             }
         }
@@ -269,9 +268,9 @@ impl<'r> Carrier<'r> {
             Sender::new(self.runtime).discard(run.record.deployment, &old.run).await?;
             Limits::of(self.runtime).withdraw(old).await;
         }
-        if is_in_last_call || cleaner.end_moved(old).await? {
-            cleaner.hand_over(old, created.has_failed_branch).await?;
-            cleaner.clear_moved(old).await?;
+        if is_in_last_call || end::end_moved(reader, old).await? {
+            end::delete_moved_objects(reader, old, created.has_failed_branch).await?;
+            end::retire_moved(reader, old).await?;
         }
         Ok(created.existing)
     }

@@ -6,7 +6,7 @@ use super::plan::continued;
 use crate::{
     error::Fault,
     protocol::{
-        end::Cleaner,
+        end,
         start::{self, RunSpec},
     },
     runtime::{Runtime, actor::Actor},
@@ -42,7 +42,7 @@ pub(crate) fn forestall_redrive<'a>(
 
         let Some(created) = rows.run_of(&new).await? else { return Ok(false) };
         let is_decided = rows.decide_end_of_hold(&created, EndOfHold::Reset).await?;
-        Cleaner::of(runtime).end(&new, Ended::Cancelled, CloudSet::NONE).await?;
+        end::end_now(runtime, &new, Ended::Cancelled, CloudSet::NONE).await?;
         Ok(is_decided)
     })
 }

@@ -13,8 +13,7 @@ use crate::{
     error::{Fault, GivenUp},
     protocol::{
         call::{Order, Receiver, Route},
-        commit::Decider,
-        dispatch,
+        dispatch, end,
         extensions::{
             batch::Batches,
             fusion::CALLS_PER_RUN_CHECK,
@@ -87,7 +86,7 @@ impl Handler for Runtime {
                 return Ok(());
             }
         };
-        Decider::of(self).cleaner.unless_ended(&actor, done).await
+        end::tidy_after_event(self, &actor, done).await
     }
 }
 
@@ -157,14 +156,14 @@ impl Runtime {
                 Box::pin(permit.excuse(fault)).await;
             }
         }
-        let done = Decider::of(self).cleaner.unless_ended(&actor, done).await;
+        let done = end::tidy_after_event(self, &actor, done).await;
         self.log_clocks_apart();
         done
     }
 
     /// Whether a run is known to have ended, or is being cancelled.
     async fn is_over_for(&self, actor: &Actor) -> bool {
-        Decider::of(self).cleaner.is_over(actor, CloudSet::NONE).await.unwrap_or(false)
+        end::tidy_if_over(self, actor, CloudSet::NONE).await.unwrap_or(false)
     }
 
     /// Whether a run is known to be cancelled.

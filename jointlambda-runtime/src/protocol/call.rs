@@ -17,7 +17,7 @@ use crate::{
         dispatch,
         execute::{Answer, Attempts, Loaded, noted_by},
         extensions::{
-            at_most_once, call_info,
+            at_most_once, call_info, cleanups,
             fusion::{FusedCalls, NextStep, may_be_decided},
             late,
             limits::Permit,
@@ -184,7 +184,7 @@ impl<'r> Receiver<'r> {
     ) -> Result<Commit, Fault> {
         let (began, mut left, mut conflicts) = (Instant::now(), delivery, 0);
         loop {
-            if self.decider.cleaner.has_missed_cancellation(&step.actor).await? {
+            if late::has_missed_cancellation(self.runtime, &step.actor).await? {
                 return Ok(Commit::Superseded);
             }
             let found = self.run_unless_settled(step, call, order, left, self.decider.settled(step)).await?;
@@ -253,7 +253,7 @@ impl<'r> Receiver<'r> {
     ) -> BoxFuture<'r, Result<Found, Fault>> {
         Box::pin(async move {
             let (runtime, (_, function)) = (self.runtime, self.runtime.callee(call.node)?);
-            if self.decider.cleaner.is_too_late_to_undo(&step.actor).await? {
+            if cleanups::is_too_late_to_undo(self.runtime, &step.actor).await? {
                 return Ok(Found::Past);
             }
             let run = self.unless_interrupted(step, self.run_line(step, call, order, delivery));
@@ -379,7 +379,7 @@ impl<'r> Receiver<'r> {
         let ((node, function), actor) = (runtime.callee(call.node)?, &step.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
         let checked_at = runtime.now();
-        late::check_run(runtime, actor, actor.term.started_at).await?;
+        late::refuse_if_over(runtime, actor, actor.term.started_at).await?;
 
         let args = decider.values.read(&actor.of, &call.args).await?;
         // This comes before the mark of `at_most_once`, and before a waiter would load its variables in vain.
@@ -395,7 +395,7 @@ impl<'r> Receiver<'r> {
         };
         let user = async {
             // The process may have been frozen in a request since the first check.
-            late::check_run(runtime, actor, checked_at).await?;
+            late::refuse_if_over(runtime, actor, checked_at).await?;
 
             let about =
                 call_info::about(runtime, step, line.inner_call(), call.carried_id(), args.bytes.clone())

@@ -21,9 +21,9 @@ use crate::{
         transaction::Open,
     },
     protocol::{
-        end::Cleaner,
+        end,
         execute::{Executor, Loaded, glue},
-        extensions::{batch::placement::place_in_batches, max_calls::check_calls, outbox},
+        extensions::{batch::placement::place_in_batches, late, max_calls::check_calls, outbox},
     },
     runtime::{Runtime, process::Process},
     store::{
@@ -121,7 +121,6 @@ impl Summarised {
 pub(crate) struct Decider<'r> {
     pub(crate) runtime: &'r Runtime,
     pub(crate) values: Values<'r>,
-    pub(crate) cleaner: Cleaner<'r>,
     pub(crate) executor: Executor<'r>,
     /// Set if the execution may continue with the next call in the same process.
     pub(crate) process: Option<Process>,
@@ -132,8 +131,8 @@ pub(crate) struct Decider<'r> {
 impl<'r> Decider<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
         let values = Values::of(runtime);
-        let (cleaner, executor) = (Cleaner::of(runtime), Executor::of(runtime));
-        Decider { runtime, values, cleaner, executor, process: None, transaction: None }
+        let executor = Executor::of(runtime);
+        Decider { runtime, values, executor, process: None, transaction: None }
     }
 
     /// Reads the outcome of a step, if it is committed. Strongly consistent.
@@ -332,7 +331,7 @@ impl<'r> Decider<'r> {
         continuation: Continuation,
     ) -> BoxFuture<'r, Result<Commit, Fault>> {
         Box::pin(async move {
-            if self.cleaner.has_missed_cancellation(&step.actor).await? {
+            if late::has_missed_cancellation(self.runtime, &step.actor).await? {
                 return Ok(Commit::Superseded);
             }
             self.runtime.home_rows().store_tags(&step.actor).await?;
@@ -438,7 +437,8 @@ impl<'r> Decider<'r> {
             // An earlier delivery may have stored something after the run was cancelled, and crashed.
             let was_cancelled = matches!(committed, Committed::Ended(Ending { ended: Ended::Cancelled, .. }));
             let needs_run_check = is_ours || has_failed || was_cancelled || !step.objects.is_empty();
-            let is_over = needs_run_check && self.cleaner.is_over(&step.actor, step.objects).await?;
+            let is_over =
+                needs_run_check && end::tidy_if_over(self.runtime, &step.actor, step.objects).await?;
             Ok(match committed {
                 // Any execution that finds a failure fails the run, or the branch that may fail.
                 _ if has_failed => !is_over,
@@ -508,7 +508,7 @@ impl<'r> Decider<'r> {
     pub(crate) fn has_continued(self, envelope: &'r Envelope) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
             let actor = crate::runtime::actor::Actor::copy(envelope, 1);
-            if self.cleaner.is_over(&actor, CloudSet::NONE).await? {
+            if end::tidy_if_over(self.runtime, &actor, CloudSet::NONE).await? {
                 return Ok(true);
             }
             let mut homes = Vec::new();

@@ -6,7 +6,7 @@ use crate::{
     definition::{NodeDef, NodeKind},
     error::{Cause, Failed, Fault, GivenUp},
     lang::machine::Input,
-    protocol::{call::Receiver, commit::Committed, dispatch},
+    protocol::{call::Receiver, commit::Committed, dispatch, end},
     runtime::actor::Actor,
     store::step::{Ran, Step},
     wire::envelope::{Call, CloudSet, Ended, Envelope, Failure, Task},
@@ -104,7 +104,7 @@ impl<'r> Receiver<'r> {
             }
             let failure = Failure::new(function, Vec::new(), given_up.why, given_up.attempts);
             let actor = Actor::copy(&envelope, given_up.attempts);
-            self.decider.cleaner.end(&actor, Ended::Failed(failure), CloudSet::NONE).await
+            end::end_now(self.runtime, &actor, Ended::Failed(failure), CloudSet::NONE).await
         })
     }
 }

@@ -20,8 +20,8 @@ use crate::{
     protocol::{
         commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
-        end::Cleaner,
-        extensions::fusion::follow,
+        end,
+        extensions::{fusion::follow, late},
         failover::{Outgoing, SendMode, Sender},
         fan_in::ArrivalResult,
     },
@@ -140,7 +140,7 @@ pub(crate) async fn or_fail(
             done => return Ok(done?),
         }
     }
-    Cleaner::of(runtime).end(actor, ended, *objects).await
+    end::end_now(runtime, actor, ended, *objects).await
 }
 
 /// Starts a part of a wide fan-out.
@@ -317,7 +317,7 @@ impl<'a> Dispatch<'a> {
     pub(crate) async fn send_all(self, mut outgoing: Vec<Outgoing>) -> Result<(), FaultAt> {
         // If the run's table cannot be read, branches on other clouds continue.
         if !outgoing.is_empty()
-            && self.decider.cleaner.has_missed_cancellation(self.actor).await.unwrap_or(false)
+            && late::has_missed_cancellation(self.runtime, self.actor).await.unwrap_or(false)
         {
             return Ok(());
         }
@@ -431,7 +431,7 @@ impl<'a> Dispatch<'a> {
             }
             Follows::Arrival(frames, arrived) => tasks.arrivals.push((frames, arrived)),
             Follows::Failure(Ending { ended, objects, .. }) => {
-                let ended = Box::pin(self.decider.cleaner.end(self.actor, ended, objects)).await;
+                let ended = Box::pin(end::end_now(self.runtime, self.actor, ended, objects)).await;
                 return ended.map_err(FaultAt::in_frames(&[]));
             }
             // The client or sweep that cancels the run also ends it, after it has stopped everything else.

@@ -1,289 +1,196 @@
-//! The end of a run: records one end in the run row, and then deletes what was stored for the run.
+//! The end of a run.
+//!
+//! A run ends when its last step returns, or when a step fails for good. The end fills one slot of the run row, so the first end
+//! counts and later ones change nothing. The objects that carried the run's large values are deleted afterwards.
+
+mod from_outside;
 
 use futures_util::future::BoxFuture;
-use jointlambda_providers::{Storage, deployed::RUN_FAILED};
-use tokio::time::{Instant, timeout_at};
+use jointlambda_providers::deployed::RUN_FAILED;
+use tokio::time::timeout_at;
 
+pub(crate) use self::from_outside::{
+    delete_moved_objects, end_cancelled, end_moved, end_stranded, retire_moved,
+};
+use super::{execute::NOTED_AFTER_END, extensions};
 use crate::{
-    backend::Measured,
+    backend::{Arrived, Measured},
     error::{Cause, Fault},
-    id::{ObjectsOf, RowKey},
-    protocol::{execute::NOTED_AFTER_END, extensions::delivery::sweepers::SweeperOf},
+    id::ObjectsOf,
     runtime::{Runtime, actor::Actor},
     store::{
         payload::Values,
-        rows::Rows,
-        runs::{OnEnd, Run, RunState, Stage},
-        series::Hold,
+        runs::{OnEnd, Run, RunState},
     },
-    wire::envelope::{CloudSet, Ended, Ending, Failure, Task},
+    wire::envelope::{CloudSet, Ended, Ending},
 };
 
 /// Log filters name this target, so it does not follow the path of the module.
 const LOG_TARGET: &str = "jointlambda_runtime::commit::finish";
 
-/// Ends runs, and deletes what was stored for them.
-#[derive(Clone, Copy)]
-pub(crate) struct Cleaner<'r> {
-    runtime: &'r Runtime,
-    rows: Rows<'r>,
-    values: Values<'r>,
+/// Ends the run, unless it has ended before.
+pub(crate) fn end_run<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    ending: Ending,
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        let timer = extensions::before_end(runtime, actor, &ending).await?;
+        let answer = write_end(runtime, actor, &ending, timer).await?;
+        extensions::on_end(runtime, actor, &ending, &answer).await?;
+
+        // The run has ended before, perhaps differently. The earlier end decides what is deleted.
+        if answer.gone || !answer.fresh {
+            return tidy_if_over(runtime, actor, ending.objects_left()).await.map(drop);
+        }
+
+        report_end(runtime, actor, &ending.ended);
+        delete_work(runtime, actor, ending.objects_left()).await
+    })
 }
 
-impl<'r> Cleaner<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Cleaner { runtime, rows: runtime.home_rows(), values: Values::of(runtime) }
-    }
+/// Ends the run like [`end_run`], with an end that has the actor's stamp.
+pub(crate) async fn end_now(
+    runtime: &Runtime,
+    actor: &Actor,
+    ended: Ended,
+    objects: CloudSet,
+) -> Result<(), Fault> {
+    end_run(runtime, actor, Ending::of(ended, objects, runtime.stamp(actor))).await
+}
 
-    /// Whether the run has ended, is being cancelled, or does not exist. Callers ask only if they suspect a
-    /// duplicate. If the run has returned a value, this also deletes its objects: the execution that ended it
-    /// may have crashed before it did so, and a late execution may have stored more, on the clouds `objects`.
-    pub(crate) fn is_over(self, actor: &'r Actor, objects: CloudSet) -> BoxFuture<'r, Result<bool, Fault>> {
-        Box::pin(async move {
-            let state = self.rows.state_of(actor).await?;
-            if matches!(state, RunState::Gone) {
-                self.values.delete(&actor.of, ObjectsOf::Run, objects).await?;
-            }
-            let Some(end) = state.end().map(|end| &end.ending) else { return Ok(!state.is_open()) };
-            if matches!(end.ended, Ended::Returned(_)) {
-                self.values.delete(&actor.of, ObjectsOf::Work, end.objects | objects).await?;
-            }
-            Ok(true)
-        })
-    }
+/// Fills the end's slot of the run row. The answer is `fresh` for the one end that counts.
+async fn write_end(
+    runtime: &Runtime,
+    actor: &Actor,
+    ending: &Ending,
+    timer: OnEnd,
+) -> Result<Arrived, Fault> {
+    let rows = runtime.home_rows();
 
-    /// Whether the run was cancelled or removed while the actor's process was frozen or cut off. Only where workers report can
-    /// another version end a run without fencing its calls: see `recovery/stranded.rs`.
-    pub(crate) async fn has_missed_cancellation(self, actor: &Actor) -> Result<bool, Fault> {
-        if !matches!(self.runtime.here().provider.row().storage, Storage::Database) || !actor.is_stale() {
-            return Ok(false);
+    rows.plan_removal(actor).await?;
+    rows.end_run(actor, ending, timer).await
+}
+
+/// Reads whether the run has ended, or does not exist.
+pub(crate) async fn has_ended(runtime: &Runtime, actor: &Actor) -> Result<bool, Fault> {
+    let state = runtime.home_rows().state_of(actor).await?;
+    Ok(matches!(state, RunState::Gone) || state.end().is_some())
+}
+
+/// Returns whether the run is over, which means that it has ended, is being cancelled, or does not exist. An execution asks
+/// this if it suspects that it is a duplicate.
+///
+/// If the run has returned a value, this also deletes the run's objects. The execution that ended the run may have crashed
+/// before it deleted them, and the caller may have stored more of them since, on the clouds `objects`.
+pub(crate) fn tidy_if_over<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    objects: CloudSet,
+) -> BoxFuture<'a, Result<bool, Fault>> {
+    Box::pin(async move {
+        let state = runtime.home_rows().state_of(actor).await?;
+        if matches!(state, RunState::Gone) {
+            Values::of(runtime).delete(&actor.of, ObjectsOf::Run, objects).await?;
         }
-        let asked_at = Instant::now();
-        let state = Box::pin(self.rows.state_of(actor)).await?;
-        let is_cancelled = state.is_cancelled() || matches!(state, RunState::Gone);
-        actor.confirm((!is_cancelled).then_some(asked_at));
-        Ok(is_cancelled)
-    }
 
-    /// Whether a call must not begin, because the cleanup of its run or of an ancestor may no longer wait for it.
-    pub(crate) async fn is_too_late_to_undo(self, actor: &Actor) -> Result<bool, Fault> {
-        let own = self.runtime.code.links.has_compensations().then_some(&actor.run);
-        for run in own.into_iter().chain(actor.term.context.undone_by()) {
-            if self.rows.latest(run).await?.is_none_or(|run| !run.is_open()) {
-                return Ok(true);
-            }
+        let Some(end) = state.end() else { return Ok(!state.is_open()) };
+        if matches!(end.ending.ended, Ended::Returned(_)) {
+            delete_work(runtime, actor, end.ending.objects | objects).await?;
         }
-        Ok(false)
-    }
+        Ok(true)
+    })
+}
 
-    /// Whether the run has ended, or does not exist.
-    pub(crate) async fn has_ended(self, actor: &Actor) -> Result<bool, Fault> {
-        let state = self.rows.state_of(actor).await?;
-        Ok(matches!(state, RunState::Gone) || state.end().is_some())
-    }
+/// The last thing that an execution does. It returns the result that the platform gets.
+///
+/// A fault is dropped if the run is over, because the values that the event needs may rightly be gone by then. An execution
+/// that may have outlived its run, such as the loser of a race, also deletes the objects that it has stored after the end.
+pub(crate) async fn tidy_after_event(
+    runtime: &Runtime,
+    actor: &Actor,
+    result: Result<(), Fault>,
+) -> Result<(), Fault> {
+    let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
 
-    /// Ignores the error of an event if its run has ended: nothing that the event needs has to exist any
-    /// more. An execution that may be late without being a duplicate also checks whether it stored objects after
-    /// the end. Those are deleted.
-    pub(crate) async fn unless_ended(self, actor: &Actor, done: Result<(), Fault>) -> Result<(), Fault> {
-        let stored = if actor.may_be_late { actor.stored() } else { CloudSet::NONE };
-        match done {
-            Err(ref fault) if self.is_over_after(fault, actor, stored).await => Ok(()),
-            Ok(()) if !stored.is_empty() => self.is_over(actor, stored).await.map(drop),
-            done => done,
+    match result {
+        Err(ref fault) if tidy_after_fault(runtime, actor, fault, stored).await => Ok(()),
+        Ok(()) if !stored.is_empty() => tidy_if_over(runtime, actor, stored).await.map(drop),
+        result => result,
+    }
+}
+
+/// Like [`tidy_if_over`], for an event that has failed. If the table does not respond, the run counts as open.
+async fn tidy_after_fault(runtime: &Runtime, actor: &Actor, fault: &Fault, objects: CloudSet) -> bool {
+    let is_over = tidy_if_over(runtime, actor, objects);
+
+    // The platform must get the fault of a function in time. Otherwise the fault would count as an outage, and a function
+    // that times out would never fail its run. Any other fault can wait for the table.
+    match actor.ends.filter(|_| fault.cause() == Cause::Function) {
+        Some(ends) => matches!(timeout_at(ends + NOTED_AFTER_END, is_over).await, Ok(Ok(true))),
+        None => matches!(is_over.await, Ok(true)),
+    }
+}
+
+/// Repeats what follows the end of a run, because the process that ended the run may have crashed.
+pub(crate) fn finish_ended<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        let Some(end) = run.state.end() else { return Ok(()) };
+        extensions::after_end(runtime, run, EndedBy::EarlierWrite).await?;
+
+        // A run stays in the run index until its cleanup has started.
+        if run.awaits_cleanup() {
+            return delete_work(runtime, &run.actor, end.ending.objects_left()).await;
         }
-    }
+        retire(runtime, &run.actor, &end.ending).await
+    })
+}
 
-    /// Whether the run of a failed event is known to be over. The platform must get the fault of a function in time, or it
-    /// counts as an outage, and a function that times out never fails its run. Any other fault can wait for the table.
-    async fn is_over_after(self, fault: &Fault, actor: &Actor, objects: CloudSet) -> bool {
-        let is_over = self.is_over(actor, objects);
-        match actor.ends.filter(|_| fault.cause() == Cause::Function) {
-            Some(ends) => matches!(timeout_at(ends + NOTED_AFTER_END, is_over).await, Ok(Ok(true))),
-            None => matches!(is_over.await, Ok(true)),
+/// Who has ended a run, for what [follows the end](extensions::after_end).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EndedBy {
+    /// The caller has just written the end that counts.
+    ThisWrite,
+    /// The end was in the run row already.
+    EarlierWrite,
+    /// The caller has ended a run whose code it does not have.
+    OtherVersion,
+}
+
+/// Removes an ended run from the run index, so that no sweep scans it again, unless the run's cleanup has yet to start.
+pub(crate) async fn leave_index(runtime: &Runtime, run: &Run) -> Result<(), Fault> {
+    let Some(end) = run.state.end().filter(|_| !run.awaits_cleanup()) else { return Ok(()) };
+    runtime.home_rows().leave_index(&run.actor, &end.ending).await
+}
+
+/// Deletes the objects of an ended run. A cancelled run then leaves the run index, which any other run has already left.
+async fn retire(runtime: &Runtime, actor: &Actor, ending: &Ending) -> Result<(), Fault> {
+    delete_work(runtime, actor, ending.objects_left()).await?;
+
+    if ending.ended == Ended::Cancelled && !runtime.options.is_exported {
+        runtime.home_rows().leave_index(actor, ending).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the objects that carried values between the steps of a run. The run's result stays.
+async fn delete_work(runtime: &Runtime, actor: &Actor, clouds: CloudSet) -> Result<(), Fault> {
+    Values::of(runtime).delete(&actor.of, ObjectsOf::Work, clouds).await
+}
+
+/// Counts an end in the metrics, and logs a failure.
+fn report_end(runtime: &Runtime, actor: &Actor, ended: &Ended) {
+    let status = match ended {
+        Ended::Returned(_) => "returned",
+        Ended::Err(_) => "err",
+        Ended::Failed(failure) => {
+            // The cause is left out, because it may quote a value of the user.
+            let workflow = runtime.definition.name;
+            tracing::error!(target: LOG_TARGET, workflow, run = %actor.run, at = failure.at, "{RUN_FAILED}");
+            "failed"
         }
-    }
+        Ended::Cancelled => "cancelled",
+    };
 
-    /// Ends the run, and deletes what was stored for it. The first end counts.
-    pub(crate) async fn end(self, actor: &Actor, ended: Ended, objects: CloudSet) -> Result<(), Fault> {
-        self.end_as(actor, Ending::of(ended, objects, self.runtime.stamp(actor))).await
-    }
-
-    /// Ends the run like [`end`](Self::end), with an end that was committed before.
-    pub(crate) fn end_as(self, actor: &'r Actor, arrived: Ending) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            // A run keeps its timer until it is exported, its parent knows, its hold is recorded, and its cleanup has started.
-            // A late execution with a value must not take the timer from a run that has ended otherwise.
-            let (is_exported, links) = (self.runtime.options.is_exported, &self.runtime.code.links);
-            let is_related = links.is_child || links.holds_series || self.runtime.may_have_cleanup();
-            if links.cleanup.is_some()
-                && !matches!(arrived.ended, Ended::Returned(_))
-                && let Some(run) = self.readable(actor).await?
-            {
-                // The next check of a run that has waited may be a day away.
-                self.rows.check_by(&run, self.rows.soon()).await?;
-            }
-            let then = if is_exported || is_related { OnEnd::KeepTimer } else { OnEnd::CancelTimer };
-            self.rows.plan_removal(actor).await?;
-            let answer = self.rows.end_run(actor, &arrived, then).await?;
-            if is_related && let Some(run) = self.readable(actor).await? {
-                self.notify_parent(&run).await?;
-                Hold::record(self.runtime, &run).await?;
-                // The walk of a cleanup arrives here again.
-                if answer.fresh {
-                    self.ask_for_cleanup(&run).await?;
-                }
-                if !is_exported {
-                    self.leave_index(&run).await?;
-                }
-            } else if is_related && !links.is_child && !is_exported {
-                self.rows.leave_index(actor, &arrived).await?;
-            }
-            if answer.gone || !answer.fresh {
-                // The run has ended before, perhaps differently. That end decides what is deleted.
-                return self.is_over(actor, arrived.objects_left()).await.map(drop);
-            }
-            self.record(actor, &arrived.ended);
-            self.values.delete(&actor.of, ObjectsOf::Work, arrived.objects_left()).await
-        })
-    }
-
-    /// Ends a run as cancelled, unless it has ended before. No event is left that would notify its parent, so
-    /// the run stays in the run index until this is done.
-    pub(crate) fn end_cancelled(self, run: &'r Run) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let Run { actor, record, .. } = run;
-            let ending = Ending::of(Ended::Cancelled, record.objects, self.runtime.stamp(actor));
-            self.rows.plan_removal(actor).await?;
-            if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
-                self.record(actor, &ending.ended);
-                let may_hold = self.runtime.code.links.holds_series;
-                if record.relations.parent.is_none() && run.note.cleanup.is_none() && !may_hold {
-                    return self.clear(actor, &ending).await;
-                }
-            }
-            match self.rows.run_of(actor).await? {
-                Some(ended) => self.ask_for_cleanup(&ended).await.and(self.clear_ended(&ended).await),
-                None => Ok(()),
-            }
-        })
-    }
-
-    /// Fails a run of any workflow that has no workers. If it has a parent or a cleanup, the next sweep comes back to it.
-    pub(crate) async fn end_stranded(self, run: &Run, failure: Failure) -> Result<(), Fault> {
-        let Run { actor, record, .. } = run;
-        let ending = Ending::of(Ended::Failed(failure), record.objects, self.runtime.stamp(actor));
-        if run.note.cleanup.is_none() && record.relations.parent.is_none() {
-            return self.end_as(actor, ending).await;
-        }
-        self.rows.plan_removal(actor).await?;
-        if self.rows.end_run(actor, &ending, OnEnd::KeepTimer).await?.fresh {
-            self.record(actor, &ending.ended);
-        }
-        self.notify_parent(run).await?;
-        self.rows.check_at(run, self.rows.now()).await
-    }
-
-    /// Has a sweeper start the cleanup of a run, if that is due and nobody has begun.
-    async fn ask_for_cleanup(self, run: &Run) -> Result<(), Fault> {
-        if !run.awaits_cleanup() || run.stage != Stage::NotStopped {
-            return Ok(());
-        }
-        // Events of a run that is past its deadline are dropped.
-        let runtime = self.runtime;
-        if runtime.owns(run) && !runtime.is_passive && !runtime.is_past(&run.record.term).await {
-            self.rows.check_by(run, self.rows.soon()).await?;
-            if SweeperOf::own(runtime).send(&run.actor, Vec::new(), Task::Attend).await {
-                return Ok(());
-            }
-        }
-        self.rows.check_by(run, self.rows.now()).await
-    }
-
-    /// Ends a run that another one continues, unless it has ended otherwise. Its parent hears nothing. Returns whether
-    /// it has moved.
-    pub(crate) async fn end_moved(self, actor: &Actor) -> Result<bool, Fault> {
-        if self.rows.end_run(actor, &self.moved(actor), OnEnd::KeepTimer).await?.fresh {
-            self.runtime.record(Measured::RunEnded { status: "moved" });
-            return Ok(true);
-        }
-        Ok(self.rows.state_of(actor).await?.is_move())
-    }
-
-    /// Takes a run that has moved out of the run index, once the new run exists.
-    pub(crate) async fn clear_moved(self, actor: &Actor) -> Result<(), Fault> {
-        self.clear(actor, &self.moved(actor)).await
-    }
-
-    /// Deletes the objects of a run that another one continues. If a branch has ended with an `Err`, they are kept: a later
-    /// redrive needs the arguments of its call.
-    pub(crate) async fn hand_over(self, old: &Actor, has_failed_branch: bool) -> Result<(), Fault> {
-        let from = if has_failed_branch { CloudSet::NONE } else { CloudSet::ALL };
-        self.values.delete(&old.of, ObjectsOf::Work, from).await
-    }
-
-    fn moved(self, actor: &Actor) -> Ending {
-        Ending::of(Ended::Cancelled, CloudSet::NONE, self.runtime.stamp(actor))
-    }
-
-    fn record(self, actor: &Actor, ended: &Ended) {
-        let status = match ended {
-            Ended::Returned(_) => "returned",
-            Ended::Err(_) => "err",
-            // The cause may quote a value of the user.
-            Ended::Failed(failure) => {
-                let workflow = self.runtime.definition.name;
-                tracing::error!(target: LOG_TARGET, workflow, run = %actor.run, at = failure.at, "{RUN_FAILED}");
-                "failed"
-            }
-            Ended::Cancelled => "cancelled",
-        };
-        self.runtime.record(Measured::RunEnded { status });
-    }
-
-    /// Repeats what follows the end of a run, because the process that ended it may have crashed.
-    pub(crate) fn clear_ended(self, run: &'r Run) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let Some(end) = run.state.end() else { return Ok(()) };
-            self.notify_parent(run).await?;
-            Hold::record(self.runtime, run).await?;
-            if run.awaits_cleanup() {
-                return self.values.delete(&run.actor.of, ObjectsOf::Work, end.ending.objects_left()).await;
-            }
-            self.clear(&run.actor, &end.ending).await
-        })
-    }
-
-    /// Removes an ended run from the run index, unless its cleanup has yet to start.
-    pub(crate) async fn leave_index(self, run: &Run) -> Result<(), Fault> {
-        let Some(end) = run.state.end().filter(|_| !run.awaits_cleanup()) else { return Ok(()) };
-        self.rows.leave_index(&run.actor, &end.ending).await
-    }
-
-    /// Reads the actor's run, unless its record is damaged. Such a run has to end, too.
-    async fn readable(self, actor: &Actor) -> Result<Option<Run>, Fault> {
-        match self.rows.run_of(actor).await {
-            Err(fault) if fault.is_of_the_code() => Ok(None),
-            Ok(Some(run)) if run.note.cleanup.is_some() => self.rows.resolve(run).await.map(Some),
-            run => run,
-        }
-    }
-
-    /// Notifies the wait for an ended child. A wait that opens later reads the child's end itself.
-    async fn notify_parent(self, child: &Run) -> Result<(), Fault> {
-        let Some(wait) = &child.record.relations.parent else { return Ok(()) };
-        let Some(parent) = self.rows.latest(&wait.run).await?.filter(Run::is_open) else { return Ok(()) };
-        let sweeper = SweeperOf { workflow: &wait.workflow, ..SweeperOf::run(self.runtime, &parent) };
-        sweeper.notify(&parent.actor, &RowKey::child(&parent.actor.of, wait.birth, &wait.path)).await
-    }
-
-    /// Deletes what is stored for a run with this end. A cancelled run then leaves the run index; any other
-    /// run has already left it.
-    async fn clear(self, actor: &Actor, ending: &Ending) -> Result<(), Fault> {
-        self.values.delete(&actor.of, ObjectsOf::Work, ending.objects_left()).await?;
-        if ending.ended == Ended::Cancelled && !self.runtime.options.is_exported {
-            self.rows.leave_index(actor, ending).await?;
-        }
-        Ok(())
-    }
+    runtime.record(Measured::RunEnded { status });
 }

@@ -22,6 +22,7 @@ use crate::{
     protocol::{
         commit::{Committed, Decider, Successor},
         cursor::At,
+        end,
         execute::{Loaded, glue},
         extensions::{
             batch::placement::place_in_batches,
@@ -102,7 +103,7 @@ impl<'r> Decider<'r> {
         let Some((frame, around)) = frames.split_last() else { return Ok(None) };
         let found = frame.fan_in.limit().and_then(|limit| at_most::find(frame.of, limit, place));
         let Some((part, within)) = found else { return Ok(None) };
-        let is_over = self.cleaner.is_over(actor, CloudSet::NONE);
+        let is_over = end::tidy_if_over(self.runtime, actor, CloudSet::NONE);
         let (part, is_over) = future::join(self.values.fetch(&actor.of, part), is_over).await;
         // If the run's table cannot be read, branches on other clouds continue.
         if is_over.unwrap_or(false) {
@@ -149,7 +150,7 @@ impl<'r> Decider<'r> {
     ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
             let Some((frame, around)) = frames.split_last() else {
-                self.cleaner.end_as(actor, arrived).await?;
+                end::end_run(self.runtime, actor, arrived).await?;
                 return Ok(None);
             };
             if frame.fan_in.fails_fast() {
@@ -220,7 +221,7 @@ impl<'r> Decider<'r> {
                 // This execution may have stored values after the end of the run.
                 let stored =
                     if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
-                if !stored.is_empty() && self.cleaner.is_over(actor, stored).await? {
+                if !stored.is_empty() && end::tidy_if_over(self.runtime, actor, stored).await? {
                     return Ok(None);
                 }
                 // A full row has no late arrivals, because each slot is filled once.
@@ -242,7 +243,7 @@ impl<'r> Decider<'r> {
                     if !theirs.is_empty() && theirs.iter().all(|theirs| theirs.stamp.event != actor.event) {
                         return Ok(None);
                     }
-                    if self.cleaner.is_over(actor, objects).await? {
+                    if end::tidy_if_over(self.runtime, actor, objects).await? {
                         return Ok(None);
                     }
                 }

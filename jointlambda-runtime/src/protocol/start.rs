@@ -26,7 +26,7 @@ use crate::{
     protocol::{
         commit::{Committed, Successor},
         dispatch::{go_on, or_fail},
-        end::Cleaner,
+        end,
         execute::glue,
         extensions::{
             batch::placement::place_in_batches, delivery::sweepers::SweeperOf, max_calls::check_calls,
@@ -474,7 +474,7 @@ pub(crate) fn create<'a>(
                 if existing.actor.of != actor.of {
                     values.delete(&actor.of, ObjectsOf::Run, objects).await?;
                 } else if !objects.is_empty() && existing.state.end().is_some() {
-                    Cleaner::of(runtime).is_over(actor, objects).await?;
+                    end::tidy_if_over(runtime, actor, objects).await?;
                 }
                 Ok(Some(existing))
             }

@@ -14,7 +14,7 @@ use crate::{
     error::Fault,
     id::RunId,
     lang::cleanup::{AbortReason, Aborted, CleanupSite},
-    protocol::{end::Cleaner, extensions::delivery::delayed, failover::Sender, start},
+    protocol::{end, extensions::delivery::delayed, failover::Sender, start},
     runtime::{Runtime, actor::Actor},
     store::{
         compensations,
@@ -80,7 +80,7 @@ impl<'r> CleanupStarter<'r> {
             if self.runtime.options.is_exported {
                 return rows.check_at(run, rows.now()).await;
             }
-            Cleaner::of(self.runtime).leave_index(&Run { stage, ..run.clone() }).await
+            end::leave_index(self.runtime, &Run { stage, ..run.clone() }).await
         })
     }
 

@@ -11,7 +11,7 @@ use crate::{
     error::Fault,
     id::RowKey,
     protocol::{
-        end::Cleaner,
+        end,
         extensions::limits::Limits,
         failover::{OpenCall, Outgoing, SendMode, Sender},
     },
@@ -70,13 +70,12 @@ fn duration_text(seconds: u64) -> String {
 #[derive(Clone, Copy)]
 pub(crate) struct Recoverer<'r> {
     runtime: &'r Runtime,
-    cleaner: Cleaner<'r>,
     sender: Sender<'r>,
 }
 
 impl<'r> Recoverer<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Recoverer { runtime, cleaner: Cleaner::of(runtime), sender: Sender::new(runtime) }
+        Recoverer { runtime, sender: Sender::new(runtime) }
     }
 
     /// Sends the open calls of a run again. A sweep passes `look`, and then only calls are sent that have
@@ -114,7 +113,7 @@ impl<'r> Recoverer<'r> {
                 }
                 (sending, walked) => sending.and(walked),
             };
-            match self.cleaner.unless_ended(actor, done).await {
+            match end::tidy_after_event(self.runtime, actor, done).await {
                 Err(fault) if fault.is_of_the_code() => Err(fault),
                 done => Ok(Resumed { sent, is_whole, done, parts, waits: walk.waits() }),
             }
@@ -184,14 +183,14 @@ impl<'r> Recoverer<'r> {
     ) -> BoxFuture<'r, Result<bool, Fault>> {
         Box::pin(async move {
             let stopped = self.close(run, until).await;
-            if stopped.is_err() && self.cleaner.has_ended(actor).await? {
+            if stopped.is_err() && end::has_ended(self.runtime, actor).await? {
                 return Ok(true);
             }
             // A damaged part will never be read. After the deadline the run ends, even if other parts cannot be read.
             if stopped.as_ref().map_or_else(Fault::is_damage, |is_whole| *is_whole)
                 || self.runtime.is_past(&actor.term).await
             {
-                return self.cleaner.end_cancelled(run).await.map(|()| true);
+                return end::end_cancelled(self.runtime, run).await.map(|()| true);
             }
             stopped?;
             tracing::warn!(run = %actor.run, "not stopped completely: the next sweep tries again, and the deadline ends it");

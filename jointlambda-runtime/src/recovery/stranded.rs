@@ -6,7 +6,7 @@
 
 use crate::{
     error::Fault,
-    protocol::{end::Cleaner, failover::Sender},
+    protocol::{end, failover::Sender},
     runtime::Runtime,
     store::runs::{Owner, Run, RunState},
     wire::envelope::Failure,
@@ -29,14 +29,14 @@ impl Stranded {
         }
         // Any worker drops its events unread.
         if self.0.is_past(&run.record.term).await {
-            return Cleaner::of(&self.0).end_cancelled(run).await;
+            return end::end_cancelled(&self.0, run).await;
         }
         // Workers of the release 54cf1f5 do not report, so only the events that they hold show them.
         let is_held = Sender::new(&self.0).discard(run.record.deployment, &run.actor.run).await?;
         if is_held || self.0.owner_of(run.record.deployment).await? != Owner::Nobody {
             return Ok(());
         }
-        Cleaner::of(&self.0).end_cancelled(run).await
+        end::end_cancelled(&self.0, run).await
     }
 
     /// Fails an open run that is past its deadline.
@@ -44,6 +44,6 @@ impl Stranded {
         let cause =
             format!("{}, and no worker ran its version", super::recoverer::not_ended(&run.record.term));
         let failure = Failure::new("the run", Vec::new(), cause, 1);
-        Cleaner::of(&self.0).end_stranded(run, failure).await
+        end::end_stranded(&self.0, run, failure).await
     }
 }

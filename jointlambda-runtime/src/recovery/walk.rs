@@ -24,6 +24,7 @@ use crate::{
     protocol::{
         commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
+        end,
         extensions::{
             limits::Limits,
             retry::{self, Phase},
@@ -347,7 +348,7 @@ impl<'a> Walker<'a> {
             Follows::Arrival(..) | Follows::Failure(_) if is_over => Ok(()),
             Follows::Arrival(frames, arrived) => self.arrive(frames, arrived, found).await,
             Follows::Failure(Ending { ended, objects, .. }) => match self.purpose {
-                Purpose::Resume { .. } => self.decider.cleaner.end(self.actor, ended, objects).await,
+                Purpose::Resume { .. } => end::end_now(self.runtime, self.actor, ended, objects).await,
                 Purpose::Stop | Purpose::Find { .. } => Ok(()),
             },
             Follows::Nothing => Ok(()),

@@ -10,6 +10,7 @@ use crate::{
     backoff::is_past,
     error::{Fault, chain},
     id::RowKey,
+    protocol::end,
     recovery::traced::{Exporter, Unread},
     store::{runs::Run, timers::Timer},
     time::{DAY_MS, Timestamp},
@@ -84,7 +85,7 @@ impl<'r> Sweeper<'r> {
         if let Some(exporter) = exporter {
             self.export_to(exporter, &run, until).await?;
         }
-        self.cleaner.leave_index(&run).await.map_err(told)?;
+        end::leave_index(self.runtime, &run).await.map_err(told)?;
         Ok(exporter.is_some())
     }
 
@@ -101,7 +102,7 @@ impl<'r> Sweeper<'r> {
             let pause = self.runtime.pause(now.saturating_sub(started_at));
             self.timers.set(key, Timer::Export { started_at }, now.saturating_add(pause), now).await?;
             // The sweep that found it may have died before it deleted the run's objects.
-            self.cleaner.clear_ended(&run).await?;
+            end::finish_ended(self.runtime, &run).await?;
         }
         Ok(Some(run))
     }

@@ -16,7 +16,7 @@ use crate::{
     carryover::earlier,
     error::{Fault, chain},
     id::RowKey,
-    protocol::end::Cleaner,
+    protocol::end,
     recovery::{
         cleanup::CleanupStarter,
         recoverer::{Recoverer, Resumed},
@@ -131,7 +131,7 @@ impl<'r> Keeper<'r> {
 
             (Duty::Expire, Code) => {
                 let failure = Recoverer::of(runtime).overdue(run, self.now).await;
-                Cleaner::of(runtime).end(&run.actor, Ended::Failed(failure), run.record.objects).await?;
+                end::end_now(runtime, &run.actor, Ended::Failed(failure), run.record.objects).await?;
                 checked.swept.overdue += 1;
             }
             (Duty::Expire, Tables | Row) => Stranded::of(runtime).expire(run).await?,
@@ -253,7 +253,7 @@ impl<'r> Keeper<'r> {
         let Keeper { runtime, run, now, .. } = self;
         let pause = runtime.pause(now.saturating_sub(run.ended_at().unwrap_or(now)));
         self.rows().record_check(run, now, now.saturating_add(pause)).await?;
-        Cleaner::of(runtime).clear_ended(run).await?;
+        end::finish_ended(runtime, run).await?;
 
         match CleanupStarter::of(runtime, run) {
             Some(starter) => starter.advance(self.until).await,
@@ -274,7 +274,7 @@ impl<'r> Keeper<'r> {
         };
         Timers::of_deployment(self.rows(), run.record.deployment).set(&key, timer, next, now).await?;
 
-        if let Err(fault) = Cleaner::of(runtime).clear_ended(run).await {
+        if let Err(fault) = end::finish_ended(runtime, run).await {
             // Its objects have to be deleted, also while the collector is down.
             self.check_next(next).await?;
             return Err(fault);
@@ -288,7 +288,7 @@ impl<'r> Keeper<'r> {
         let is_related = is_own_child || run.note.cleanup.is_some();
         let is_exported = runtime.options.is_exported || self.access == Access::Row && !is_related;
         if self.access == Access::Code || !is_exported || now >= export::given_up_at(run) {
-            Cleaner::of(runtime).leave_index(run).await?;
+            end::leave_index(runtime, run).await?;
         }
         Ok(None)
     }
@@ -371,5 +371,5 @@ pub(super) async fn give_up(
     fault: &Fault,
 ) -> Result<(), Fault> {
     let failure = Failure::new("the run", Vec::new(), fault.to_string(), 1);
-    Cleaner::of(runtime).end(actor, Ended::Failed(failure), objects).await
+    end::end_now(runtime, actor, Ended::Failed(failure), objects).await
 }

@@ -23,7 +23,7 @@ use crate::{
     backoff::is_past,
     error::{Fault, chain},
     id::RowKey,
-    protocol::{end::Cleaner, extensions::limits::renew_rules},
+    protocol::extensions::limits::renew_rules,
     recovery::traced::Exporter,
     runtime::{Runtime, actor::Actor},
     store::{
@@ -160,14 +160,13 @@ pub(crate) struct Sweeper<'r> {
     runtime: &'r Runtime,
     rows: Rows<'r>,
     timers: Timers<'r>,
-    cleaner: Cleaner<'r>,
     exporter: Option<&'r dyn Exporter>,
 }
 
 impl<'r> Sweeper<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
         let rows = runtime.home_rows();
-        Sweeper { runtime, rows, timers: Timers::of(runtime), cleaner: Cleaner::of(runtime), exporter: None }
+        Sweeper { runtime, rows, timers: Timers::of(runtime), exporter: None }
     }
 
     fn sweep(self, max_runs: usize, time: Option<Duration>) -> BoxFuture<'r, Result<Swept, Fault>> {

@@ -238,7 +238,7 @@ impl<'r> Gate<'r> {
         let (own, now) = (&self.actor.term, rows.start_time(&run));
         if parent.is_none() {
             // If the process is frozen after this, the new run is as late as this one.
-            late::check_run(self.runtime, self.actor, own.started_at).await?;
+            late::refuse_if_over(self.runtime, self.actor, own.started_at).await?;
         }
         if parent.is_none() || self.awaited().has_chosen_key {
             guest.fence_old_tables(&run, now).await?;

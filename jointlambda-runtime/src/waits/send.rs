@@ -30,7 +30,7 @@ impl Gate<'_> {
         let request = Values::of(self.runtime)
             .fetch(&self.actor.of, self.variable(REQUEST).ok_or_else(missing)?)
             .await?;
-        late::check_run(self.runtime, self.actor, self.actor.term.started_at).await?;
+        late::refuse_if_over(self.runtime, self.actor, self.actor.term.started_at).await?;
 
         let sent = self.deliver(birth, codec::unpack(&request, "a message")?).await?;
         let mut ending = self.ending(Ended::Returned(Value::Inline(codec::pack(&sent))));

@@ -14,7 +14,7 @@ use crate::{
     id::RowKey,
     protocol::{
         commit::Decider,
-        dispatch,
+        dispatch, end,
         extensions::delivery::{delayed, sweepers::SweeperOf},
     },
     runtime::{Runtime, actor::Actor},
@@ -139,7 +139,7 @@ impl<'r> Waker<'r> {
             }
             gate.release(&arrived).await?;
             let full = self.decider.full_of(waiting.join(&actor), &waiting.frame, &arrived);
-            self.decider.cleaner.unless_ended(&actor, dispatch::fire(self.runtime, full).await).await?;
+            end::tidy_after_event(self.runtime, &actor, dispatch::fire(self.runtime, full).await).await?;
             self.schedule_sweep(gate).await?;
             gate.close().await.map(|()| true)
         })

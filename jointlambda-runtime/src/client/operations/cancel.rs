@@ -9,7 +9,7 @@ use crate::{
     carryover::{self, OpenRun, earlier},
     client::{Core, RunError, Status},
     id::{DeploymentId, RunId},
-    protocol::end::Cleaner,
+    protocol::end,
     recovery::{recoverer::Recoverer, stranded::Stranded},
     store::runs::{Cancel, Run, Stage},
     waits::child::has_left_children,
@@ -68,7 +68,7 @@ impl Core {
                     _ => {}
                 }
                 // The client that cancelled the run may have crashed before its parent knew.
-                Cleaner::of(runtime).clear_ended(&run).await?;
+                end::finish_ended(runtime, &run).await?;
                 return Ok(Status::of(&run));
             }
             // A migrated run continues in its original store.

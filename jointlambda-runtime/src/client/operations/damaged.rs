@@ -4,7 +4,7 @@ use crate::{
     client::{Core, MAX_REDRIVES, Status},
     error::Fault,
     id::RunId,
-    protocol::end::Cleaner,
+    protocol::end,
     runtime::actor::Actor,
     store::runs::{Run, RunState},
     wire::envelope::{CloudSet, Ended, Term},
@@ -52,7 +52,7 @@ impl Core {
             return Ok(ended);
         }
         let actor = chain.last().expect("it ends with the damaged run");
-        match Cleaner::of(&self.runtime).end(actor, Ended::Cancelled, CloudSet::NONE).await {
+        match end::end_now(&self.runtime, actor, Ended::Cancelled, CloudSet::NONE).await {
             Err(fault) if !fault.is_damage() => Err(fault),
             _ => Ok(Status::Cancelled),
         }

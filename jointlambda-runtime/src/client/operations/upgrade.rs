@@ -14,7 +14,7 @@ use crate::{
     client::{Client, Core, RedriveError},
     error::Fault,
     id::RunId,
-    protocol::end::Cleaner,
+    protocol::end,
     store::runs::Run,
 };
 
@@ -203,9 +203,7 @@ impl Core {
                 Err(Obstacle::Refused(Refusal { why, help })) => Upgraded::Refused { why, help },
                 Err(Obstacle::Lock(error)) => return Err(UpgradeError::Lock(error.to_string())),
                 // Its end has deleted its values. Another process may have moved it, to any definition.
-                Err(Obstacle::Fault(_)) if Cleaner::of(&self.runtime).has_ended(&run.actor).await? => {
-                    Upgraded::Busy
-                }
+                Err(Obstacle::Fault(_)) if end::has_ended(&self.runtime, &run.actor).await? => Upgraded::Busy,
                 Err(Obstacle::Fault(fault)) if fault.is_of_the_code() => {
                     Upgraded::Refused { why: fault.to_string(), help: "cancel the run".to_owned() }
                 }

@@ -8,7 +8,7 @@ use crate::{
     client::{Core, RunError, StartError, Status},
     error::Fault,
     id::{DeploymentId, RunId},
-    protocol::end::Cleaner,
+    protocol::end,
     recovery::recoverer::Recoverer,
     store::runs::Run,
     wire::envelope::CloudSet,
@@ -20,7 +20,7 @@ impl Core {
         let (theirs, ours) = (run.record.deployment, self.runtime.deployment);
         if !run.is_open() {
             // The process that ended the run may have crashed before it deleted the stored values.
-            return Ok(Cleaner::of(&self.runtime).is_over(&run.actor, CloudSet::NONE).await.map(drop)?);
+            return Ok(end::tidy_if_over(&self.runtime, &run.actor, CloudSet::NONE).await.map(drop)?);
         }
         if self.runtime.owns(run) {
             return Ok(self.send_again(run).await?);

@@ -13,7 +13,7 @@ use crate::{
         stream::{Opening, Writer},
         tags::NewTags,
     },
-    protocol::{commit::Decider, end::Cleaner},
+    protocol::{commit::Decider, end},
     runtime::Runtime,
     store::{
         step::{Step, call_id},
@@ -125,7 +125,7 @@ impl Home for Rows {
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
         async {
             Ok(Decider::of(&self.runtime).settled_or_lost(&self.step).await?.is_some()
-                || Cleaner::of(&self.runtime).is_over(&self.step.actor, CloudSet::NONE).await?)
+                || end::tidy_if_over(&self.runtime, &self.step.actor, CloudSet::NONE).await?)
         }
         .boxed()
     }

@@ -17,7 +17,10 @@ use tokio::time::Instant;
 use crate::{
     definition::NodeIndex,
     error::Fault,
-    protocol::commit::{Committed, CreatedBy, Decider, Successor},
+    protocol::{
+        commit::{Committed, CreatedBy, Decider, Successor},
+        end,
+    },
     runtime::{Runtime, actor::Actor, process::Process},
     store::step::Step,
     wire::envelope::{Call, CloudSet, Continuation},
@@ -96,11 +99,11 @@ impl<'r> FusedCalls<'r> {
 
     /// Whether no further call may begin: the run is past its deadline, has ended, or is being cancelled.
     async fn is_over(&self, actor: &Actor) -> bool {
-        let Decider { runtime, cleaner, .. } = self.decider;
+        let runtime = self.decider.runtime;
         // If the run row cannot be read, the run continues.
         let checks_run = self.ran.is_multiple_of(CALLS_PER_RUN_CHECK);
         runtime.is_past(&actor.term).await
-            || checks_run && cleaner.is_over(actor, CloudSet::NONE).await.unwrap_or(false)
+            || checks_run && end::tidy_if_over(runtime, actor, CloudSet::NONE).await.unwrap_or(false)
     }
 }
 

@@ -1,10 +1,11 @@
-//! Keeps a late event or a frozen worker from repeating a call of a run that was purged or removed.
+//! Keeps a late event or a frozen worker from acting for a run that was cancelled, purged or removed meanwhile.
 //!
 //! Only the rows of a run say that a call was made. They stay for at least a day after its end, and the queue of a database keeps
 //! an event for any time. So there, a run that is older than a day is read before each of its calls.
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::Storage;
+use tokio::time::Instant;
 
 use crate::{
     error::Fault,
@@ -18,18 +19,23 @@ const LOSERS_BEGIN_FOR_MS: u64 = 10 * 60 * 1_000;
 
 /// Fails if a call must not begin, unless its run was known to be open at a recent time. The fault goes unreported, because
 /// the run is over.
-pub(crate) async fn check_run(runtime: &Runtime, actor: &Actor, open_at: Timestamp) -> Result<(), Fault> {
+pub(crate) async fn refuse_if_over(
+    runtime: &Runtime,
+    actor: &Actor,
+    open_at: Timestamp,
+) -> Result<(), Fault> {
     let is_database = |cloud: usize| runtime.clouds[cloud].provider.row().storage == Storage::Database;
     let has_database = is_database(runtime.here.into()) || is_database(runtime.definition.home.into());
     let is_recent = runtime.now().saturating_sub(open_at) < EVENTS_LEFT_FOR.as_millis() as u64;
 
-    if has_database && !is_recent && is_over(runtime, actor).await? {
+    if has_database && !is_recent && purge_if_removed(runtime, actor).await? {
         return Err(Fault::Foreign("dropped a late call of a run that is over".to_owned()));
     }
     Ok(())
 }
 
-fn is_over<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a, Result<bool, Fault>> {
+/// Returns whether the run is over. If the run was removed, this purges what a frozen worker has written since.
+fn purge_if_removed<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a, Result<bool, Fault>> {
     Box::pin(async move {
         let rows = runtime.home_rows();
         let started_at = actor.term.started_at;
@@ -47,4 +53,19 @@ fn is_over<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a, Result<b
         }
         Ok(is_gone)
     })
+}
+
+/// Reads whether the run was cancelled or removed while the actor's process was frozen or cut off. Only where workers report
+/// can another version end a run without fencing its calls: see `recovery/stranded.rs`.
+pub(crate) async fn has_missed_cancellation(runtime: &Runtime, actor: &Actor) -> Result<bool, Fault> {
+    if !matches!(runtime.here().provider.row().storage, Storage::Database) || !actor.is_stale() {
+        return Ok(false);
+    }
+
+    let asked_at = Instant::now();
+    let state = Box::pin(runtime.home_rows().state_of(actor)).await?;
+    let is_cancelled = state.is_cancelled() || matches!(state, RunState::Gone);
+
+    actor.confirm((!is_cancelled).then_some(asked_at));
+    Ok(is_cancelled)
 }

@@ -1,10 +1,19 @@
-//! Optional features.
+//! The only door from the plain protocol to its optional features.
+//!
+//! You can follow a sequence, a fan-out, a fan-in and a failover without this folder. Each feature, such as `retry`, a race
+//! or a batch, has one file or folder here. The files of the protocol never name a feature. They call a function of this file
+//! at each moment where a feature may have work to do, and that function lists the features in the order in which they run.
+//!
+//! To add a feature, give it a module here, and add a line to the moments that it needs. A workflow that does not use the
+//! feature must pay no request and no allocation for it. `tests/integration/structure.rs` checks that the protocol uses no
+//! other door.
 
 pub(crate) mod at_most_once;
 pub(crate) mod batch;
 pub(crate) mod call_info;
 pub(crate) mod children;
 pub(crate) mod chunks;
+pub(crate) mod cleanups;
 pub(crate) mod delivery;
 pub(crate) mod fail_fast;
 pub(crate) mod fusion;
@@ -16,6 +25,85 @@ pub(crate) mod outbox;
 pub(crate) mod pure;
 pub(crate) mod race;
 pub(crate) mod rehearsal;
+pub(crate) mod related_runs;
 pub(crate) mod retry;
 pub(crate) mod waits;
 pub(crate) mod within;
+
+use crate::{
+    backend::Arrived,
+    error::Fault,
+    protocol::end::EndedBy,
+    runtime::{Runtime, actor::Actor},
+    store::{
+        runs::{OnEnd, Run},
+        series::Hold,
+    },
+    wire::envelope::Ending,
+};
+
+// The start of a run: `start.rs`.
+
+// A call: `call.rs`.
+
+// The function of a call: `execute.rs`.
+
+// The glue: `glue.rs`.
+
+// The commit: `commit.rs`.
+
+// The dispatch: `dispatch.rs`.
+
+// An invocation: `failover.rs`.
+
+// A fan-in: `fan_in.rs`.
+
+// The end of a run: `end.rs`.
+
+/// The end of a run is about to be written. Returns whether the run keeps its timer, so that a sweep comes back to it.
+pub(super) async fn before_end(runtime: &Runtime, actor: &Actor, ending: &Ending) -> Result<OnEnd, Fault> {
+    cleanups::advance_timer_if_aborted(runtime, actor, ending).await?;
+
+    // This does not depend on `ending`: a late execution with a value must not take the timer from a run that has ended
+    // otherwise.
+    let keeps_timer = runtime.options.is_exported || related_runs::may_exist(runtime);
+    Ok(if keeps_timer { OnEnd::KeepTimer } else { OnEnd::CancelTimer })
+}
+
+/// The run row has answered the write of an end.
+pub(super) async fn on_end(
+    runtime: &Runtime,
+    actor: &Actor,
+    ending: &Ending,
+    answer: &Arrived,
+) -> Result<(), Fault> {
+    if related_runs::may_exist(runtime) {
+        let by = if answer.fresh { EndedBy::ThisWrite } else { EndedBy::EarlierWrite };
+        related_runs::follow_end(runtime, actor, ending, by).await?;
+    }
+    Ok(())
+}
+
+/// A cancellation has ended a run. [`after_end`] follows, even if this fails.
+pub(super) async fn on_cancellation(runtime: &Runtime, run: &Run) -> Result<(), Fault> {
+    cleanups::ask_sweeper_to_start(runtime, run).await
+}
+
+/// What follows the end of a run, however the run has ended. Each of these can be repeated.
+pub(super) async fn after_end(runtime: &Runtime, run: &Run, by: EndedBy) -> Result<(), Fault> {
+    // The parent comes first, because it is waiting.
+    children::notify_parent(runtime, run).await?;
+
+    // Only the run's own workflow can record that its series is held.
+    if by != EndedBy::OtherVersion {
+        Hold::record(runtime, run).await?;
+    }
+
+    // The start of a cleanup walks through the run, and so repeats its end. That end must not ask again.
+    if by == EndedBy::ThisWrite {
+        cleanups::ask_sweeper_to_start(runtime, run).await?;
+    }
+    Ok(())
+}
+
+// A dead letter: `dead_letter.rs`.

@@ -24,12 +24,12 @@ use crate::{
     },
     protocol::{
         commit::{Commit, Decider},
-        dispatch,
+        dispatch, end,
         execute::Loaded,
         extensions::{
             batch::gather::{Seal, Slot, batch_key},
             call_info::id_of,
-            late,
+            cleanups, late,
         },
         failover::Sender,
     },
@@ -95,7 +95,7 @@ impl<'r> Batches<'r> {
                     let looked = self.look_at(member).await;
                     match looked {
                         Ok(open) => (open, Ok(())),
-                        Err(fault) => (None, decider.cleaner.unless_ended(&actor, Err(fault)).await),
+                        Err(fault) => (None, end::tidy_after_event(runtime, &actor, Err(fault)).await),
                     }
                 })
                 .buffered(CONCURRENCY);
@@ -110,7 +110,7 @@ impl<'r> Batches<'r> {
 
             // The process may have been frozen while it looked at the other members.
             for (member, _) in &open {
-                late::check_run(runtime, &member.step.actor, checked_at).await?;
+                late::refuse_if_over(runtime, &member.step.actor, checked_at).await?;
             }
 
             let remaining = delivery.remaining.saturating_sub(early);
@@ -145,7 +145,7 @@ impl<'r> Batches<'r> {
                     Some(outcome) => self.settle(member, outcome, loaded).await,
                     None => sender.send_alone(&member.step, &member.call).await,
                 };
-                decider.cleaner.unless_ended(&actor, committed).await
+                end::tidy_after_event(runtime, &actor, committed).await
             });
             stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
         })
@@ -173,7 +173,7 @@ impl<'r> Batches<'r> {
                         None => sender.send_alone(&step, &call).await,
                     }
                 };
-                decider.cleaner.unless_ended(&actor, done.await).await
+                end::tidy_after_event(runtime, &actor, done.await).await
             });
             stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
         })
@@ -259,9 +259,9 @@ impl<'r> Batches<'r> {
     async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
         let step = &member.step;
         match self.decider.settled_or_lost(step).await? {
-            None if self.decider.cleaner.is_too_late_to_undo(&step.actor).await? => Ok(None),
+            None if cleanups::is_too_late_to_undo(self.runtime, &step.actor).await? => Ok(None),
             None => {
-                late::check_run(self.runtime, &step.actor, step.actor.term.started_at).await?;
+                late::refuse_if_over(self.runtime, &step.actor, step.actor.term.started_at).await?;
                 let args = self.decider.values.fetch(&step.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))
             }

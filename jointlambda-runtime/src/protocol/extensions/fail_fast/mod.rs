@@ -11,7 +11,7 @@ use crate::{
     backend::Arrived,
     codec,
     error::Fault,
-    protocol::{commit::Decider, fan_in::arrival_in},
+    protocol::{commit::Decider, end, fan_in::arrival_in},
     runtime::actor::Actor,
     store::{
         rows::Rows,
@@ -79,7 +79,7 @@ impl Decider<'_> {
         // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
         if !is_fresh
             && !actor.continues_any_outcome
-            && (end.stamp.event != actor.event || self.cleaner.is_over(actor, end.objects).await?)
+            && (end.stamp.event != actor.event || end::tidy_if_over(self.runtime, actor, end.objects).await?)
         {
             return Ok(None);
         }

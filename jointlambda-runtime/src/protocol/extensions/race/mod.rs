@@ -20,7 +20,7 @@ use crate::{
     },
     codec,
     error::{Fault, StoreError},
-    protocol::{commit::Decider, extensions::fail_fast},
+    protocol::{commit::Decider, end, extensions::fail_fast},
     runtime::actor::Actor,
     store::step::{DueFanIn, JoinRows, Step},
     wire::envelope::{Ended, Ending, FanIn, Frame},
@@ -112,7 +112,7 @@ impl<'r> Decider<'r> {
                 if theirs.is_some_and(|theirs| theirs.stamp.event != actor.event) {
                     return Ok(None);
                 }
-                if self.cleaner.is_over(actor, arrived.objects).await? {
+                if end::tidy_if_over(self.runtime, actor, arrived.objects).await? {
                     return Ok(None);
                 }
             }

@@ -27,6 +27,7 @@ use crate::{
     lang::machine::Outcome,
     protocol::{
         commit::Decider,
+        end,
         execute::{Again, Attempts},
         extensions::{
             delivery::{delayed, kept::KeptCall},
@@ -213,7 +214,7 @@ pub(crate) fn send<'a>(
         let kept = KeptCall::of(body)?;
         let (actor, objects) = (kept.actor(), kept.objects());
         let cancel = async || timers.cancel(key, &actor.term, SPARE_SLOT).await.map(|()| false);
-        if decider.cleaner.is_over(&actor, objects).await? {
+        if end::tidy_if_over(runtime, &actor, objects).await? {
             return cancel().await;
         }
         // Without a signature, the walk through its run sends the call.

@@ -15,6 +15,7 @@ use crate::{
         commit::{Committed, Decider},
         cursor::{At, FanOut, Position},
         dispatch::{Dispatch, FaultAt, Tasks, go_on_or_fail, positions},
+        end,
         extensions::{
             delivery::sweepers::{self, SweeperOf},
             race::select::arm,
@@ -178,7 +179,7 @@ pub(crate) fn take_over(runtime: &Runtime, join: Step) -> BoxFuture<'_, Result<(
     Box::pin(async move {
         let decider = Decider::of(runtime);
         match decider.settled(&join).await? {
-            Some(committed) if !decider.cleaner.is_over(&join.actor, join.objects).await? => {
+            Some(committed) if !end::tidy_if_over(runtime, &join.actor, join.objects).await? => {
                 go_on_or_fail(runtime, join, committed, 1).await
             }
             _ => Ok(()),
