@@ -18,10 +18,11 @@ use crate::{
     error::{Fault, StoreError},
     id::{Incarnation, RunId},
     protocol::{
-        commit::{Committed, Decider},
-        end,
+        commit, end,
         extensions::{delivery::sweepers::SweeperOf, limits::Limits},
         failover::Sender,
+        fan_in::Decider,
+        outcome::Committed,
         start::{self, RunSpec},
     },
     recovery::{cleanup::CleanupStarter, expiry, recoverer::Recoverer, stranded::Stranded, walk::OpenSteps},
@@ -324,6 +325,6 @@ async fn fence(reader: &Runtime, mut step: Step) -> Result<bool, Fault> {
         innermost.fan_in.unlimit();
     }
 
-    let settled = Decider::of(reader).commit_end(&step, Ended::Cancelled).await?;
+    let settled = commit::commit_end(reader, &step, Ended::Cancelled).await?;
     Ok(matches!(settled, Committed::Ended(Ending { ended: Ended::Cancelled, .. })))
 }

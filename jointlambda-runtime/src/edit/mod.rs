@@ -23,7 +23,7 @@ use crate::{
     definition::{NodeIndex, NodeKind, VarIndex},
     error::{Failed, Fault},
     lang::{lock::Described, machine::Input},
-    protocol::{commit::Decider, execute::Loaded},
+    protocol::glue::{self, Loaded},
     runtime::{Runtime, actor::Actor},
     store::step::Step,
     wire::{
@@ -275,9 +275,9 @@ impl Editor<'_> {
         let loaded = Loaded { frames, vars: call.vars.clone(), ..Loaded::default() };
         *part = match input {
             None => Continuation::Failed(instance.failure(node, cause, 1)),
-            Some(input) => Decider::of(runtime)
-                .compute_continuation(&mut instance, input, loaded)
-                .map_err(|fault| fault.to_string())?,
+            Some(input) => {
+                glue::after_call(runtime, &mut instance, input, loaded).map_err(|fault| fault.to_string())?
+            }
         };
         given.extend(result.clone().map(|result| (branch, result)));
         Ok(StoredEdit::new(edit.kind, &title, title.clone(), [None, result]))
@@ -303,7 +303,7 @@ pub(crate) fn pass_given_calls(
         let frames = frames_to(left, &branch);
         let mut instance = Step::new(actor, frames.clone(), node, turns, CloudSet::NONE);
         let loaded = Loaded { frames, vars, ..Loaded::default() };
-        *part_of(left, &branch) = Decider::of(runtime).compute_continuation(&mut instance, input, loaded)?;
+        *part_of(left, &branch) = glue::after_call(runtime, &mut instance, input, loaded)?;
     }
     Ok(())
 }

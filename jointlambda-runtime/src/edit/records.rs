@@ -9,7 +9,7 @@ use crate::{
     codec::json::to_json,
     error::Fault,
     id::{Digest, RunId},
-    protocol::commit::Decider,
+    protocol::outcome,
     runtime::{Runtime, actor::Actor},
     store::{repairs::log, step::Home},
     time::Timestamp,
@@ -103,7 +103,7 @@ impl Entry {
                 .await?
                 .map(|run| run.note.repaired.is_some_and(|repaired| repaired.mark == self.mark)),
             DecidingRow::Call(home) => {
-                Decider::of(runtime).stamp_in(home).await?.map(|stamp| stamp.event == self.mark)
+                outcome::read_stamp(runtime, home).await?.map(|stamp| stamp.event == self.mark)
             }
         })
     }

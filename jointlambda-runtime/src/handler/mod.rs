@@ -1,6 +1,7 @@
 //! What a function does when an envelope arrives. Start here to read the protocol.
 
 mod family;
+mod refused;
 
 use std::time::Duration;
 
@@ -65,7 +66,7 @@ impl Handler for Runtime {
         self.record(Measured::EventDropped {
             reason: if decoded.is_ok() { "dead_lettered" } else { "refused" },
         });
-        let Ok(envelope) = decoded else { return Receiver::of(self).refuse(function, &wire, given_up).await };
+        let Ok(envelope) = decoded else { return refused::fail_run(self, function, &wire, given_up).await };
         if self.is_forged(&envelope.term).await {
             return Ok(());
         }

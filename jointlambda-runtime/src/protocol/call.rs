@@ -7,27 +7,30 @@ use futures_util::future::{BoxFuture, Either, select};
 use jointlambda_providers::bounds::READ_AFTER_MS;
 use tokio::time::Instant;
 
+use super::{
+    commit::{self, Commit, Committer},
+    dispatch,
+    execute::{Answer, Attempts, noted_by},
+    extensions::{
+        CommitState, at_most_once, call_info, cleanups,
+        fusion::{FusedCalls, NextStep, may_be_decided},
+        late,
+        limits::Permit,
+        pure::{CompletedLine, Line},
+        race::losers::Guard,
+        retry, within,
+    },
+    failover::Sender,
+    fan_in::Decider,
+    glue::{self, Loaded},
+    outcome::{self, Committed},
+};
 use crate::{
     backend::Delivery,
     backoff,
     error::{Cause, Fault, GivenUp, StoreError, chain},
     lang::machine::{Input, Outcome},
-    protocol::{
-        commit::{Commit, Committed, Decider},
-        dispatch,
-        execute::{Answer, Attempts, Loaded, noted_by},
-        extensions::{
-            at_most_once, call_info, cleanups,
-            fusion::{FusedCalls, NextStep, may_be_decided},
-            late,
-            limits::Permit,
-            pure::{CompletedLine, Line},
-            race::losers::Guard,
-            retry, within,
-        },
-        failover::Sender,
-    },
-    runtime::Runtime,
+    runtime::{Runtime, process::Process},
     store::{
         attempts::AttemptCounter,
         step::{Ran, Step},
@@ -108,11 +111,12 @@ pub(crate) struct Receiver<'r> {
     pub(crate) runtime: &'r Runtime,
     pub(crate) decider: Decider<'r>,
     pub(crate) sender: Sender<'r>,
+    process: Option<Process>,
 }
 
 impl<'r> Receiver<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime) }
+        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime), process: None }
     }
 
     /// The same for an event whose attempts need this permit.
@@ -135,8 +139,7 @@ impl<'r> Receiver<'r> {
             // Such a function must not run again, so its value must not be lost: stores are retried to the end.
             let retry_until = function.at_most_once.then(|| Instant::now() + delivery.remaining);
             let mut fused_calls = FusedCalls::of(self.runtime, call, delivery.remaining)?;
-            let own =
-                Receiver { decider: Decider { process: Some(fused_calls.process), ..self.decider }, ..self };
+            let own = Receiver { process: Some(fused_calls.process), ..self };
             let mut call = Cow::Borrowed(call);
             loop {
                 let began = Instant::now();
@@ -149,7 +152,7 @@ impl<'r> Receiver<'r> {
                     }
                     decided => decided?,
                 };
-                let Commit::Continue(committed, made) = decided else { return Ok(()) };
+                let Commit::Dispatch(committed, made) = decided else { return Ok(()) };
                 match fused_calls.onward(step, committed, made).await? {
                     NextStep::NextCall(next, its_call) => {
                         #[cfg(feature = "testing")]
@@ -187,7 +190,8 @@ impl<'r> Receiver<'r> {
             if late::has_missed_cancellation(self.runtime, &step.actor).await? {
                 return Ok(Commit::Superseded);
             }
-            let found = self.run_unless_settled(step, call, order, left, self.decider.settled(step)).await?;
+            let found =
+                self.run_unless_settled(step, call, order, left, outcome::read(self.runtime, step)).await?;
             if retry_until.is_some() && matches!(found, Found::Fresh(..)) {
                 return backoff::retry_until(retry_until, self.decide(step, found))
                     .await
@@ -213,16 +217,19 @@ impl<'r> Receiver<'r> {
         match found {
             Found::Past | Found::Later => Ok(Commit::Skipped),
             // An earlier delivery of this event may have crashed after its commit. Then this execution continues.
-            Found::Committed(committed) => self.decider.found(step, committed).await,
+            Found::Committed(committed) => commit::adopt(self.runtime, step, committed).await,
             Found::Fresh(outcome, loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
                 let transaction = outcome.transaction.and_then(|left| left.ok());
-                let decider = Decider { transaction: transaction.as_deref(), ..self.decider };
-                decider.decide(step, Input::One(outcome.value), ran, loaded).await
+                let features = &CommitState::new(self.process, transaction);
+                Committer { runtime: self.runtime, features }
+                    .commit_result(step, Input::One(outcome.value), ran, loaded)
+                    .await
             }
             Found::CompletedLine(CompletedLine { continuation, ran, line, excerpt, bases }) => {
                 (step.ran, step.line, step.excerpt, step.bases) = (ran, line, excerpt, bases);
-                self.decider.decide_on(step, continuation).await
+                let features = &CommitState::new(self.process, None);
+                Committer { runtime: self.runtime, features }.commit_continuation(step, continuation).await
             }
         }
     }
@@ -359,7 +366,7 @@ impl<'r> Receiver<'r> {
                 if self.runtime.node(first.node)?.line.is_empty() {
                     return Ok(Found::Fresh(outcome, loaded));
                 }
-                if let Some(completed) = line.advance(self.decider, outcome, loaded)? {
+                if let Some(completed) = line.advance(self.runtime, outcome, loaded)? {
                     return Ok(Found::CompletedLine(completed));
                 }
             }
@@ -375,7 +382,7 @@ impl<'r> Receiver<'r> {
         delivery: Delivery,
         end: Instant,
     ) -> Result<(Answer<Committed>, Loaded), Fault> {
-        let (Receiver { runtime, decider, sender }, Line { at, call, frames, .. }) = (self, line);
+        let (Receiver { runtime, decider, sender, .. }, Line { at, call, frames, .. }) = (self, line);
         let ((node, function), actor) = (runtime.callee(call.node)?, &step.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
         let checked_at = runtime.now();
@@ -389,7 +396,7 @@ impl<'r> Receiver<'r> {
             return Ok((Answer::Queued(earlier), Loaded::default()));
         }
         let load = async {
-            let mut loaded = decider.executor.load(&actor.of, node.resume, frames, call.vars.clone()).await?;
+            let mut loaded = glue::load(runtime, &actor.of, node.resume, frames, call.vars.clone()).await?;
             loaded.bases.add([args.clone()]);
             Ok::<_, Fault>(loaded)
         };

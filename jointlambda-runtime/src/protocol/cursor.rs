@@ -7,11 +7,11 @@
 
 use std::{iter, sync::Arc};
 
+use super::{
+    extensions::race,
+    outcome::{Committed, Successor},
+};
 use crate::{
-    protocol::{
-        commit::{Committed, Successor},
-        extensions::race,
-    },
     runtime::actor::Actor,
     store::step::Step,
     time::Timestamp,

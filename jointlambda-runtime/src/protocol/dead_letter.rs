@@ -2,14 +2,18 @@
 
 use futures_util::future::BoxFuture;
 
+use super::{
+    call::Receiver,
+    commit::{self, Committer},
+    dispatch, glue,
+    outcome::{self, Committed},
+};
 use crate::{
     definition::{NodeDef, NodeKind},
     error::{Cause, Failed, Fault, GivenUp},
     lang::machine::Input,
-    protocol::{call::Receiver, commit::Committed, dispatch, end},
-    runtime::actor::Actor,
     store::step::{Ran, Step},
-    wire::envelope::{Call, CloudSet, Ended, Envelope, Failure, Task},
+    wire::envelope::{Call, Ended},
 };
 
 /// Log filters name this target, so it does not follow the path of the module.
@@ -39,16 +43,16 @@ impl<'r> Receiver<'r> {
                         // The code after the failed call is broken.
                         Err(fault) if fault.is_of_the_code() => {
                             let failure = step.failure(node, fault.to_string(), attempts);
-                            self.decider.commit_end(&step, Ended::Failed(failure)).await?
+                            commit::commit_end(self.runtime, &step, Ended::Failed(failure)).await?
                         }
                         Err(fault) => return Err(fault),
                     }
                 }
                 Cause::Function | Cause::Call => {
                     let failure = step.failure(node, given_up.why, attempts);
-                    self.decider.commit_end(&step, Ended::Failed(failure)).await?
+                    commit::commit_end(self.runtime, &step, Ended::Failed(failure)).await?
                 }
-                Cause::Surroundings => match self.decider.settled(&step).await? {
+                Cause::Surroundings => match outcome::read(self.runtime, &step).await? {
                     Some(committed) => committed,
                     None => {
                         tracing::warn!(target: LOG_TARGET, node = node.name, why = given_up.why, "left open for a sweep");
@@ -68,43 +72,10 @@ impl<'r> Receiver<'r> {
         call: &Call,
         (failed, ran): (Failed, Ran),
     ) -> Result<Option<Committed>, Fault> {
-        let executor = self.decider.executor;
         let of = step.actor.of;
-        let loaded = executor.load(&of, node.resume, &step.frames, call.vars.clone()).await?;
-        let decided = self.decider.decide(step, Input::Failed(failed), ran, loaded).await?;
+        let loaded = glue::load(self.runtime, &of, node.resume, &step.frames, call.vars.clone()).await?;
+        let decided =
+            Committer::new(self.runtime).commit_result(step, Input::Failed(failed), ran, loaded).await?;
         Ok(decided.into_outcome())
-    }
-
-    /// Handles an event that was refused, after the platform has given up on it.
-    pub(crate) fn refuse(
-        self,
-        function: &'r str,
-        wire: &'r [u8],
-        given_up: GivenUp,
-    ) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let (definition, deployment) = (self.runtime.definition, self.runtime.deployment);
-            let Some(envelope) = Envelope::refused(wire, definition, deployment) else {
-                // This version cannot judge what another version sent.
-                let why = given_up.why;
-                tracing::error!(target: LOG_TARGET, function, why, "dropped an envelope that is not of this deployment");
-                return Ok(());
-            };
-            let is_left_to_sweep = match envelope.task {
-                // A sweep sends all of these again: the calls of a batch or a chunk, and the wait.
-                Task::Batch(_) | Task::Chunk(_) | Task::Wake(_) | Task::Limit(..) => true,
-                _ if self.runtime.is_forged(&envelope.term).await => true,
-                _ if self.runtime.is_past(&envelope.term).await => true,
-                // The envelope was damaged in transit, and another execution was not.
-                _ if self.decider.has_continued(&envelope).await? => true,
-                _ => given_up.cause == Cause::Surroundings,
-            };
-            if is_left_to_sweep {
-                return Ok(());
-            }
-            let failure = Failure::new(function, Vec::new(), given_up.why, given_up.attempts);
-            let actor = Actor::copy(&envelope, given_up.attempts);
-            end::end_now(self.runtime, &actor, Ended::Failed(failure), CloudSet::NONE).await
-        })
     }
 }

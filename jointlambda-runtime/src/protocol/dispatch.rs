@@ -12,19 +12,20 @@ use futures_util::{
 };
 
 pub(crate) use super::extensions::{chunks::send::end_together, waits::take_over};
+use super::{
+    commit,
+    cursor::{At, FanOut, Follows, Position, Visit, Visitor},
+    end,
+    extensions::{fusion::follow, late},
+    failover::{Outgoing, SendMode, Sender},
+    fan_in::{ArrivalResult, Decider},
+    outcome::{Committed, Successor},
+};
 use crate::{
     backoff::CONCURRENCY,
     codec,
     definition::FunctionDef,
     error::Fault,
-    protocol::{
-        commit::{Committed, Decider, Successor},
-        cursor::{At, FanOut, Follows, Position, Visit, Visitor},
-        end,
-        extensions::{fusion::follow, late},
-        failover::{Outgoing, SendMode, Sender},
-        fan_in::ArrivalResult,
-    },
     runtime::{Runtime, actor::Actor},
     store::{
         payload::Values,
@@ -95,11 +96,10 @@ pub(crate) fn continue_abandoned(
     attempts: u32,
 ) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
-        let decider = Decider::of(runtime);
-        if !decider.should_continue(&step, &committed).await? {
+        let Some(committed) = commit::adopt(runtime, &step, committed).await?.into_outcome() else {
             return Ok(());
-        }
-        let Some((step, committed)) = follow(decider, step, committed).await? else { return Ok(()) };
+        };
+        let Some((step, committed)) = follow(runtime, step, committed).await? else { return Ok(()) };
         go_on_or_fail(runtime, step, committed, attempts).await
     })
 }

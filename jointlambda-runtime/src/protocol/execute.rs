@@ -11,33 +11,27 @@ use std::{
 use bytes::Bytes;
 use futures_util::{
     FutureExt,
-    future::{BoxFuture, Either, select, try_join_all},
+    future::{BoxFuture, Either, select},
 };
 use tokio::time::Instant;
 
+use super::extensions::limits::Permit;
 use crate::{
     backend::{Delivery, Handler as _, Measured},
     backoff,
-    definition::{FunctionDef, FunctionIndex, NodeDef, StateIndex},
+    definition::{FunctionDef, FunctionIndex, NodeDef},
     error::{Fault, StoreError, message_of},
-    id::Incarnation,
     lang::{
         abandonable::{self, Busy},
         around::hooked,
         current::{About, CurrentCall},
-        glue_context::GlueContext,
         in_place::Streak,
-        machine::{Machine, Outcome, Start, Started},
+        machine::{Outcome, Start, Started},
         private::wrong_count,
         transaction::is_conflict,
     },
-    protocol::extensions::{children::keys, limits::Permit},
-    runtime::{LONGEST, Runtime, actor::Actor},
-    store::{
-        attempts::{AttemptCounter, Why},
-        payload::{Bases, Values},
-    },
-    wire::envelope::{Continuation, Frame, Value, Vars},
+    runtime::{LONGEST, Runtime},
+    store::attempts::{AttemptCounter, Why},
 };
 
 /// How long the process waits to record a failed attempt.
@@ -48,15 +42,6 @@ pub(crate) const NOTED_AFTER_END: Duration = Duration::from_millis(100);
 
 /// A shorter pause before a retry costs less than another delivery.
 const LONGEST_PAUSE_IN_TURN: Duration = Duration::from_millis(250);
-
-/// What the glue after a call may read: the frames around the call, and its variables.
-#[derive(Default)]
-pub(crate) struct Loaded {
-    pub(crate) frames: Vec<Frame>,
-    pub(crate) vars: Vars,
-    /// Those of them that were stored, and the call's arguments.
-    pub(crate) bases: Bases,
-}
 
 /// The result of running a call.
 pub(crate) enum Answer<D> {
@@ -92,14 +77,13 @@ pub(crate) struct Again {
 #[derive(Clone, Copy)]
 pub(crate) struct Executor<'r> {
     runtime: &'r Runtime,
-    values: Values<'r>,
     /// Set for the event of a limited function. Each attempt needs a permit.
     pub(crate) permit: Option<&'r Permit<'r>>,
 }
 
 impl<'r> Executor<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Executor { runtime, values: Values::of(runtime), permit: None }
+        Executor { runtime, permit: None }
     }
 
     /// Returns the permit, if the function has a limit.
@@ -327,62 +311,11 @@ impl<'r> Executor<'r> {
             Ok(outcomes)
         })
     }
-
-    /// Fetches the stored variables that the glue will read. Variables that it only passes on stay stored.
-    pub(crate) fn load(
-        self,
-        of: &'r Incarnation,
-        state: StateIndex,
-        frames: &'r [Frame],
-        mut vars: Vars,
-    ) -> BoxFuture<'r, Result<Loaded, Fault>> {
-        Box::pin(async move {
-            let mut frames = frames.to_vec();
-            let reads = self.runtime.code.reads.get(usize::from(state)).copied().unwrap_or(&[]);
-            let all = frames.iter_mut().flat_map(|frame| frame.vars.iter_mut()).chain(vars.iter_mut());
-            let stored = all.filter(|(index, value)| value.bytes().is_none() && reads.contains(&index.0));
-            let read = stored.map(|(_, value)| async move {
-                let base = self.values.read(of, value).await?;
-                *value = match *value {
-                    Value::Stored(stored) => Value::Lasting(base.bytes.clone(), Some(stored)),
-                    _ => Value::Inline(base.bytes.clone()),
-                };
-                Ok::<_, Fault>(base)
-            });
-            let (read, mut bases) = (read.collect::<Vec<_>>(), Bases::default());
-            bases.add(try_join_all(read).await?);
-            Ok(Loaded { frames, vars, bases })
-        })
-    }
 }
 
 /// Until when an attempt that has just failed may be recorded, if its function had time until `end`.
 pub(crate) fn noted_by(end: Instant) -> Instant {
     (Instant::now() + NOTED_WITHIN).min(end + NOTED_AFTER_END)
-}
-
-/// Runs the glue that follows `at`, in these frames. A panic in it is a fault of the call, and does not end the process.
-pub(crate) fn glue(
-    runtime: &Runtime,
-    actor: &Actor,
-    (at, frames): (&str, &[Frame]),
-    machine: Machine,
-) -> Result<Continuation, Fault> {
-    let now = actor.term.started_at.saturating_add(runtime.stamp(actor).at_ms);
-    let context = GlueContext {
-        deployment: runtime.deployment,
-        run: actor.run.clone(),
-        tags: actor.tags.clone(),
-        term: actor.term.clone(),
-        keys: runtime.options.keys.clone(),
-        now,
-        earliest: runtime.earliest().unwrap_or(now).max(actor.term.started_at).min(now),
-    };
-    let mut continuation = context
-        .scope(|| catch_unwind(AssertUnwindSafe(|| machine.run())))
-        .map_err(|panic| Fault::Glue { at: at.to_owned(), message: message_of(&*panic) })??;
-    keys::keep_on_shard(runtime, actor, frames, &mut continuation);
-    Ok(continuation)
 }
 
 /// Runs a user function once, for no longer than `limit`.

@@ -12,34 +12,34 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures_util::future::{self, BoxFuture};
 
+use super::{
+    commit::{self, Committer},
+    cursor::At,
+    end,
+    execute::Executor,
+    extensions::{
+        fail_fast::{self, turns::limit_with_turns},
+        max_calls::check_calls,
+        race,
+    },
+    glue,
+    outcome::{Committed, Successor},
+};
 use crate::{
     backend::{Arrival, ArrivalMode, Arrived, Row, rule::Verdict},
     codec,
     definition::{CloudIndex, NodeDef, NodeIndex},
     error::{Failed, Fault, StoreError},
     id::{Incarnation, RowKey},
-    lang::machine::{Input, Machine},
-    protocol::{
-        commit::{Committed, Decider, Successor},
-        cursor::At,
-        end,
-        execute::{Loaded, glue},
-        extensions::{
-            batch::placement::place_in_batches,
-            fail_fast::{self, turns::limit_with_turns},
-            max_calls::check_calls,
-            race,
-        },
-    },
-    runtime::actor::Actor,
+    lang::machine::Input,
+    runtime::{Runtime, actor::Actor},
     store::{
-        payload::Bases,
+        payload::{Bases, Values},
         step::{DueFanIn, JoinRows, Step, join_home},
     },
     wire::{
         at_most,
         envelope::{CloudSet, Continuation, Ended, Ending, Frame, Stamp},
-        row::StepRow,
         summary::Summary,
     },
 };
@@ -62,7 +62,19 @@ struct Freed {
     objects: CloudSet,
 }
 
+/// Decides the outcomes of fan-ins.
+#[derive(Clone, Copy)]
+pub(crate) struct Decider<'r> {
+    pub(crate) runtime: &'r Runtime,
+    pub(crate) values: Values<'r>,
+    pub(crate) executor: Executor<'r>,
+}
+
 impl<'r> Decider<'r> {
+    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+        Decider { runtime, values: Values::of(runtime), executor: Executor::of(runtime) }
+    }
+
     /// Ends the innermost branch, or the run if there is none. Idempotent. Returns the fan-in, if all its
     /// branches have arrived and this execution is to continue from it.
     pub(crate) async fn arrive(
@@ -297,25 +309,6 @@ impl<'r> Decider<'r> {
         }
     }
 
-    /// Decides that a step ends without an outcome, unless it is already decided. Returns what counts.
-    pub(crate) fn commit_end(self, step: &'r Step, ended: Ended) -> BoxFuture<'r, Result<Committed, Fault>> {
-        Box::pin(async move {
-            let stamp = self.stamp_of(step);
-            let arrived = Ending::of(ended, step.objects, stamp);
-            let home = step.home(self.runtime.definition)?;
-            if home.slot.is_some() {
-                // The slot is the outcome; another execution may have filled it meanwhile.
-                self.arrive(&step.actor, &step.frames, arrived.clone()).await?;
-                return Ok(self.settled(step).await?.unwrap_or(Committed::Ended(arrived)));
-            }
-            let body = codec::pack_row(&StepRow::Ended(arrived.clone()));
-            match self.create(step, &home, body).await? {
-                Some(row) => self.read(&step.actor.of, row).await,
-                None => Ok(Committed::Ended(arrived)),
-            }
-        })
-    }
-
     /// Reads which branches of a fan-out have arrived. Returns their arrivals, by branch.
     pub(crate) fn arrived(
         self,
@@ -352,9 +345,9 @@ impl<'r> Decider<'r> {
                 Some(_) if self.caught_failure(&full).is_some() => {}
                 // Another execution may have seen one more branch, which has a value.
                 Some(ended) if full.frame.fan_in.counts_ok() => {
-                    let committed = self.commit_end(&full.join, ended.ended).await?;
-                    let goes_on = self.should_continue(&full.join, &committed).await?;
-                    return Ok(goes_on.then_some((full.join, committed)));
+                    let committed = commit::commit_end(self.runtime, &full.join, ended.ended).await?;
+                    let adopted = commit::adopt(self.runtime, &full.join, committed).await?.into_outcome();
+                    return Ok(adopted.map(|committed| (full.join, committed)));
                 }
                 Some(ended) => return Ok(Some((full.join, Committed::Ended(ended)))),
             }
@@ -365,14 +358,12 @@ impl<'r> Decider<'r> {
             let DueFanIn { mut join, last, .. } = full;
             check_calls(self.runtime.definition, &join.frames, &continuation)?;
             let is_bare = self.is_bare(node, &continuation);
-            if !is_bare {
-                place_in_batches(self.runtime, &join.actor, &join.frames, &mut continuation);
-            }
-            self.values.fit(&join.actor, (&join.frames, bases), &mut continuation, &mut join.objects).await?;
+            join.bases = bases;
             let committed = if is_bare {
+                commit::store_large_values(self.runtime, &mut join, &mut continuation).await?;
                 Some(Committed::Next(Successor { continuation, objects: join.objects, stamp: last }))
             } else {
-                self.commit(&join, continuation).await?.into_outcome()
+                Committer::new(self.runtime).commit(&mut join, continuation).await?.into_outcome()
             };
             Ok(committed.map(|committed| (join, committed)))
         })
@@ -464,15 +455,9 @@ impl<'r> Decider<'r> {
             let home = join_home(runtime.definition, join.node);
             let branches =
                 self.values.fetch_outputs(of, home, values).await.map_err(Fault::of_needed_value)?;
-            let Loaded { frames, vars, bases } =
-                self.executor.load(of, node.resume, &join.frames, frame.vars.clone()).await?;
+            let loaded = glue::load(runtime, of, node.resume, &join.frames, frame.vars.clone()).await?;
             let input = self.caught_failure(full).map_or(Input::Branches(branches), Input::Failed);
-            let machine = Machine::new(runtime.definition, runtime.code, node.resume, input).with_context(
-                &frames,
-                join.iterations.clone(),
-                vars,
-            );
-            Ok((glue(runtime, &join.actor, (node.name, &join.frames), machine)?, bases))
+            glue::after_step(runtime, join, input, loaded)
         })
     }
 }

@@ -10,4 +10,6 @@ pub(crate) mod execute;
 pub(crate) mod extensions;
 pub(crate) mod failover;
 pub(crate) mod fan_in;
+pub(crate) mod glue;
+pub(crate) mod outcome;
 pub(crate) mod start;

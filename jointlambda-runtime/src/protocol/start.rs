@@ -11,6 +11,16 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
+use super::{
+    dispatch::{go_on, or_fail},
+    end,
+    extensions::{
+        batch::placement::place_in_batches, delivery::sweepers::SweeperOf, max_calls::check_calls, outbox,
+        rehearsal::rehearse,
+    },
+    glue,
+    outcome::{Committed, Successor},
+};
 use crate::{
     backend::{Measured, Sent, Sql, TransactionError},
     codec::{self, request::Convert},
@@ -22,16 +32,6 @@ use crate::{
         machine::{Input, Machine},
         tags::{MAX_TAG_BYTES, MAX_TAGS},
         untyped::AnyInput,
-    },
-    protocol::{
-        commit::{Committed, Successor},
-        dispatch::{go_on, or_fail},
-        end,
-        execute::glue,
-        extensions::{
-            batch::placement::place_in_batches, delivery::sweepers::SweeperOf, max_calls::check_calls,
-            outbox, rehearsal::rehearse,
-        },
     },
     runtime::{Runtime, actor::Actor},
     store::{
@@ -354,7 +354,7 @@ pub(crate) fn first_continuation(
     input: Box<dyn Any + Send>,
 ) -> Result<Continuation, Fault> {
     let machine = Machine::new(runtime.definition, runtime.code, START, Input::One(input));
-    let first = glue(runtime, actor, ("the start", &[]), machine);
+    let first = glue::run(runtime, actor, "the start", &[], machine);
     match first.and_then(|first| check_calls(runtime.definition, &[], &first).map(|()| first)) {
         Err(fault) if fault.is_of_the_code() => Ok(Continuation::Failed(Failure::at_the_start(&fault))),
         first => first,

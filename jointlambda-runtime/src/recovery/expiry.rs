@@ -12,7 +12,7 @@ use super::redrive::{self, Branches};
 use crate::{
     error::{Fault, StoreError},
     id::RowKey,
-    protocol::{commit::Committed, cursor::At},
+    protocol::{cursor::At, outcome::Committed},
     runtime::Runtime,
     store::{
         parts::RunPart,

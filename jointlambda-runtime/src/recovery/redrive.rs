@@ -18,9 +18,10 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     protocol::{
-        commit::{Committed, Decider, Successor},
         cursor::{At, FanOut, Position, Visit, Visitor},
         extensions::race,
+        fan_in::Decider,
+        outcome::{self, Committed, Successor},
     },
     recovery::{
         branches::{branch_of, is_open},
@@ -337,7 +338,7 @@ impl<'a> TakeOver<'a> {
             Some(arrived) if self.runtime.node(instance.node)?.tail => {
                 Ok(Some(Committed::Ended(arrived.clone())))
             }
-            _ => self.decider.settled(instance).await,
+            _ => outcome::read(self.runtime, instance).await,
         }
     }
 

@@ -21,9 +21,10 @@ use crate::{
     definition::{CloudIndex, NodeDef, WaitKind},
     error::{Fault, StoreError},
     protocol::{
-        commit::{Committed, Decider, Successor, Summarised},
         cursor::{At, FanOut, Position, Visit, Visitor},
         extensions::race,
+        fan_in::Decider,
+        outcome::{self, Committed, Successor, Summarised},
     },
     recovery::{
         traversal::{Budget, Traversal},
@@ -358,7 +359,10 @@ impl<'a> Report<'a> {
             Some(arrived) => Some(Summarised::of(arrived.clone())),
             None => {
                 let cloud = instance.home(self.runtime.definition)?.cloud;
-                match self.seen(cloud, self.decider.summarised(instance, self.reads_values())).await? {
+                match self
+                    .seen(cloud, outcome::read_summary(self.runtime, instance, self.reads_values()))
+                    .await?
+                {
                     Some(summarised) => summarised,
                     None => return Ok(None),
                 }

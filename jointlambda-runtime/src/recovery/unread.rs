@@ -7,7 +7,7 @@ use futures_util::TryStreamExt as _;
 use crate::{
     error::Fault,
     id::RunId,
-    protocol::{commit::Decider, extensions::race},
+    protocol::{extensions::race, fan_in::Decider},
     runtime::Runtime,
     store::{
         runs::{MAX_REDRIVES, Run},

@@ -22,7 +22,7 @@ use crate::{
     error::Fault,
     id::RowKey,
     protocol::{
-        commit::{Committed, Decider, Successor},
+        commit,
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
         end,
         extensions::{
@@ -30,7 +30,8 @@ use crate::{
             retry::{self, Phase},
         },
         failover::{OpenCall, Sender},
-        fan_in::ArrivalResult,
+        fan_in::{ArrivalResult, Decider},
+        outcome::{self, Committed, Successor},
     },
     recovery::{
         traversal::{Budget, Traversal},
@@ -135,7 +136,7 @@ impl Visitor for Walker<'_> {
             return Ok(());
         }
         let instance = Step::new(self.actor, frames, call.node, call.turns.clone(), objects);
-        match (self.decider.settled(&instance).await?, self.purpose) {
+        match (outcome::read(self.runtime, &instance).await?, self.purpose) {
             (Some(settled), _) => {
                 let (instance, settled) = self.skip_decided_turns(instance, settled, found).await?;
                 self.go_on(instance, settled, found).await
@@ -317,7 +318,7 @@ impl<'a> Walker<'a> {
             let stamp = self.runtime.stamp(self.actor);
             Committed::Ended(Ending::of(Ended::Cancelled, instance.objects, stamp))
         } else {
-            self.decider.commit_end(&instance, Ended::Cancelled).await?
+            commit::commit_end(self.runtime, &instance, Ended::Cancelled).await?
         };
         self.go_on(instance, settled, found).await
     }

@@ -20,7 +20,7 @@ use crate::{
     carryover::{self, Obstacle, OpenRun},
     error::{Fault, chain},
     id::{DeploymentId, RowKey},
-    protocol::{commit::Decider, extensions::retry},
+    protocol::{extensions::retry, outcome},
     recovery::walk::Waits,
     runtime::{Runtime, actor::Actor, versions::Adoption},
     store::{
@@ -305,7 +305,7 @@ impl<'r> Takeover<'r> {
         let Some(reader) = self.runtime.reader_of(run) else { return Ok(false) };
         let gate = Gate { runtime: &reader, actor: &run.actor, waiting };
         if run.is_open() && !gate.has_lost().await? {
-            return Ok(Decider::of(&reader).settled(&waiting.join(&run.actor)).await?.is_some());
+            return Ok(outcome::read(&reader, &waiting.join(&run.actor)).await?.is_some());
         }
         gate.release(&waiting.arrived(row)?).await.map(|()| true)
     }

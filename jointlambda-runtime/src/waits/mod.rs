@@ -33,8 +33,8 @@ use crate::{
     id::RowKey,
     lang::{answers, child::ChildOutcome},
     protocol::{
-        commit::Decider,
         extensions::delivery::{delayed, sweepers::SweeperOf},
+        fan_in::Decider,
     },
     runtime::{Runtime, actor::Actor},
     store::timers::{Timer, Timers},

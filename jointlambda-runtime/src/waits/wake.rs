@@ -13,9 +13,9 @@ use crate::{
     error::{Fault, chain},
     id::RowKey,
     protocol::{
-        commit::Decider,
         dispatch, end,
         extensions::delivery::{delayed, sweepers::SweeperOf},
+        fan_in::Decider,
     },
     runtime::{Runtime, actor::Actor},
     store::{

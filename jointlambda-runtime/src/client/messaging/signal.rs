@@ -15,7 +15,7 @@ use crate::{
     codec::{self, from_json::Misfit},
     error::{Fault, StoreError, chain},
     id::{Digest, Incarnation, RowKey},
-    protocol::commit::Decider,
+    protocol::fan_in::Decider,
     recovery::recoverer::Recoverer,
     runtime::Runtime,
     store::{

@@ -22,7 +22,10 @@ use crate::{
     },
     error::{Fault, chain},
     id::RunId,
-    protocol::{commit::Decider, dispatch},
+    protocol::{
+        commit::{self, Committer},
+        dispatch, glue,
+    },
     recovery::{
         redrive::load_values,
         walk::{Reach, Walker},
@@ -251,13 +254,13 @@ impl Core {
         mut instance: Step,
         mut left: Continuation,
     ) -> Result<(Entry, Edited), RepairError> {
-        let (runtime, decider, Request { run, repair, .. }) =
-            (&self.runtime, Decider::of(&self.runtime), *request);
+        let runtime = &self.runtime;
+        let Request { run, repair, .. } = *request;
         self.rows().learn_time().await?;
         load_values(runtime, &run.actor, &mut left).await?;
         let node = runtime.node(instance.node)?;
         let around =
-            decider.executor.load(&run.actor.of, node.resume, &instance.frames, Vec::new()).await?.frames;
+            glue::load(runtime, &run.actor.of, node.resume, &instance.frames, Vec::new()).await?.frames;
         let mut actor = Actor::client_or_sweep(run.actor.run.clone(), run.record.term.clone());
         let edited = Editor { runtime, repair, actor: &actor, around: &around, failure: None }
             .apply(&mut left)
@@ -277,9 +280,9 @@ impl Core {
         instance.excerpt = result.unwrap_or_default();
         let settled = match left {
             Continuation::Failed(failure) => {
-                Some(decider.commit_end(&instance, Ended::Failed(failure)).await?)
+                Some(commit::commit_end(runtime, &instance, Ended::Failed(failure)).await?)
             }
-            next => decider.decide_on(&mut instance, next).await?.into_outcome(),
+            next => Committer::new(runtime).commit_continuation(&mut instance, next).await?.into_outcome(),
         };
         if let Some(settled) = settled {
             dispatch::continue_abandoned(runtime, instance, settled, 1).await?;

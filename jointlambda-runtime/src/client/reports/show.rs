@@ -13,7 +13,7 @@ use crate::{
     error::Fault,
     id::RunId,
     lang::machine::{Input, Machine, SHOWN, Step, shown},
-    protocol::commit::Decider,
+    protocol::fan_in::Decider,
     recovery::walk::{Reached, Walker},
     runtime::Runtime,
     store::{payload::Values, runs::Run},

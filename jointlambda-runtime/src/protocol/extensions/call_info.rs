@@ -13,7 +13,7 @@ use crate::{
         stream::{Opening, Writer},
         tags::NewTags,
     },
-    protocol::{commit::Decider, end},
+    protocol::{end, fan_in::Decider},
     runtime::Runtime,
     store::{
         step::{Step, call_id},

@@ -18,8 +18,10 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     protocol::{
-        commit::{Committed, CreatedBy, Decider, Successor},
+        commit::{self, CreatedBy},
         end,
+        fan_in::Decider,
+        outcome::{self, Committed, Successor},
     },
     runtime::{Runtime, actor::Actor, process::Process},
     store::step::Step,
@@ -74,7 +76,7 @@ impl<'r> FusedCalls<'r> {
         made: CreatedBy,
     ) -> Result<NextStep, Fault> {
         if made == CreatedBy::AnotherExecution {
-            let followed = follow(self.decider, step, committed).await?;
+            let followed = follow(self.decider.runtime, step, committed).await?;
             return Ok(
                 followed.map_or(NextStep::Nothing, |(step, committed)| NextStep::Dispatch(step, committed))
             );
@@ -118,7 +120,7 @@ pub(crate) fn may_be_decided(fault: &Fault) -> bool {
 /// may have gone. Returns the last outcome, from which this execution continues. Returns `None` if the execution of
 /// another event continues.
 pub(crate) fn follow(
-    decider: Decider<'_>,
+    runtime: &Runtime,
     mut step: Step,
     mut committed: Committed,
 ) -> BoxFuture<'_, Result<Option<(Step, Committed)>, Fault>> {
@@ -127,19 +129,29 @@ pub(crate) fn follow(
         let mut needs_run_check = false;
         while let Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. }) =
             &committed
-            && may_have_continued(decider.runtime, step.node, call.node)
+            && may_have_continued(runtime, step.node, call.node)
         {
             let Step { actor, frames, .. } = &step;
             let next = Step::new(actor, frames.clone(), call.node, call.turns.clone(), *objects);
-            let Some(found) = decider.settled(&next).await? else { break };
+            let Some(found) = outcome::read(runtime, &next).await? else { break };
             let is_next = matches!(&found, Committed::Next(found) if found.stamp.event == next.actor.event);
-            if !is_next && !decider.should_continue(&next, &found).await? {
-                return Ok(None);
-            }
-            (step, committed, needs_run_check) = (next, found, is_next);
+            let found = if is_next {
+                Some(found)
+            } else {
+                commit::adopt(runtime, &next, found).await?.into_outcome()
+            };
+            let Some(found) = found else { return Ok(None) };
+
+            step = next;
+            committed = found;
+            needs_run_check = is_next;
         }
-        let goes_on = !needs_run_check || decider.should_continue(&step, &committed).await?;
-        Ok(goes_on.then_some((step, committed)))
+
+        if !needs_run_check {
+            return Ok(Some((step, committed)));
+        }
+        let adopted = commit::adopt(runtime, &step, committed).await?.into_outcome();
+        Ok(adopted.map(|committed| (step, committed)))
     })
 }
 

@@ -30,16 +30,26 @@ pub(crate) mod retry;
 pub(crate) mod waits;
 pub(crate) mod within;
 
+use std::ops::ControlFlow::{self, Break, Continue};
+
+use bytes::Bytes;
+
 use crate::{
-    backend::Arrived,
+    backend::{Arrived, Row, Sent},
     error::Fault,
-    protocol::end::EndedBy,
-    runtime::{Runtime, actor::Actor},
+    lang::transaction::Open,
+    protocol::{
+        commit::{Commit, Committer, RowWrite},
+        end::EndedBy,
+        outcome::Successor,
+    },
+    runtime::{Runtime, actor::Actor, process::Process},
     store::{
         runs::{OnEnd, Run},
         series::Hold,
+        step::{Home, Step},
     },
-    wire::envelope::Ending,
+    wire::envelope::{Continuation, Ending, Frame},
 };
 
 // The start of a run: `start.rs`.
@@ -50,7 +60,87 @@ use crate::{
 
 // The glue: `glue.rs`.
 
+/// The glue has returned a continuation.
+pub(super) fn after_glue(runtime: &Runtime, actor: &Actor, frames: &[Frame], next: &mut Continuation) {
+    children::keys::keep_on_shard(runtime, actor, frames, next);
+}
+
+/// Refuses a continuation that the run may not commit.
+pub(super) fn check_continuation(
+    runtime: &Runtime,
+    frames: &[Frame],
+    next: &Continuation,
+) -> Result<(), Fault> {
+    max_calls::check_calls(runtime.definition, frames, next)
+}
+
 // The commit: `commit.rs`.
+
+/// What the features bring to one commit.
+pub(crate) struct CommitState {
+    /// Set if the execution may run the next call in its own process, so that the call needs no event.
+    process: Option<Process>,
+    /// Set if the outcome is committed with the SQL of its function.
+    transaction: Option<Box<dyn Open>>,
+}
+
+impl CommitState {
+    pub(super) const NONE: Self = CommitState { process: None, transaction: None };
+
+    pub(super) fn new(process: Option<Process>, transaction: Option<Box<dyn Open>>) -> Self {
+        CommitState { process, transaction }
+    }
+}
+
+/// A continuation is about to be committed, and may still be changed.
+pub(super) fn before_storing_values(
+    runtime: &Runtime,
+    actor: &Actor,
+    frames: &[Frame],
+    next: &mut Continuation,
+) {
+    batch::placement::place_in_batches(runtime, actor, frames, next);
+}
+
+/// The next write decides the outcome of a step. `Break` prevents that write.
+pub(super) async fn before_commit(runtime: &Runtime, step: &Step) -> Result<ControlFlow<Commit>, Fault> {
+    // This comes first, so that nothing is written for a cancelled run.
+    if late::has_missed_cancellation(runtime, &step.actor).await? {
+        return Ok(Break(Commit::Superseded));
+    }
+
+    // Tags are stored before the commit, because the code that has set them does not run again after it.
+    runtime.home_rows().store_tags(&step.actor).await?;
+    Ok(Continue(()))
+}
+
+/// Creates the home row of a step, unless it exists. A database can do more in the same write.
+pub(super) async fn create_row(
+    committer: Committer<'_>,
+    step: &Step,
+    home: &Home,
+    body: Bytes,
+    next: &Successor,
+) -> Result<RowWrite, Fault> {
+    let Committer { runtime, features } = committer;
+    let rows = runtime.rows(home.cloud)?;
+
+    let around = (&step.actor, &*step.frames, next.objects);
+    let events = outbox::events_with_row(runtime, home.cloud, features.process, around, &next.continuation);
+
+    // The transaction of a function takes the row, but no events.
+    let answer = match &features.transaction {
+        Some(open) => (rows.commit_in(&**open, &home.key, &step.actor, body).await?, Sent::No),
+        None => rows.commit(&home.key, &step.actor.term, body, &events).await?,
+    };
+
+    Ok(match answer {
+        (None, Sent::No) => RowWrite::Created,
+        (None, Sent::Yes) => RowWrite::CreatedAndSent,
+        (Some(Row { body: None, .. }), _) => RowWrite::RunIsCancelled,
+        (Some(row), _) => RowWrite::Exists(row),
+    })
+}
 
 // The dispatch: `dispatch.rs`.
 

@@ -10,7 +10,8 @@ use std::borrow::Cow;
 use crate::{
     error::Fault,
     lang::machine::{Input, Outcome},
-    protocol::{commit::Decider, execute::Loaded},
+    protocol::glue::{self, Loaded},
+    runtime::Runtime,
     store::{
         payload::Bases,
         step::{Ran, Step},
@@ -63,7 +64,7 @@ impl<'a> Line<'a> {
     /// of the line.
     pub(crate) fn advance(
         &mut self,
-        decider: Decider<'_>,
+        runtime: &Runtime,
         outcome: Outcome,
         loaded: Loaded,
     ) -> Result<Option<CompletedLine>, Fault> {
@@ -73,9 +74,9 @@ impl<'a> Line<'a> {
             self.returned.push(recorded(at));
         }
         self.frames = Cow::Owned(loaded.frames.clone());
-        let excerpt = decider.runtime.excerpt(decider.runtime.node(at.node)?, &*outcome.value);
-        match decider.compute_continuation(at, Input::One(outcome.value), loaded)? {
-            Continuation::Call(next) if decider.runtime.node(at.node)?.line.contains(&next.node) => {
+        let excerpt = runtime.excerpt(runtime.node(at.node)?, &*outcome.value);
+        match glue::after_call(runtime, at, Input::One(outcome.value), loaded)? {
+            Continuation::Call(next) if runtime.node(at.node)?.line.contains(&next.node) => {
                 (at.node, at.iterations) = (next.node, next.turns.clone());
                 self.call = Cow::Owned(next);
                 Ok(None)

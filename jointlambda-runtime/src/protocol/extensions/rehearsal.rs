@@ -4,17 +4,17 @@
 
 use futures_util::FutureExt as _;
 
+use super::{
+    race::{self, select::arm},
+    waits::until,
+};
 use crate::{
     codec,
     id::RunId,
     lang::child::{ChildOutcome, LAUNCH, Launch},
     protocol::{
-        commit::Decider,
         cursor::{At, FanOut, Head},
-        extensions::{
-            race::{self, select::arm},
-            waits::until,
-        },
+        fan_in::Decider,
         start::first_continuation,
     },
     runtime::{Runtime, actor::Actor},

@@ -7,8 +7,8 @@ use crate::{
     definition::NodeIndex,
     error::Fault,
     protocol::{
-        commit::Committed,
         cursor::{At, FanOut, Position, Visit, Visitor},
+        outcome::{self, Committed},
     },
     runtime::Runtime,
     store::{runs::Run, step::Step},
@@ -51,7 +51,7 @@ impl Visitor for Survey<'_> {
 
     async fn call(&self, at: At, call: Call, visit: &mut Visited) -> Result<(), Fault> {
         let step = Step::new(self.0.actor, at.frames, call.node, call.turns, at.objects);
-        let settled = self.0.decider.settled(&step).await?;
+        let settled = outcome::read(self.0.runtime, &step).await?;
         let has_failed = match &settled {
             Some(Committed::Next(next)) => next.stamp.is_err,
             Some(Committed::Ended(ending)) => is_failure(ending),
@@ -64,10 +64,10 @@ impl Visitor for Survey<'_> {
     }
 
     async fn fan_out(&self, at: At, fan_out: FanOut, visit: &mut Visited) -> Result<(), Fault> {
-        let TakeOver { actor, decider, .. } = self.0;
+        let TakeOver { runtime, actor, decider, .. } = self.0;
         let step = fan_out.fan_in(actor, &at);
         let arrived = decider.arrived(&actor.of, &at.frames, &fan_out.frame).await?;
-        let settled = match decider.settled(&step).await? {
+        let settled = match outcome::read(runtime, &step).await? {
             None => self.0.uncommitted(&step, &fan_out.frame, &at, &arrived).await?,
             settled => settled,
         };

@@ -13,9 +13,9 @@ use crate::{
     error::{Fault, StoreError},
     id::Incarnation,
     protocol::{
-        commit::Committed,
         extensions::{limits::Limits, retry},
         failover::Sender,
+        outcome::Committed,
     },
     runtime::Runtime,
     store::{attempts::Why, payload::Values, step::Step},

@@ -5,9 +5,9 @@ use crate::{
     definition::NodeDef,
     error::Fault,
     protocol::{
-        commit::Committed,
         cursor::{At, FanOut, Position},
         extensions::race,
+        outcome::{self, Committed},
     },
     random,
     recovery::traversal::note,
@@ -26,7 +26,7 @@ impl Walker<'_> {
         let node = self.runtime.node(fan_out.frame.join)?;
         let instance = fan_out.fan_in(self.actor, &around);
         let mut is_decided = false;
-        if let Some(settled) = self.decider.settled(&instance).await? {
+        if let Some(settled) = outcome::read(self.runtime, &instance).await? {
             // If the fan-in ends its branch or the run, its slot may show how one part ended, while other
             // parts are still under way. After a wait for answers, nothing is under way.
             let may_be_late = fan_out.frame.fan_in.is_race();
@@ -152,7 +152,7 @@ impl Walker<'_> {
         let Some(next) = self.decider.bare_next(node) else { return Ok(false) };
         let Step { frames, iterations, objects, .. } = join;
         let instance = Step::new(self.actor, frames.clone(), next, iterations.clone(), *objects);
-        let Some(settled) = self.decider.settled(&instance).await? else { return Ok(false) };
+        let Some(settled) = outcome::read(self.runtime, &instance).await? else { return Ok(false) };
         if self.runtime.has_waits() {
             self.note_woken(&settled, found.since);
         }

@@ -8,9 +8,9 @@ use crate::{
     codec,
     error::Fault,
     protocol::{
-        commit::Committed,
         cursor::{At, FanOut, Follows, Head, Position, Visit},
         extensions::race,
+        outcome::{self, Committed},
     },
     runtime::Runtime,
     store::{
@@ -143,7 +143,7 @@ impl<'a> Walker<'a> {
             _ => return Ok(None),
         };
         let instance = Step::new(self.actor, at.frames.clone(), node, turns, at.objects);
-        let settled = match (self.decider.settled(&instance).await?, step) {
+        let settled = match (outcome::read(self.runtime, &instance).await?, step) {
             (None, Continuation::Fork(fork)) if follows_bare => self.after_bare(&instance, fork).await?,
             (settled, _) => settled,
         };

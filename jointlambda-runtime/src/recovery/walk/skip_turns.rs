@@ -4,7 +4,11 @@
 use std::ops::Range;
 
 use super::{Found, Purpose, Walker, loops::Body};
-use crate::{error::Fault, protocol::commit::Committed, store::step::Step};
+use crate::{
+    error::Fault,
+    protocol::outcome::{self, Committed},
+    store::step::Step,
+};
 
 /// How many rows are read at once to find a turn with a decided instance.
 const READ: usize = 64;
@@ -110,7 +114,7 @@ impl Walker<'_> {
         });
         let instances: Vec<_> = instances.collect();
         found.looked_at += instances.len();
-        let latest = self.decider.first_settled(instances).await?;
+        let latest = outcome::read_first(self.runtime, instances).await?;
         let has_variables =
             |settled: &Committed| matches!(settled, Committed::Next(next) if !next.continuation.is_end());
         Ok(latest.filter(|(_, settled)| !self.needs_variables || has_variables(settled)))

@@ -9,8 +9,8 @@ use crate::{
     error::Fault,
     id::RowKey,
     protocol::{
-        commit::Committed,
         cursor::{At, FanOut, Position},
+        outcome::Committed,
     },
     time::Timestamp,
     waits::{Gate, Poller, idle::Idle, signal::Watchers, wake::Waker},

@@ -12,6 +12,8 @@ use futures_util::{
     stream,
 };
 
+use self::gather::{Seal, Slot, batch_key};
+use super::{call_info::id_of, cleanups, late};
 use crate::{
     backend::{Delivery, Row},
     backoff::{self, CONCURRENCY},
@@ -23,15 +25,12 @@ use crate::{
         machine::{Input, Outcome},
     },
     protocol::{
-        commit::{Commit, Decider},
+        commit::{self, Commit, Committer},
         dispatch, end,
-        execute::Loaded,
-        extensions::{
-            batch::gather::{Seal, Slot, batch_key},
-            call_info::id_of,
-            cleanups, late,
-        },
         failover::Sender,
+        fan_in::Decider,
+        glue::{self, Loaded},
+        outcome,
     },
     runtime::{Runtime, actor::Actor},
     store::step::{Ran, Step},
@@ -159,14 +158,14 @@ impl<'r> Batches<'r> {
         attempts: u32,
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let Batches { runtime, decider, sender } = self;
+            let Batches { runtime, sender, .. } = self;
             let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
             let (members, done) = self.members(actor, batch.function, row).await;
             let all = members.into_iter().map(|member| async move {
                 let actor = member.step.actor.clone();
                 let Member { step, call, .. } = member;
                 let done = async {
-                    match decider.settled(&step).await? {
+                    match outcome::read(runtime, &step).await? {
                         Some(committed) => {
                             dispatch::continue_abandoned(runtime, step, committed, attempts).await
                         }
@@ -266,7 +265,7 @@ impl<'r> Batches<'r> {
                 Ok(Some((member, args)))
             }
             Some(committed) => {
-                if self.decider.should_continue(step, &committed).await? {
+                if let Some(committed) = commit::adopt(self.runtime, step, committed).await?.into_outcome() {
                     dispatch::go_on(self.runtime, member.step, committed).await?;
                 }
                 Ok(None)
@@ -276,8 +275,7 @@ impl<'r> Batches<'r> {
 
     async fn load_for(self, member: &Member) -> Result<Loaded, Fault> {
         let Member { step, node, call } = member;
-        let executor = self.decider.executor;
-        executor.load(&step.actor.of, node.resume, &step.frames, call.vars.clone()).await
+        glue::load(self.runtime, &step.actor.of, node.resume, &step.frames, call.vars.clone()).await
     }
 
     /// Decides a member, and continues from there. If its own code is at fault, the call is sent again alone.
@@ -291,7 +289,9 @@ impl<'r> Batches<'r> {
         let decided = match loaded {
             Ok(loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
-                self.decider.decide(&mut step, Input::One(outcome.value), ran, loaded).await
+                Committer::new(self.runtime)
+                    .commit_result(&mut step, Input::One(outcome.value), ran, loaded)
+                    .await
             }
             Err(fault) => Err(fault),
         };

@@ -16,8 +16,8 @@ use crate::{
     error::{Fault, GivenUp, chain},
     protocol::{
         call::{Order, Read, Receiver},
-        commit::Committed,
         dispatch,
+        outcome::{self, Committed},
     },
     runtime::actor::Actor,
     store::step::Step,
@@ -49,7 +49,7 @@ impl<'r> Receiver<'r> {
             let members = members(actor, envelope);
             let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
             // One read serves all calls whose outcomes are in one row.
-            let read = async { self.decider.all_settled(&steps).await.map(Arc::new) }.shared();
+            let read = async { outcome::read_many(self.runtime, &steps).await.map(Arc::new) }.shared();
             let runs: Vec<_> = iter::zip(0_usize.., members)
                 .map(|(number, (step, call))| {
                     let read = read.clone();
@@ -139,7 +139,7 @@ impl<'r> Receiver<'r> {
         Box::pin(async move {
             let members = members(actor, envelope);
             let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
-            let all = self.decider.all_settled(&steps).await?;
+            let all = outcome::read_many(self.runtime, &steps).await?;
             let (mut done, mut has_arrived) = (Ok(()), false);
             for ((step, call), committed) in members.into_iter().zip(all) {
                 let Some(committed) = committed else {

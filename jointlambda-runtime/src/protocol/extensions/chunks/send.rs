@@ -7,10 +7,10 @@ use futures_util::future::BoxFuture;
 use crate::{
     definition::FunctionDef,
     protocol::{
-        commit::Decider,
         cursor::{At, FanOut, Position},
         dispatch::{Dispatch, FaultAt, Tasks, positions},
         failover::{Outgoing, SendMode},
+        fan_in::Decider,
     },
     runtime::{Runtime, actor::Actor},
     wire::envelope::{Call, Chunk, Continuation, Ending, Frame, Task},

@@ -11,7 +11,10 @@ use crate::{
     backend::Arrived,
     codec,
     error::Fault,
-    protocol::{commit::Decider, end, fan_in::arrival_in},
+    protocol::{
+        end,
+        fan_in::{Decider, arrival_in},
+    },
     runtime::actor::Actor,
     store::{
         rows::Rows,

@@ -13,7 +13,7 @@ use crate::{
     backend::{Arrival, ArrivalMode, Row},
     codec,
     error::Fault,
-    protocol::{commit::Decider, cursor::FanOut},
+    protocol::{cursor::FanOut, fan_in::Decider},
     runtime::actor::Actor,
     store::step::JoinRows,
     wire::{

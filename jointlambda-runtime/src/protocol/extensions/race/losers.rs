@@ -17,9 +17,9 @@ use crate::{
     error::{Fault, chain},
     id::{Digest, Incarnation, RowKey},
     protocol::{
-        commit::{Committed, Decider},
         extensions::{delivery::sweepers::SweeperOf, fail_fast, race},
-        fan_in::arrivals_in,
+        fan_in::{Decider, arrivals_in},
+        outcome::{self, Committed},
     },
     runtime::actor::Actor,
     store::{
@@ -81,7 +81,7 @@ impl<'r> Decider<'r> {
 
     /// Reads the outcome of a call that has begun before, or finds that its branch has lost.
     pub(crate) async fn settled_or_lost(self, call: &Step) -> Result<Option<Committed>, Fault> {
-        match self.settled(call).await? {
+        match outcome::read(self.runtime, call).await? {
             None => self.if_lost(call, Guard::All).await,
             committed => Ok(committed),
         }

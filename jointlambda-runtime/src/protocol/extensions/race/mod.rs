@@ -13,6 +13,7 @@ pub(crate) mod select;
 
 use futures_util::future::BoxFuture;
 
+use super::fail_fast;
 use crate::{
     backend::{
         Arrival,
@@ -20,7 +21,7 @@ use crate::{
     },
     codec,
     error::{Fault, StoreError},
-    protocol::{commit::Decider, end, extensions::fail_fast},
+    protocol::{end, fan_in::Decider},
     runtime::actor::Actor,
     store::step::{DueFanIn, JoinRows, Step},
     wire::envelope::{Ended, Ending, FanIn, Frame},

@@ -18,6 +18,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use super::{
+    delivery::{delayed, kept::KeptCall},
+    limits::Limits,
+};
 use crate::{
     backend::Row,
     codec,
@@ -26,14 +30,10 @@ use crate::{
     id::RowKey,
     lang::machine::Outcome,
     protocol::{
-        commit::Decider,
         end,
         execute::{Again, Attempts},
-        extensions::{
-            delivery::{delayed, kept::KeptCall},
-            limits::Limits,
-        },
         failover::{Outgoing, SendMode, Sender},
+        outcome,
     },
     runtime::{Runtime, actor::Actor},
     store::{
@@ -205,7 +205,8 @@ pub(crate) fn send<'a>(
     row: &'a Row,
 ) -> BoxFuture<'a, Result<bool, Fault>> {
     Box::pin(async move {
-        let (rows, timers, decider) = (runtime.home_rows(), Timers::of(runtime), Decider::of(runtime));
+        let rows = runtime.home_rows();
+        let timers = Timers::of(runtime);
         let now = rows.now();
         // The index may be out of date.
         let (Some(body), true) = (&row.body, row.check_at.is_some_and(|at| at <= now)) else {
@@ -223,8 +224,8 @@ pub(crate) fn send<'a>(
             return Err(Fault::Poison("only calls are tried again".to_owned()));
         };
         let step = Step::of_call(&actor, &envelope, call);
-        let is_decided = decider.settled(&step).await?.is_some();
-        if is_decided || is_late(decider, &actor, &envelope.frames).await? {
+        let is_committed = outcome::read(runtime, &step).await?.is_some();
+        if is_committed || is_late(runtime, &actor, &envelope.frames).await? {
             if objects.is_empty() {
                 return cancel().await;
             }
@@ -286,14 +287,14 @@ pub(crate) fn is_tried_again(runtime: &Runtime, call: NodeIndex) -> bool {
 
 /// Whether a fan-in that does not wait for all of its branches has continued without the call. Then no sweep
 /// sends the call again.
-async fn is_late(decider: Decider<'_>, actor: &Actor, frames: &[Frame]) -> Result<bool, Fault> {
+async fn is_late(runtime: &Runtime, actor: &Actor, frames: &[Frame]) -> Result<bool, Fault> {
     for (depth, frame) in frames.iter().enumerate() {
         if !frame.fan_in.may_leave_branches() {
             continue;
         }
         let around = frames[..depth].to_vec();
         let join = Step::new(actor, around, frame.join, frame.turns.clone(), CloudSet::NONE);
-        if decider.settled(&join).await?.is_some() {
+        if outcome::read(runtime, &join).await?.is_some() {
             return Ok(true);
         }
     }

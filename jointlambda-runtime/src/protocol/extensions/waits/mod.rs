@@ -7,19 +7,19 @@ use std::{mem, pin::pin, time::Duration};
 
 use futures_util::{StreamExt, future::BoxFuture, stream};
 
+use super::{
+    delivery::sweepers::{self, SweeperOf},
+    race::select::arm,
+};
 use crate::{
     backoff::{self, CONCURRENCY},
     definition::FunctionDef,
     error::Fault,
     protocol::{
-        commit::{Committed, Decider},
         cursor::{At, FanOut, Position},
         dispatch::{Dispatch, FaultAt, Tasks, go_on_or_fail, positions},
         end,
-        extensions::{
-            delivery::sweepers::{self, SweeperOf},
-            race::select::arm,
-        },
+        outcome::{self, Committed},
     },
     runtime::Runtime,
     store::step::{DueFanIn, Step},
@@ -177,8 +177,7 @@ impl<'r> Dispatch<'r> {
 /// Dispatches what another execution has committed for a fan-in, and [handed on](Dispatch::hands_on).
 pub(crate) fn take_over(runtime: &Runtime, join: Step) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
-        let decider = Decider::of(runtime);
-        match decider.settled(&join).await? {
+        match outcome::read(runtime, &join).await? {
             Some(committed) if !end::tidy_if_over(runtime, &join.actor, join.objects).await? => {
                 go_on_or_fail(runtime, join, committed, 1).await
             }

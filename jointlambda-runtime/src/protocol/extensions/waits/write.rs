@@ -3,7 +3,7 @@
 use crate::{
     codec,
     error::Fault,
-    protocol::commit::Decider,
+    protocol::fan_in::Decider,
     store::{compensations, step::DueFanIn, topics},
     wire::{
         continuation::REQUEST,
