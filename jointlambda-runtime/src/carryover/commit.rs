@@ -21,7 +21,7 @@ use crate::{
         commit, end,
         extensions::{delivery::sweepers::SweeperOf, limits::Limits},
         failover::Sender,
-        fan_in::Decider,
+        fan_in,
         outcome::Committed,
         start::{self, RunSpec},
     },
@@ -107,7 +107,7 @@ impl<'r> Carrier<'r> {
     pub(super) async fn catch_up(self, run: &Run, open: &OpenSteps) -> Result<bool, Obstacle> {
         for (frames, ending) in &open.arrivals {
             let source = Source::new(self.runtime, run)?;
-            Decider::of(source.reader()).arrive(&run.actor, frames, ending.clone()).await?;
+            fan_in::arrive_alone(source.reader(), &run.actor, frames, ending.clone()).await?;
         }
         Ok(!open.arrivals.is_empty())
     }

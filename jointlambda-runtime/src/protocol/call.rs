@@ -10,18 +10,17 @@ use tokio::time::Instant;
 use super::{
     commit::{self, Commit, Committer},
     dispatch,
-    execute::{Answer, Attempts, noted_by},
+    execute::{Answer, Attempts, Executor, noted_by},
     extensions::{
         CommitState, at_most_once, call_info, cleanups,
         fusion::{FusedCalls, NextStep, may_be_decided},
         late,
         limits::Permit,
         pure::{CompletedLine, Line},
-        race::losers::Guard,
+        race::losers::{self, Guard},
         retry, within,
     },
     failover::Sender,
-    fan_in::Decider,
     glue::{self, Loaded},
     outcome::{self, Committed},
 };
@@ -33,6 +32,7 @@ use crate::{
     runtime::{Runtime, process::Process},
     store::{
         attempts::AttemptCounter,
+        payload::Values,
         step::{Ran, Step},
     },
     wire::envelope::{Call, Envelope},
@@ -109,19 +109,19 @@ pub(crate) type Read<'a> = BoxFuture<'a, Result<Option<Committed>, Fault>>;
 #[derive(Clone, Copy)]
 pub(crate) struct Receiver<'r> {
     pub(crate) runtime: &'r Runtime,
-    pub(crate) decider: Decider<'r>,
+    pub(crate) executor: Executor<'r>,
     pub(crate) sender: Sender<'r>,
     process: Option<Process>,
 }
 
 impl<'r> Receiver<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Receiver { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime), process: None }
+        Receiver { runtime, executor: Executor::of(runtime), sender: Sender::new(runtime), process: None }
     }
 
     /// The same for an event whose attempts need this permit.
     pub(crate) fn with(mut self, permit: Option<&'r Permit<'r>>) -> Self {
-        self.decider.executor.permit = permit;
+        self.executor.permit = permit;
         self
     }
 
@@ -145,7 +145,7 @@ impl<'r> Receiver<'r> {
                 let began = Instant::now();
                 let delivery = Delivery { remaining: fused_calls.remaining(), ..delivery };
                 let decided = own.run(&mut step, &call, order, delivery, retry_until).await;
-                self.decider.executor.leave().await;
+                self.executor.leave().await;
                 let decided = match decided {
                     Err(fault) if fused_calls.is_fused_call() => {
                         return Box::pin(self.retry_in_own_event(step, &call, fault)).await;
@@ -271,17 +271,18 @@ impl<'r> Receiver<'r> {
             } else {
                 Guard::LaterSteps
             };
-            let is_guarded = self.decider.is_guarded(step, guard);
-            let is_costly =
-                function.dedupe_before || function.at_most_once || self.decider.executor.permit.is_some();
+            let is_guarded = losers::is_guarded(self.runtime, step, guard);
+            let is_costly = function.dedupe_before || function.at_most_once || self.executor.permit.is_some();
             if is_costly || matches!(order, Order::AfterBacklog | Order::ReadFirst) || is_guarded {
-                return match futures_util::join!(read, self.decider.if_lost(step, guard)) {
+                return match futures_util::join!(read, losers::read_if_lost(self.runtime, step, guard)) {
                     (Ok(Some(committed)), _) | (Ok(None), Ok(Some(committed))) => {
                         Ok(Found::Committed(committed))
                     }
                     (Err(fault), _) => Err(fault),
                     // A first call of a branch does not depend on the table of the race.
-                    (_, Err(fault)) if self.decider.is_guarded(step, Guard::LaterSteps) => Err(fault),
+                    (_, Err(fault)) if losers::is_guarded(self.runtime, step, Guard::LaterSteps) => {
+                        Err(fault)
+                    }
                     _ if is_past().await => Ok(Found::Past),
                     _ => run.await,
                 };
@@ -382,15 +383,15 @@ impl<'r> Receiver<'r> {
         delivery: Delivery,
         end: Instant,
     ) -> Result<(Answer<Committed>, Loaded), Fault> {
-        let (Receiver { runtime, decider, sender, .. }, Line { at, call, frames, .. }) = (self, line);
+        let (Receiver { runtime, executor, sender, .. }, Line { at, call, frames, .. }) = (self, line);
         let ((node, function), actor) = (runtime.callee(call.node)?, &step.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
         let checked_at = runtime.now();
         late::refuse_if_over(runtime, actor, actor.term.started_at).await?;
 
-        let args = decider.values.read(&actor.of, &call.args).await?;
+        let args = Values::of(runtime).read(&actor.of, &call.args).await?;
         // This comes before the mark of `at_most_once`, and before a waiter would load its variables in vain.
-        if let Some(permit) = decider.executor.permit
+        if let Some(permit) = executor.permit
             && !permit.enter(&args.bytes).await?
         {
             return Ok((Answer::Queued(earlier), Loaded::default()));
@@ -407,12 +408,12 @@ impl<'r> Receiver<'r> {
             let about =
                 call_info::about(runtime, step, line.inner_call(), call.carried_id(), args.bytes.clone())
                     .with(function, &actor.external_work);
-            let decided = || decider.settled_or_lost(step);
+            let decided = || losers::read_outcome_or_loss(runtime, step);
             let rows = runtime.rows(function.on)?;
             let counter = AttemptCounter::of(rows, at);
             let delivery = Delivery { remaining: remaining(), ..delivery };
             let answer =
-                decider.executor.call(node, &args.bytes, delivery, (&about, earlier), decided, counter).await;
+                executor.call(node, &args.bytes, delivery, (&about, earlier), decided, counter).await;
             if let Err(fault) = &answer {
                 // Only people read this, so it must not delay the response.
                 _ = tokio::time::timeout_at(noted_by(end), Box::pin(rows.record_fault(at, fault))).await;

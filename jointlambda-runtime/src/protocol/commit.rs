@@ -15,7 +15,7 @@ use futures_util::future::BoxFuture;
 use super::{
     end,
     extensions::{self, CommitState},
-    fan_in::Decider,
+    fan_in,
     glue::{self, Loaded},
     outcome::{self, Committed, Successor},
 };
@@ -220,7 +220,7 @@ pub(crate) fn commit_end<'a>(
 
         // The outcome of a tail call is its slot, which another execution may have filled first.
         if home.slot.is_some() {
-            Decider::of(runtime).arrive(&step.actor, &step.frames, ending.clone()).await?;
+            fan_in::arrive_alone(runtime, &step.actor, &step.frames, ending.clone()).await?;
             return Ok(outcome::read(runtime, step).await?.unwrap_or(Committed::Ended(ending)));
         }
 

@@ -18,7 +18,7 @@ use super::{
     end,
     extensions::{fusion::follow, late},
     failover::{Outgoing, SendMode, Sender},
-    fan_in::{ArrivalResult, Decider},
+    fan_in::{self, ArrivalResult},
     outcome::{Committed, Successor},
 };
 use crate::{
@@ -174,7 +174,6 @@ pub(crate) fn relay<'a>(
 #[derive(Clone, Copy)]
 pub(crate) struct Dispatch<'a> {
     pub(crate) runtime: &'a Runtime,
-    pub(crate) decider: Decider<'a>,
     pub(crate) sender: Sender<'a>,
     pub(crate) actor: &'a Actor,
 }
@@ -198,8 +197,8 @@ pub(crate) struct Tasks {
 }
 
 impl Tasks {
-    pub(crate) fn add(&mut self, ArrivalResult { full, next }: ArrivalResult) {
-        self.full.extend(full);
+    pub(crate) fn add(&mut self, ArrivalResult { due, next }: ArrivalResult) {
+        self.full.extend(due);
         self.positions.extend(next.map(|(at, continuation)| Position { at, continuation, mark: () }));
     }
 
@@ -283,7 +282,7 @@ impl Visitor for Dispatch<'_> {
 
 impl<'a> Dispatch<'a> {
     pub(crate) fn new(runtime: &'a Runtime, actor: &'a Actor) -> Self {
-        Dispatch { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime), actor }
+        Dispatch { runtime, sender: Sender::new(runtime), actor }
     }
 
     /// Makes every arrival. Collects the fan-ins that are now full, and the branches that start in the place
@@ -310,7 +309,7 @@ impl<'a> Dispatch<'a> {
     ) -> Result<ArrivalResult, FaultAt> {
         // If a branch cannot arrive, it cannot fail either.
         let around = &frames[..frames.len().saturating_sub(1)];
-        self.decider.arrive_and_start(self.actor, &frames, arrived).await.map_err(FaultAt::in_frames(around))
+        fan_in::arrive(self.runtime, self.actor, &frames, arrived).await.map_err(FaultAt::in_frames(around))
     }
 
     /// Sends every message, even if one of them fails: a message that is sent need not be sent again.
@@ -387,7 +386,9 @@ impl<'a> Dispatch<'a> {
                 }
                 let fire = |full: DueFanIn| async move {
                     let around = full.join.frames.clone();
-                    self.decider.fan_in(full).await.map_err(|fault| FaultAt { fault, frames: around })
+                    fan_in::commit_due(self.runtime, full)
+                        .await
+                        .map_err(|fault| FaultAt { fault, frames: around })
                 };
                 let mut full = mem::take(&mut tasks.full);
                 tasks.release(held);
@@ -525,7 +526,8 @@ impl<'a> Dispatch<'a> {
         let mut branches = Value::Inline(part.clone());
         // The other half is for the frames.
         if branches.wire_len() > self.runtime.envelope_limit(function) / 2 {
-            branches = self.decider.values.store(self.actor, part, function.on, StoredIn::Object).await?;
+            branches =
+                Values::of(self.runtime).store(self.actor, part, function.on, StoredIn::Object).await?;
             objects |= CloudSet::of(function.on);
         }
         let task = Task::Relay(Relay { frame, branches, since });

@@ -1,506 +1,308 @@
-//! Where branches meet: arrivals in join rows, and the fan-in that follows the last one.
+//! The fan-in, where the branches of a fan-out meet.
 //!
-//! A small fan-in has one join row. A larger one has a tree of rows, so that no row becomes large or hot:
-//! branches arrive in leaf rows, as many in each as the fork says, and full rows arrive at the next level. An
-//! arrival is one atomic operation. The execution that fills the last slot of a row continues, and so does an execution
-//! that finds the row full on a retry. With `at_most(n)`, an arrival also starts the next branch
-//! (`wire/at_most.rs`). Branches that one invocation has run arrive together: one operation fills their slots, if
-//! none of them is filled.
+//! A fan-in has a *join row* with one slot for each branch. A branch that ends *arrives*: one atomic write fills its slot with
+//! its value, unless the slot is filled, and returns how many slots are filled now. The table applies the writes to a row one
+//! after another. So if the last two branches arrive at once, exactly one of them is told that it has filled the last slot.
+//! The fan-in is then *due*, and that execution runs the glue after it, like the glue after any other step.
+//!
+//! A large fan-in has a tree of join rows, so that no row becomes large or hot. The branches arrive in the leaves, and the
+//! arrival that fills a row goes on to arrive in the row above it.
 
-use std::collections::BTreeMap;
+use std::{iter, ops::ControlFlow::Break};
 
 use bytes::Bytes;
-use futures_util::future::{self, BoxFuture};
+use futures_util::future::BoxFuture;
 
 use super::{
     commit::{self, Committer},
     cursor::At,
     end,
-    execute::Executor,
-    extensions::{
-        fail_fast::{self, turns::limit_with_turns},
-        max_calls::check_calls,
-        race,
-    },
+    extensions::{self, ArrivalState},
     glue,
     outcome::{Committed, Successor},
 };
 use crate::{
-    backend::{Arrival, ArrivalMode, Arrived, Row, rule::Verdict},
+    backend::{Arrival, Arrived, Row, rule::Verdict},
     codec,
-    definition::{CloudIndex, NodeDef, NodeIndex},
-    error::{Failed, Fault, StoreError},
+    error::{Fault, StoreError},
     id::{Incarnation, RowKey},
     lang::machine::Input,
     runtime::{Runtime, actor::Actor},
     store::{
         payload::{Bases, Values},
+        rows::Rows,
         step::{DueFanIn, JoinRows, Step, join_home},
     },
-    wire::{
-        at_most,
-        envelope::{CloudSet, Continuation, Ended, Ending, Frame, Stamp},
-        summary::Summary,
-    },
+    wire::envelope::{CloudSet, Continuation, Ending, Frame},
 };
 
 /// What follows from an arrival.
 pub(crate) struct ArrivalResult {
-    /// The fan-in, if all its branches have arrived and this execution is to continue from it.
-    pub(crate) full: Option<DueFanIn>,
-    /// The branch that starts now, if some wait for their turn.
+    /// The fan-in, if it is due and this execution has to continue from it.
+    pub(crate) due: Option<DueFanIn>,
+    /// A branch that starts in the place of the ended one, if the fan-out does not start all its branches at once.
     pub(crate) next: Option<(At, Continuation)>,
 }
 
-/// An arrival in a fan-out with a limit. It lets another branch start.
-struct Freed {
-    /// The place of the arrival, see `wire/at_most.rs`.
-    place: u32,
-    /// When the branch arrived, in milliseconds since the run's start. All executions of its event see the same
-    /// time.
-    at_ms: u64,
-    objects: CloudSet,
+/// Ends the innermost branch of `frames`, or the run if there is no branch. This can be repeated.
+pub(crate) fn arrive<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    frames: &'a [Frame],
+    ending: Ending,
+) -> BoxFuture<'a, Result<ArrivalResult, Fault>> {
+    Box::pin(async move {
+        let mut features = ArrivalState::default();
+        let due = end_branch(runtime, actor, frames, ending, &mut features).await?;
+
+        let next = if due.is_none() {
+            extensions::after_arrival(runtime, actor, frames, features).await?
+        } else {
+            None
+        };
+        Ok(ArrivalResult { due, next })
+    })
 }
 
-/// Decides the outcomes of fan-ins.
-#[derive(Clone, Copy)]
-pub(crate) struct Decider<'r> {
-    pub(crate) runtime: &'r Runtime,
-    pub(crate) values: Values<'r>,
-    pub(crate) executor: Executor<'r>,
+/// Like [`arrive`], for a branch that has failed or was stopped. No other branch starts in its place.
+pub(crate) async fn arrive_alone(
+    runtime: &Runtime,
+    actor: &Actor,
+    frames: &[Frame],
+    ending: Ending,
+) -> Result<Option<DueFanIn>, Fault> {
+    end_branch(runtime, actor, frames, ending, &mut ArrivalState::default()).await
 }
 
-impl<'r> Decider<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Decider { runtime, values: Values::of(runtime), executor: Executor::of(runtime) }
-    }
-
-    /// Ends the innermost branch, or the run if there is none. Idempotent. Returns the fan-in, if all its
-    /// branches have arrived and this execution is to continue from it.
-    pub(crate) async fn arrive(
-        self,
-        actor: &Actor,
-        frames: &[Frame],
-        arrived: Ending,
-    ) -> Result<Option<DueFanIn>, Fault> {
-        self.fill(actor, frames, arrived, &mut None).await
-    }
-
-    /// Like [`arrive`](Self::arrive), for branches that may wait for their turn. It also returns the branch
-    /// that starts now.
-    pub(crate) fn arrive_and_start(
-        self,
-        actor: &'r Actor,
-        frames: &'r [Frame],
-        arrived: Ending,
-    ) -> BoxFuture<'r, Result<ArrivalResult, Fault>> {
-        Box::pin(async move {
-            let mut freed = None;
-            let full = self.fill(actor, frames, arrived, &mut freed).await?;
-            let next = match freed {
-                Some(freed) if full.is_none() => self.next_branch(actor, frames, freed).await?,
-                _ => None,
-            };
-            Ok(ArrivalResult { full, next })
-        })
-    }
-
-    /// The branch that starts in the place of an ended one, if any. In a run that is over, none starts.
-    async fn next_branch(
-        self,
-        actor: &Actor,
-        frames: &[Frame],
-        Freed { place, at_ms, objects }: Freed,
-    ) -> Result<Option<(At, Continuation)>, Fault> {
-        let Some((frame, around)) = frames.split_last() else { return Ok(None) };
-        let found = frame.fan_in.limit().and_then(|limit| at_most::find(frame.of, limit, place));
-        let Some((part, within)) = found else { return Ok(None) };
-        let is_over = end::tidy_if_over(self.runtime, actor, CloudSet::NONE);
-        let (part, is_over) = future::join(self.values.fetch(&actor.of, part), is_over).await;
-        // If the run's table cannot be read, branches on other clouds continue.
-        if is_over.unwrap_or(false) {
+fn end_branch<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    frames: &'a [Frame],
+    mut ending: Ending,
+    features: &'a mut ArrivalState,
+) -> BoxFuture<'a, Result<Option<DueFanIn>, Fault>> {
+    Box::pin(async move {
+        // Outside every fan-out, the end of the branch is the end of the run.
+        let Some((frame, around)) = frames.split_last() else {
+            end::end_run(runtime, actor, ending).await?;
             return Ok(None);
+        };
+
+        // A value that is too large for a slot is stored first.
+        extensions::before_arrival(runtime, actor, frame, &mut ending).await?;
+        Values::of(runtime).fit_slot(actor, frames, &mut ending).await?;
+
+        let branch = Branch::new(runtime, actor, around, frame, &ending);
+        match extensions::other_arrival(&branch) {
+            None => branch.fill_slot(features).await,
+            Some(other) => other.await,
         }
-        let part: Vec<Option<(u32, Continuation)>> = codec::unpack(&part?, "a part of a fan-out")?;
-        let Some((index, mut continuation)) = part.into_iter().nth(within).flatten() else { return Ok(None) };
-        if index >= frame.of {
-            return Err(Fault::Poison("a part of a fan-out has a branch too many".to_owned()));
-        }
-        let frames = [around, &[Frame { index, ..frame.clone() }]].concat();
-        let since = actor.term.started_at.saturating_add(at_ms);
-        continuation.begin_times(since, actor.term.deadline);
-        Ok(Some((At::new(frames, objects, since), continuation)))
+    })
+}
+
+/// A branch that has ended, on its way into the join rows.
+pub(super) struct Branch<'a> {
+    pub(super) runtime: &'a Runtime,
+    pub(super) actor: &'a Actor,
+    /// The fan-outs around the branch's own.
+    pub(super) around: &'a [Frame],
+    /// The branch's fan-out, and its index there.
+    pub(super) frame: &'a Frame,
+    pub(super) ending: &'a Ending,
+    /// The clouds whose object stores hold values of the arrival.
+    pub(super) objects: CloudSet,
+    pub(super) rows: JoinRows<'a>,
+}
+
+impl<'a> Branch<'a> {
+    pub(super) fn new(
+        runtime: &'a Runtime,
+        actor: &'a Actor,
+        around: &'a [Frame],
+        frame: &'a Frame,
+        ending: &'a Ending,
+    ) -> Self {
+        let rows = JoinRows::of(runtime.definition, &actor.of, around, frame);
+        Branch { runtime, actor, around, frame, ending, objects: ending.objects, rows }
     }
 
-    /// Ends several branches of a fan-out at once. All of them arrive in one row. Idempotent, even if some of
-    /// them have arrived before, together with other branches. Returns the fan-in as [`arrive`](Self::arrive)
-    /// does.
-    pub(crate) fn arrive_together(
-        self,
-        actor: &'r Actor,
-        mut ended: Vec<(Vec<Frame>, Ending)>,
-    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
+    /// Fills the branch's slot. Returns the fan-in if it is due, and this execution has to continue from it.
+    pub(super) fn fill_slot(
+        &'a self,
+        features: &'a mut ArrivalState,
+    ) -> BoxFuture<'a, Result<Option<DueFanIn>, Fault>> {
         Box::pin(async move {
-            let fitted: Vec<_> = ended
-                .iter_mut()
-                .map(|(frames, arrived)| self.values.fit_slot(actor, frames, arrived))
-                .collect();
-            future::try_join_all(fitted).await?;
-            let ended: Vec<_> = ended.iter().map(|(frames, arrived)| (&frames[..], arrived)).collect();
-            self.fill_slots(actor, &ended, &mut None).await
-        })
-    }
+            let table = self.table()?;
+            let leaf = Place::in_leaf(&self.rows, self.frame);
 
-    /// Fills the slot of a branch, and the slots above it if this completes their rows. Records whether
-    /// another branch can start.
-    fn fill(
-        self,
-        actor: &'r Actor,
-        frames: &'r [Frame],
-        mut arrived: Ending,
-        freed: &'r mut Option<Freed>,
-    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
-        Box::pin(async move {
-            let Some((frame, around)) = frames.split_last() else {
-                end::end_run(self.runtime, actor, arrived).await?;
+            // This atomic write fills the slot and counts the filled slots. For a tail call, it is also the commit.
+            extensions::before_slot(self, features).await?;
+            let arrival = leaf.arrival(table, self.actor, codec::pack_row(self.ending));
+            let arrival = extensions::adapt_arrival(self, arrival, features);
+            let mut answer = table.arrive(&leaf.key, &arrival).await?;
+            if let Break(due) = extensions::on_arrival(self, &arrival, &mut answer, features).await? {
+                return Ok(due);
+            }
+
+            // Every branch but the last one stops here.
+            let Some(row) = self.continue_if_full(&leaf, &arrival, answer).await? else { return Ok(None) };
+
+            let leaves = if leaf.is_top() {
+                vec![Some(row)]
+            } else if self.arrive_above(leaf).await? {
+                table.get_many(&self.rows.leaves(self.frame.of)).await?
+            } else {
                 return Ok(None);
             };
-            if frame.fan_in.fails_fast() {
-                self.recognise_err(actor, &mut arrived).await?;
-            }
-            self.values.fit_slot(actor, frames, &mut arrived).await?;
-            if let Some(first) = frame.fan_in.first() {
-                return self.arrive_first(actor, around, frame, first, arrived).await;
-            }
-            self.fill_slots(actor, &[(frames, &arrived)], freed).await
+
+            let endings = all_endings(self.frame, leaves)?;
+            let objects = endings.iter().fold(CloudSet::NONE, |all, ending| all | ending.objects);
+            Ok(Some(extensions::due_fan_in(self, self.fan_in(objects), endings)))
         })
     }
 
-    /// Fills the slots of branches that arrive in one row, and the slots above them if this completes their
-    /// rows.
-    fn fill_slots(
-        self,
-        actor: &'r Actor,
-        ended: &'r [(&'r [Frame], &'r Ending)],
-        freed: &'r mut Option<Freed>,
-    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
-        Box::pin(async move {
-            let Some(&(frames, arrived)) = ended.first() else { return Ok(None) };
-            let Some((frame, around)) = frames.split_last() else { return Ok(None) };
-            let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
-            let home = rows.cloud;
-            let (mut level, mut of, mut width) = (0, frame.of, rows.slots(0));
-            let mut row = frame.index / width;
-            let objects = ended.iter().fold(CloudSet::NONE, |all, (_, arrived)| all | arrived.objects);
-            let slot = |&(frames, arrived): &(&[Frame], &Ending)| {
-                (frames.last().map_or(0, |frame| frame.index % width), codec::pack_row(arrived))
-            };
-            let mut slots: Vec<(u32, Bytes)> = ended.iter().map(slot).collect();
-
-            // The turn comes first. A branch that crashes in between is still open, and takes the same turn again.
-            let turn = match limit_with_turns(frame) {
-                Some(limit) if matches!(arrived.ended, Ended::Returned(_)) => {
-                    Some(Box::pin(self.take_turn(actor, &rows, frame, limit)).await?)
-                }
-                _ => None,
-            };
-            let top = loop {
-                let key = rows.at(level, row);
-                let arrival = self.runtime.rows(home)?.arrival(&actor.term, 0, width.min(of - row * width));
-                // Only branches that were in flight are counted.
-                let counts = level == 0 && frame.fan_in.limit().is_some();
-                let mode = if counts { ArrivalMode::Numbered } else { ArrivalMode::Always };
-                // An arrival that stops the fan-out starts nothing, so it takes no place either.
-                let has_place = counts && !(frame.fan_in.fails_fast() && fail_fast::stops(arrived));
-                let arrival = Arrival { ok: has_place, mode, ..arrival };
-                let mut answer = self.fill_row(home, &key, &arrival, &slots).await?;
-                if level == 0
-                    && frame.fan_in.fails_fast()
-                    && let Some(end) = self.stopping_end(&rows, frame, arrived, &mut answer).await?
-                {
-                    return self.stopped_by(actor, around, frame, end, answer.fresh).await;
-                }
-                if counts {
-                    if !answer.fresh && answer.row.is_none() {
-                        answer.row = self.runtime.rows(home)?.get(&key).await?;
-                    }
-                    let made = number_of(&answer, frame.index % width, arrived.stamp, actor)?;
-                    *freed = made.map(|(number, at_ms)| {
-                        let place = turn.unwrap_or(at_most::place(row, number, width));
-                        Freed { place, at_ms, objects }
-                    });
-                }
-                // This execution may have stored values after the end of the run.
-                let stored =
-                    if answer.fresh || actor.continues_any_outcome { CloudSet::NONE } else { actor.stored() };
-                if !stored.is_empty() && end::tidy_if_over(self.runtime, actor, stored).await? {
-                    return Ok(None);
-                }
-                // A full row has no late arrivals, because each slot is filled once.
-                if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
-                    return Ok(None);
-                }
-                let is_top = of <= width;
-                if answer.row.is_none() && (is_top || !answer.fresh) {
-                    answer.row = self.runtime.rows(home)?.get(&key).await?;
-                }
-                let there = answer.row.unwrap_or_default();
-                // The event that filled the slot continues, with this or its next delivery, unless the run has
-                // ended. (Above the leaves, a slot stands for a full row, so any execution may continue.)
-                if !answer.fresh && !actor.continues_any_outcome {
-                    let filled =
-                        slots.iter().filter_map(|(slot, _)| there.slots.get(slot)).filter(|_| level == 0);
-                    let theirs = filled.map(|slot| codec::unpack_row::<Ending>(slot, "a slot"));
-                    let theirs = theirs.collect::<Result<Vec<_>, _>>()?;
-                    if !theirs.is_empty() && theirs.iter().all(|theirs| theirs.stamp.event != actor.event) {
-                        return Ok(None);
-                    }
-                    if end::tidy_if_over(self.runtime, actor, objects).await? {
-                        return Ok(None);
-                    }
-                }
-                if is_top {
-                    break there;
-                }
-                (level, of, width) = (level + 1, of.div_ceil(width), rows.slots(level + 1));
-                slots = vec![(row % width, Bytes::new())];
-                row /= width;
-            };
-            let leaves = match level {
-                0 => vec![Some(top)],
-                _ => self.runtime.rows(home)?.get_many(&rows.leaves(frame.of)).await?,
-            };
-            let arrived = collect(frame, leaves)?;
-            let objects = arrived.iter().fold(CloudSet::NONE, |all, arrived| all | arrived.objects);
-            let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-            if frame.fan_in.fails_fast() {
-                return Ok(Some(self.full_of(join, frame, &Vec::from_iter(arrived.into_iter().map(Some)))));
-            }
-            Ok(Some(DueFanIn::new(join, frame.clone(), arrived, || self.runtime.stamp(actor))))
-        })
-    }
-
-    /// Fills slots of a row in one step. If some are already filled, it repeats the step with the others.
-    /// Slots are never emptied, so this ends.
-    async fn fill_row(
-        self,
-        home: CloudIndex,
-        key: &RowKey,
+    /// Decides whether this execution continues after it has arrived in a row. Returns the row if it does.
+    ///
+    /// The execution that fills the last slot continues. But it may crash before it has dispatched, and then its event is
+    /// delivered again. That delivery finds its slot filled, and cannot tell whether it was the last. So it continues too, if the
+    /// row is full and the slot has its event's stamp. This is safe, because what follows a fan-in is committed only once.
+    async fn continue_if_full(
+        &self,
+        place: &Place,
         arrival: &Arrival,
-        slots: &[(u32, Bytes)],
-    ) -> Result<Arrived, Fault> {
-        let mut open = slots.to_vec();
-        loop {
-            let mut all = open.iter().cloned();
-            let (slot, value) = all.next().unwrap_or_default();
-            let together = Arrival { slot, value, more: all.collect(), ..arrival.clone() };
-            let mut answer = self.runtime.rows(home)?.arrive(key, &together).await?;
-            if answer.fresh || open.len() <= 1 {
-                return Ok(answer);
-            }
-            if answer.row.is_none() {
-                answer.row = self.runtime.rows(home)?.get(key).await?;
-            }
-            let is_open = |slot: &u32| answer.row.as_ref().is_none_or(|row| !row.slots.contains_key(slot));
-            open.retain(|(slot, _)| is_open(slot));
-            if open.is_empty() {
-                return Ok(answer);
-            }
-        }
-    }
+        answer: Arrived,
+    ) -> Result<Option<Row>, Fault> {
+        let Branch { runtime, actor, .. } = *self;
+        let is_repeated = !answer.fresh && !actor.continues_any_outcome;
 
-    /// Reads which branches of a fan-out have arrived. Returns their arrivals, by branch.
-    pub(crate) fn arrived(
-        self,
-        of: &'r Incarnation,
-        around: &'r [Frame],
-        frame: &'r Frame,
-    ) -> BoxFuture<'r, Result<Vec<Option<Ending>>, Fault>> {
-        Box::pin(async move {
-            let rows = JoinRows::of(self.runtime.definition, of, around, frame);
-            arrivals_in(frame, &self.runtime.rows(rows.cloud)?.get_many(&rows.leaves(frame.of)).await?)
-        })
-    }
-
-    /// A fan-in that is due, with these arrivals.
-    pub(crate) fn full_of(self, join: Step, frame: &Frame, arrived: &[Option<Ending>]) -> DueFanIn {
-        let count = race::that_count(&frame.fan_in, arrived);
-        // Nothing is stored for an answer that has not come.
-        let objects = match frame.fan_in.wait() {
-            Some(_) => arrived.iter().flatten().fold(join.objects, |all, one| all | one.objects),
-            None => self.runtime.objects_of(arrived),
-        };
-        let stamp = self.runtime.stamp(&join.actor);
-        DueFanIn::new(Step { objects, ..join }, frame.clone(), count, || stamp)
-    }
-
-    /// Runs the glue after a fan-in, and decides what follows. Returns `None` if the execution of another event
-    /// was first.
-    pub(crate) fn fan_in(self, full: DueFanIn) -> BoxFuture<'r, Result<Option<(Step, Committed)>, Fault>> {
-        Box::pin(async move {
-            let node = self.runtime.node(full.join.node)?;
-            self.stop_losers(&full).await?;
-            match without_value(&full) {
-                None => {}
-                Some(_) if self.caught_failure(&full).is_some() => {}
-                // Another execution may have seen one more branch, which has a value.
-                Some(ended) if full.frame.fan_in.counts_ok() => {
-                    let committed = commit::commit_end(self.runtime, &full.join, ended.ended).await?;
-                    let adopted = commit::adopt(self.runtime, &full.join, committed).await?.into_outcome();
-                    return Ok(adopted.map(|committed| (full.join, committed)));
-                }
-                Some(ended) => return Ok(Some((full.join, Committed::Ended(ended)))),
-            }
-            if full.frame.of == 0 {
-                Box::pin(self.write_for(&full)).await?;
-            }
-            let (mut continuation, bases) = self.glue_after(&full, node).await?;
-            let DueFanIn { mut join, last, .. } = full;
-            check_calls(self.runtime.definition, &join.frames, &continuation)?;
-            let is_bare = self.is_bare(node, &continuation);
-            join.bases = bases;
-            let committed = if is_bare {
-                commit::store_large_values(self.runtime, &mut join, &mut continuation).await?;
-                Some(Committed::Next(Successor { continuation, objects: join.objects, stamp: last }))
-            } else {
-                Committer::new(self.runtime).commit(&mut join, continuation).await?.into_outcome()
-            };
-            Ok(committed.map(|committed| (join, committed)))
-        })
-    }
-
-    /// What follows a fan-in that has no row to decide, or that cannot continue. Returns `None` for a fan-in
-    /// with a row to decide. Changes nothing.
-    pub(crate) async fn undecided_fan_in(self, full: &DueFanIn) -> Result<Option<Committed>, Fault> {
-        let node = self.runtime.node(full.join.node)?;
-        if full.frame.fan_in.counts_ok() {
+        // A repeated execution may have stored objects after the end of the run.
+        if is_repeated
+            && !actor.stored().is_empty()
+            && end::tidy_if_over(runtime, actor, actor.stored()).await?
+        {
             return Ok(None);
         }
-        if let Some(ended) = without_value(full) {
-            return Ok(Some(Committed::Ended(ended)));
-        }
-        if !node.pure || node.tail {
+
+        if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
             return Ok(None);
         }
-        let (continuation, _) = self.glue_after(full, node).await?;
-        let is_bare = self.is_bare(node, &continuation);
-        Ok(is_bare.then_some(Committed::Next(Successor {
-            continuation,
-            objects: full.join.objects,
-            stamp: full.last,
-        })))
+
+        // Some tables return the row with their answer. Below the top, a new arrival does not need it.
+        let mut row = answer.row;
+        if row.is_none() && (place.is_top() || !answer.fresh) {
+            row = self.table()?.get(&place.key).await?;
+        }
+        let row = row.unwrap_or_default();
+
+        // Above the leaves, a slot stands for a full row and has no stamp, so any event may continue.
+        let stops = is_repeated
+            && (place.level == 0 && is_filled_by_another_event(&row, arrival, actor)?
+                || end::tidy_if_over(runtime, actor, self.objects).await?);
+        Ok((!stops).then_some(row))
     }
 
-    /// Like [`undecided_fan_in`](Self::undecided_fan_in), but without the values, which may no longer exist.
-    /// It returns the call that follows if the glue does not return early.
-    pub(crate) fn summarised_fan_in(self, full: &DueFanIn) -> Result<Option<Committed>, Fault> {
-        let node = self.runtime.node(full.join.node)?;
-        if full.frame.fan_in.counts_ok() {
-            return Ok(None);
-        }
-        if let Some(ended) = without_value(full) {
-            return Ok(Some(Committed::Ended(ended)));
-        }
-        let Some(next) = self.bare_next(node) else { return Ok(None) };
-        // Such glue neither leaves nor enters a loop.
-        let summary = Summary::Call { node: next, turns: full.join.iterations.clone() };
-        let (continuation, _) = summary.unfold(self.runtime.definition)?;
-        Ok(Some(Committed::Next(Successor { continuation, objects: full.join.objects, stamp: full.last })))
-    }
+    /// Lets a full row arrive in the rows above it. Returns whether this has filled the top row.
+    async fn arrive_above(&self, mut place: Place) -> Result<bool, Fault> {
+        let table = self.table()?;
 
-    /// Whether all executions compute the same continuation after a fan-in: a call of one function, or an end, by
-    /// glue that only moves values about. Then it is dispatched without a commit. A call that gathers in
-    /// batches is committed, because its row is committed with it.
-    fn is_bare(self, node: &NodeDef, continuation: &Continuation) -> bool {
-        let is_the_same = match continuation {
-            Continuation::Call(call) => {
-                let next = self.runtime.definition.node(call.node);
-                let function = next.and_then(|next| self.runtime.definition.function_of(next));
-                function.is_none_or(|function| function.batch.is_none())
+        while !place.is_top() {
+            place = place.above(&self.rows);
+            let arrival = place.arrival(table, self.actor, Bytes::new());
+            let answer = table.arrive(&place.key, &arrival).await?;
+
+            if self.continue_if_full(&place, &arrival, answer).await?.is_none() {
+                return Ok(false);
             }
-            Continuation::Return(_) | Continuation::Err(_) => true,
-            _ => false,
-        };
-        node.pure && !node.tail && is_the_same
-    }
-
-    /// The one call that follows a fan-in without a commit, if it is known without the values. (The glue may
-    /// still return early instead.)
-    pub(crate) fn bare_next(self, node: &NodeDef) -> Option<NodeIndex> {
-        let (true, &[next]) = (node.pure && !node.tail, node.next) else { return None };
-        let def = self.runtime.definition.node(next)?;
-        self.runtime.definition.function_of(def).filter(|function| function.batch.is_none()).map(|_| next)
-    }
-
-    /// The failure of a fan-in, if it is in a `catch`.
-    fn caught_failure(self, full: &DueFanIn) -> Option<Failed> {
-        let is_caught = self.runtime.code.catches.contains(&full.join.node.0);
-        match is_caught.then(|| without_value(full))??.ended {
-            Ended::Failed(failure) => Some(Failed::of_child(&failure.cause)),
-            _ => None,
         }
+        Ok(true)
     }
 
-    /// Runs the glue after a full fan-in whose branches all have values, or whose failure is caught.
-    pub(crate) fn glue_after(
-        self,
-        full: &'r DueFanIn,
-        node: &'r NodeDef,
-    ) -> BoxFuture<'r, Result<(Continuation, Bases), Fault>> {
-        Box::pin(async move {
-            let DueFanIn { join, frame, arrived, .. } = full;
-            let values = arrived.iter().filter_map(|arrived| arrived.ended.value().cloned()).collect();
-            let of = &join.actor.of;
-            let runtime = self.runtime;
-            let home = join_home(runtime.definition, join.node);
-            let branches =
-                self.values.fetch_outputs(of, home, values).await.map_err(Fault::of_needed_value)?;
-            let loaded = glue::load(runtime, of, node.resume, &join.frames, frame.vars.clone()).await?;
-            let input = self.caught_failure(full).map_or(Input::Branches(branches), Input::Failed);
-            glue::after_step(runtime, join, input, loaded)
-        })
+    /// The table that holds the join rows.
+    pub(super) fn table(&self) -> Result<Rows<'a>, Fault> {
+        self.runtime.rows(self.rows.cloud)
+    }
+
+    /// The branch's fan-in, as a step of the run.
+    pub(super) fn fan_in(&self, objects: CloudSet) -> Step {
+        Step::new(self.actor, self.around.to_vec(), self.frame.join, self.frame.turns.clone(), objects)
     }
 }
 
-/// The number of an arrival among the counted arrivals of its row, and when it was made. `None` if an execution of
-/// another event made it: then that event starts what follows.
-///
-/// A store that keeps no numbers only knows the number of a new arrival. The number of an earlier arrival is
-/// estimated from the times. If the estimate is another arrival's number, a branch that is already started is
-/// sent again, and a sweep starts the missing one.
-fn number_of(answer: &Arrived, slot: u32, stamp: Stamp, actor: &Actor) -> Result<Option<(u32, u64)>, Fault> {
-    if answer.fresh {
-        return Ok(Some((answer.number.unwrap_or(answer.ok), stamp.at_ms)));
-    }
-    let slots = answer.row.iter().flat_map(|row| &row.slots);
-    let stamps = slots.map(|(slot, value)| Ok((*slot, codec::unpack_row::<Ending>(value, "a slot")?.stamp)));
-    let stamps = stamps.collect::<Result<BTreeMap<u32, Stamp>, Fault>>()?;
-    let Some(made) = stamps.get(&slot).filter(|made| made.event == actor.event) else { return Ok(None) };
-    let later = stamps.values().filter(|other| other.at_ms > made.at_ms).count() as u32;
-    let number = answer.number.unwrap_or(answer.ok.saturating_sub(later).max(1));
-    Ok(Some((number, made.at_ms)))
-}
+/// Runs the glue after a due fan-in, and commits what follows. Returns the fan-in's step and its outcome, unless this
+/// execution is not the one to dispatch that outcome.
+pub(crate) fn commit_due(
+    runtime: &Runtime,
+    due: DueFanIn,
+) -> BoxFuture<'_, Result<Option<(Step, Committed)>, Fault>> {
+    Box::pin(async move {
+        let node = runtime.node(due.join.node)?;
+        extensions::on_due(runtime, &due).await?;
 
-/// The end of the first branch without a value, if there is one.
-fn without_value(full: &DueFanIn) -> Option<Ending> {
-    let ended = full.arrived.iter().find(|arrived| arrived.ended.value().is_none())?;
-    Some(Ending { objects: full.join.objects, ..ended.clone() })
-}
-
-fn collect(frame: &Frame, leaves: Vec<Option<Row>>) -> Result<Vec<Ending>, Fault> {
-    let missing = || StoreError::Corrupt("a full fan-in lacks a branch".to_owned());
-    let mut arrived = Vec::with_capacity(frame.of as usize);
-    for (leaf, row) in (0..).zip(leaves) {
-        // A wait that is over has one more slot.
-        let slots = frame.width().min(frame.of.saturating_sub(leaf * frame.width()));
-        for (_, bytes) in row.ok_or_else(missing)?.slots.range(..slots) {
-            arrived.push(codec::unpack_row(bytes, "a slot")?);
+        // If a branch has failed or was cancelled, the fan-in ends in the same way.
+        if let Some(ending) = first_without_value(&due)
+            && extensions::caught_failure(runtime, &due).is_none()
+        {
+            let committed = extensions::on_missing_value(runtime, &due, ending).await?;
+            return Ok(committed.map(|committed| (due.join, committed)));
         }
-    }
-    if arrived.len() != frame.of as usize {
-        return Err(missing().into());
-    }
-    Ok(arrived)
+
+        extensions::before_glue_of_fan_in(runtime, &due).await?;
+        let (mut next, bases) = run_glue(runtime, &due).await?;
+        let mut step = Step { bases, ..due.join };
+        extensions::check_continuation(runtime, &step.frames, &next)?;
+
+        // Glue that only passes the branches' values on gives every execution the same continuation. The full join row has
+        // decided it already, so it needs no row of its own. The next step is still committed only once.
+        if extensions::needs_no_commit(runtime, node, &next) {
+            commit::store_large_values(runtime, &mut step, &mut next).await?;
+            let successor = Successor { continuation: next, objects: step.objects, stamp: due.last };
+            return Ok(Some((step, Committed::Next(successor))));
+        }
+
+        let committed = Committer::new(runtime).commit(&mut step, next).await?.into_outcome();
+        Ok(committed.map(|committed| (step, committed)))
+    })
+}
+
+/// Fetches the values of the branches, and runs the glue after their fan-in. This writes nothing.
+pub(super) fn run_glue<'a>(
+    runtime: &'a Runtime,
+    due: &'a DueFanIn,
+) -> BoxFuture<'a, Result<(Continuation, Bases), Fault>> {
+    Box::pin(async move {
+        let DueFanIn { join, frame, arrived, .. } = due;
+        let of = &join.actor.of;
+
+        let values = arrived.iter().filter_map(|ending| ending.ended.value().cloned()).collect();
+        let home = join_home(runtime.definition, join.node);
+        let values =
+            Values::of(runtime).fetch_outputs(of, home, values).await.map_err(Fault::of_needed_value)?;
+        let loaded =
+            glue::load(runtime, of, runtime.node(join.node)?.resume, &join.frames, frame.vars.clone())
+                .await?;
+
+        let input = extensions::caught_failure(runtime, due).map_or(Input::Branches(values), Input::Failed);
+        glue::after_step(runtime, join, input, loaded)
+    })
+}
+
+/// The end of the first branch that has no value, if there is such a branch.
+pub(super) fn first_without_value(due: &DueFanIn) -> Option<Ending> {
+    let ending = due.arrived.iter().find(|ending| ending.ended.value().is_none())?;
+    Some(Ending { objects: due.join.objects, ..ending.clone() })
+}
+
+/// Reads which branches of a fan-out have arrived. Returns their ends, by branch.
+pub(crate) fn read_arrivals<'a>(
+    runtime: &'a Runtime,
+    of: &'a Incarnation,
+    around: &'a [Frame],
+    frame: &'a Frame,
+) -> BoxFuture<'a, Result<Vec<Option<Ending>>, Fault>> {
+    Box::pin(async move {
+        let rows = JoinRows::of(runtime.definition, of, around, frame);
+        arrivals_in(frame, &runtime.rows(rows.cloud)?.get_many(&rows.leaves(frame.of)).await?)
+    })
 }
 
 /// The arrivals in the leaves of a fan-in, by branch.
@@ -511,6 +313,76 @@ pub(crate) fn arrivals_in(frame: &Frame, leaves: &[Option<Row>]) -> Result<Vec<O
 }
 
 /// The arrival in one slot of a leaf.
-pub(crate) fn arrival_in(leaf: Option<&Row>, slot: u32) -> Result<Option<Ending>, Fault> {
+pub(super) fn arrival_in(leaf: Option<&Row>, slot: u32) -> Result<Option<Ending>, Fault> {
     leaf.and_then(|leaf| leaf.slots.get(&slot)).map(|bytes| codec::unpack_row(bytes, "a slot")).transpose()
+}
+
+/// The ends of all branches of a fan-in whose leaves are full.
+fn all_endings(frame: &Frame, leaves: Vec<Option<Row>>) -> Result<Vec<Ending>, Fault> {
+    let missing = || StoreError::Corrupt("a full fan-in lacks a branch".to_owned());
+
+    let mut endings = Vec::with_capacity(frame.of as usize);
+    for (leaf, row) in (0..).zip(leaves) {
+        // The row of a wait that is over has one more slot, which is no branch.
+        let slots = frame.width().min(frame.of.saturating_sub(leaf * frame.width()));
+        for (_, bytes) in row.ok_or_else(missing)?.slots.range(..slots) {
+            endings.push(codec::unpack_row(bytes, "a slot")?);
+        }
+    }
+
+    if endings.len() != frame.of as usize {
+        return Err(missing().into());
+    }
+    Ok(endings)
+}
+
+/// Whether other events have filled all the slots of a leaf that an arrival has tried to fill.
+fn is_filled_by_another_event(leaf: &Row, arrival: &Arrival, actor: &Actor) -> Result<bool, Fault> {
+    let mut events = Vec::new();
+    for slot in iter::once(arrival.slot).chain(arrival.more.iter().map(|(slot, _)| *slot)) {
+        events.extend(arrival_in(Some(leaf), slot)?.map(|ending| ending.stamp.event));
+    }
+
+    Ok(!events.is_empty() && !events.contains(&actor.event))
+}
+
+/// A slot in the tree of join rows.
+struct Place {
+    /// The row that has the slot.
+    key: RowKey,
+    /// The row's level. The leaves are level 0.
+    level: u32,
+    /// The slot's index among all slots of the level.
+    index: u32,
+    /// How many slots the level has.
+    of: u32,
+    /// How many slots one row of the level has.
+    width: u32,
+}
+
+impl Place {
+    fn new(rows: &JoinRows<'_>, level: u32, index: u32, of: u32) -> Self {
+        let width = rows.slots(level);
+        Place { key: rows.at(level, index / width), level, index, of, width }
+    }
+
+    fn in_leaf(rows: &JoinRows<'_>, frame: &Frame) -> Self {
+        Place::new(rows, 0, frame.index, frame.of)
+    }
+
+    /// The slot that stands for this slot's row.
+    fn above(&self, rows: &JoinRows<'_>) -> Self {
+        Place::new(rows, self.level + 1, self.index / self.width, self.of.div_ceil(self.width))
+    }
+
+    fn is_top(&self) -> bool {
+        self.of <= self.width
+    }
+
+    /// The write that fills this slot. The last row of a level may have fewer slots than the others.
+    fn arrival(&self, table: Rows<'_>, actor: &Actor, value: Bytes) -> Arrival {
+        let slot = self.index % self.width;
+        let slots_in_row = self.width.min(self.of - (self.index - slot));
+        Arrival { value, ..table.arrival(&actor.term, slot, slots_in_row) }
+    }
 }

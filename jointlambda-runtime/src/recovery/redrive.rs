@@ -19,8 +19,8 @@ use crate::{
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Position, Visit, Visitor},
-        extensions::race,
-        fan_in::Decider,
+        extensions::{pure_fan_in, race},
+        fan_in,
         outcome::{self, Committed, Successor},
     },
     recovery::{
@@ -110,7 +110,6 @@ where
 /// The visitor.
 struct TakeOver<'a> {
     runtime: &'a Runtime,
-    decider: Decider<'a>,
     actor: &'a Actor,
     again: &'a Branches,
     discarded: Discarded,
@@ -187,7 +186,7 @@ impl Visitor for TakeOver<'_> {
             self.go_on(instance, settled, Left::FanOut(frame, Vec::new(), None), visit);
             return Ok(());
         }
-        let mut arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame).await?;
+        let mut arrived = fan_in::read_arrivals(self.runtime, &self.actor.of, &at.frames, &frame).await?;
         discarded.into_iter().flatten().for_each(|branch| arrived[*branch as usize] = None);
         if settled.is_none() {
             settled = self.uncommitted(&instance, &frame, &at, &arrived).await?;
@@ -278,7 +277,7 @@ impl<'a> TakeOver<'a> {
     fn new(runtime: &'a Runtime, run: &'a Run) -> Self {
         TakeOver {
             runtime,
-            decider: Decider::of(runtime),
+
             actor: &run.actor,
             again: const { &Branches::new() },
             discarded: Discarded::new(),
@@ -320,7 +319,11 @@ impl<'a> TakeOver<'a> {
         let at_ms = at.since.saturating_sub(self.actor.term.started_at);
         let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
 
-        match self.decider.undecided_fan_in(&DueFanIn::new(fan_in.clone(), frame.clone(), arrived, now)).await
+        match pure_fan_in::derive_outcome(
+            self.runtime,
+            &DueFanIn::new(fan_in.clone(), frame.clone(), arrived, now),
+        )
+        .await
         {
             // Its glue has failed the run, and runs again.
             Err(fault) if fault.is_of_the_code() && !fault.is_damage() => Ok(None),

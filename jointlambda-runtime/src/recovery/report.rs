@@ -22,8 +22,8 @@ use crate::{
     error::{Fault, StoreError},
     protocol::{
         cursor::{At, FanOut, Position, Visit, Visitor},
-        extensions::race,
-        fan_in::Decider,
+        extensions::{pure_fan_in, race},
+        fan_in,
         outcome::{self, Committed, Successor, Summarised},
     },
     recovery::{
@@ -32,6 +32,7 @@ use crate::{
     },
     runtime::{Runtime, actor::Actor},
     store::{
+        payload::Values,
         runs::Run,
         step::{DueFanIn, Step},
     },
@@ -112,7 +113,6 @@ const MOST_READ: usize = 200_000;
 /// The visitor.
 struct Report<'a> {
     runtime: &'a Runtime,
-    decider: Decider<'a>,
     actor: &'a Actor,
     /// Whether instances were left out.
     is_cut: AtomicBool,
@@ -214,7 +214,7 @@ impl Visitor for Report<'_> {
         let instance = fan_out.fan_in(self.actor, &at);
         let settled = self.settled(&instance, node, &visit.mark).await?;
         let frame = fan_out.frame.clone();
-        let arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame);
+        let arrived = fan_in::read_arrivals(self.runtime, &self.actor.of, &at.frames, &frame);
         let arrived = self.seen(self.runtime.definition.home_of(node), arrived).await?;
         let is_unseen = settled.is_none() || arrived.is_none();
         let mut settled = settled.flatten().map(|found| found.committed);
@@ -229,12 +229,10 @@ impl Visitor for Report<'_> {
             let at_ms = at.since.saturating_sub(self.actor.term.started_at);
             let now = || Stamp { at_ms, ..self.runtime.stamp(self.actor) };
             let arrived = arrived.iter().flatten().cloned().collect();
-            settled = self.decider.summarised_fan_in(&DueFanIn::new(
-                instance.clone(),
-                frame.clone(),
-                arrived,
-                now,
-            ))?;
+            settled = pure_fan_in::derive_summary(
+                self.runtime,
+                &DueFanIn::new(instance.clone(), frame.clone(), arrived, now),
+            )?;
         }
         let state = match &settled {
             None if is_unseen => InstanceState::Unseen,
@@ -303,12 +301,11 @@ impl Visitor for Report<'_> {
 impl<'a> Report<'a> {
     fn new(runtime: &'a Runtime, actor: &'a Actor, most: usize, details: Option<&'a ValuesOf>) -> Self {
         let (is_cut, done, unseen, detailed, waiting_for_python) = Default::default();
-        let decider = Decider::of(runtime);
-        Report { runtime, decider, actor, is_cut, done, most, unseen, details, detailed, waiting_for_python }
+        Report { runtime, actor, is_cut, done, most, unseen, details, detailed, waiting_for_python }
     }
 
     async fn root(&self, record: &RunRecord) -> Result<Continuation, Fault> {
-        let whole = self.decider.values.first_of(self.actor, record);
+        let whole = Values::of(self.runtime).first_of(self.actor, record);
         let Some(summary) = &record.summary else { return whole.await };
         if self.reads_values()
             && let Ok(whole) = whole.await

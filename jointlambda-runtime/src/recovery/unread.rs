@@ -7,7 +7,7 @@ use futures_util::TryStreamExt as _;
 use crate::{
     error::Fault,
     id::RunId,
-    protocol::{extensions::race, fan_in::Decider},
+    protocol::{extensions::race, fan_in},
     runtime::Runtime,
     store::{
         runs::{MAX_REDRIVES, Run},
@@ -58,7 +58,7 @@ async fn has_read(runtime: &Runtime, latest: &Run, topic: &str, reader: &Reader)
                 .flatten()
                 .any(|slot| matches!(slot.ended, Ended::Returned(_))));
         };
-        let arms = Decider::of(runtime).arrived(&run.actor.of, around, arm).await?;
+        let arms = fan_in::read_arrivals(runtime, &run.actor.of, around, arm).await?;
         let own = arms
             .get(arm.index as usize)
             .cloned()

@@ -30,7 +30,7 @@ use crate::{
             retry::{self, Phase},
         },
         failover::{OpenCall, Sender},
-        fan_in::{ArrivalResult, Decider},
+        fan_in::{self, ArrivalResult},
         outcome::{self, Committed, Successor},
     },
     recovery::{
@@ -38,7 +38,7 @@ use crate::{
         walk::loops::Loops,
     },
     runtime::{Runtime, actor::Actor, clocks::APART_MS},
-    store::step::Step,
+    store::{payload::Values, step::Step},
     time::Timestamp,
     waits::signal::Watchers,
     wire::{
@@ -96,7 +96,6 @@ type Found = Visit<Mark, Vec<OpenCall>>;
 /// A walk through one run.
 pub(crate) struct Walker<'a> {
     runtime: &'a Runtime,
-    decider: Decider<'a>,
     actor: &'a Actor,
     purpose: Purpose,
     /// When the walk must end.
@@ -181,10 +180,9 @@ impl<'a> Walker<'a> {
         until: Option<Instant>,
     ) -> Self {
         let loops = Loops::of(runtime.definition);
-        let (decider, least_ms) = (Decider::of(runtime), runtime.least_repeat_ms());
+        let least_ms = runtime.least_repeat_ms();
         Walker {
             runtime,
-            decider,
             actor,
             purpose,
             until,
@@ -205,7 +203,7 @@ impl<'a> Walker<'a> {
     }
 
     async fn root(&self, record: &RunRecord) -> Result<Position<Mark>, Fault> {
-        let continuation = self.decider.values.first_of(self.actor, record).await?;
+        let continuation = Values::of(self.runtime).first_of(self.actor, record).await?;
         let at = At::new(Vec::new(), record.objects, self.actor.term.started_at);
         Ok(Position { at, continuation, mark: Mark::default() })
     }
@@ -291,13 +289,13 @@ impl<'a> Walker<'a> {
             Purpose::Find { .. } => return Ok(()),
             Purpose::Stop if self.has_stopped(&frames) => return Ok(()),
             // Nothing starts in the place of a stopped branch.
-            Purpose::Stop => self.decider.arrive(self.actor, &frames, arrived).await?,
+            Purpose::Stop => fan_in::arrive_alone(self.runtime, self.actor, &frames, arrived).await?,
             Purpose::Resume { .. } => {
-                let ArrivalResult { full, next } =
-                    self.decider.arrive_and_start(self.actor, &frames, arrived).await?;
+                let ArrivalResult { due, next } =
+                    fan_in::arrive(self.runtime, self.actor, &frames, arrived).await?;
                 let mark = Mark { is_over: false, is_unsent: true };
                 found.positions.extend(next.map(|(at, continuation)| Position { at, continuation, mark }));
-                full
+                due
             }
         };
         match full {

@@ -32,9 +32,9 @@ use crate::{
     error::{Failed, Fault},
     id::RowKey,
     lang::{answers, child::ChildOutcome},
-    protocol::{
-        extensions::delivery::{delayed, sweepers::SweeperOf},
-        fan_in::Decider,
+    protocol::extensions::{
+        delivery::{delayed, sweepers::SweeperOf},
+        race::losers,
     },
     runtime::{Runtime, actor::Actor},
     store::timers::{Timer, Timers},
@@ -85,9 +85,9 @@ impl<'r> Gate<'r> {
             let existing = Timers::of(runtime).start(&key, Timer::Wait, at, &waiting.term, body).await?;
             // The execution that created an existing row may have crashed right after that.
             delayed::send(runtime, actor, &key, &waiting.wait()).await;
-            Decider::of(runtime).enlist(actor, &key, waiting).await?;
+            losers::enlist(runtime, actor, &key, waiting).await?;
             if self.has_lost().await? {
-                return Decider::of(runtime).dismiss(actor, &key, waiting).await.map(|()| Row::default());
+                return losers::dismiss(runtime, actor, &key, waiting).await.map(|()| Row::default());
             }
             if waiting.may_have_early_answers() {
                 self.watch().await?;
@@ -154,7 +154,7 @@ impl<'r> Gate<'r> {
 
     /// Whether its branch has lost a race.
     pub(crate) async fn has_lost(self) -> Result<bool, Fault> {
-        Decider::of(self.runtime).branch_has_lost(&self.waiting.incarnation(), &self.waiting.frames).await
+        losers::branch_has_lost(self.runtime, &self.waiting.incarnation(), &self.waiting.frames).await
     }
 
     /// Whether its own time has come.

@@ -14,8 +14,10 @@ use crate::{
     id::RowKey,
     protocol::{
         dispatch, end,
-        extensions::delivery::{delayed, sweepers::SweeperOf},
-        fan_in::Decider,
+        extensions::{
+            delivery::{delayed, sweepers::SweeperOf},
+            race,
+        },
     },
     runtime::{Runtime, actor::Actor},
     store::{
@@ -50,7 +52,6 @@ pub(crate) enum Notify {
 #[derive(Clone, Copy)]
 pub(crate) struct Waker<'r> {
     runtime: &'r Runtime,
-    decider: Decider<'r>,
     rows: Rows<'r>,
     timers: Timers<'r>,
 }
@@ -58,7 +59,7 @@ pub(crate) struct Waker<'r> {
 impl<'r> Waker<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
         let (rows, timers) = (runtime.home_rows(), Timers::of(runtime));
-        Waker { runtime, decider: Decider::of(runtime), rows, timers }
+        Waker { runtime, rows, timers }
     }
 
     /// Continues from a wait, for an event that arrives at the wait's time. A sweep does the same, up to a
@@ -138,7 +139,7 @@ impl<'r> Waker<'r> {
                 return Ok(false);
             }
             gate.release(&arrived).await?;
-            let full = self.decider.full_of(waiting.join(&actor), &waiting.frame, &arrived);
+            let full = race::due_fan_in(self.runtime, waiting.join(&actor), &waiting.frame, &arrived);
             end::tidy_after_event(self.runtime, &actor, dispatch::fire(self.runtime, full).await).await?;
             self.schedule_sweep(gate).await?;
             gate.close().await.map(|()| true)

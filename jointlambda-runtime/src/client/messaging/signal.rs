@@ -15,7 +15,7 @@ use crate::{
     codec::{self, from_json::Misfit},
     error::{Fault, StoreError, chain},
     id::{Digest, Incarnation, RowKey},
-    protocol::fan_in::Decider,
+    protocol::extensions::race::losers,
     recovery::recoverer::Recoverer,
     runtime::Runtime,
     store::{
@@ -178,7 +178,7 @@ impl Core {
         let arrival = Arrival { ok: true, value, ..arrival };
         let mut gate = gates.last().cloned().flatten().unwrap_or_default();
         if let Some(waiting) = waiting_in(&gate).filter(|_| is_ours && !is_given)
-            && Decider::of(&self.runtime).branch_has_lost(of, &waiting.frames).await?
+            && losers::branch_has_lost(&self.runtime, of, &waiting.frames).await?
         {
             return Err(SignalError::TooLate);
         }

@@ -13,7 +13,7 @@ use crate::{
     error::Fault,
     id::RunId,
     lang::machine::{Input, Machine, SHOWN, Step, shown},
-    protocol::fan_in::Decider,
+    protocol::fan_in,
     recovery::walk::{Reached, Walker},
     runtime::Runtime,
     store::{payload::Values, runs::Run},
@@ -118,7 +118,7 @@ impl Reader<'_> {
         }
 
         let frame = Frame::of_first(fork);
-        let slots = Decider::of(self.runtime).arrived(&self.run.actor.of, &[], &frame).await?;
+        let slots = fan_in::read_arrivals(self.runtime, &self.run.actor.of, &[], &frame).await?;
         let node = self.runtime.node(fork.join)?.name.to_owned();
         self.shown.fan_out =
             Some(OpenFanOut { node, arrived: slots.iter().flatten().count() as u32, of: frame.of });

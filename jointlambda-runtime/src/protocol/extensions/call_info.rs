@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 
+use super::race::losers;
 use crate::{
     error::Fault,
     id::Digest,
@@ -13,7 +14,7 @@ use crate::{
         stream::{Opening, Writer},
         tags::NewTags,
     },
-    protocol::{end, fan_in::Decider},
+    protocol::end,
     runtime::Runtime,
     store::{
         step::{Step, call_id},
@@ -124,7 +125,7 @@ impl Home for Rows {
 
     fn is_decided(&self) -> BoxFuture<'_, Result<bool, Fault>> {
         async {
-            Ok(Decider::of(&self.runtime).settled_or_lost(&self.step).await?.is_some()
+            Ok(losers::read_outcome_or_loss(&self.runtime, &self.step).await?.is_some()
                 || end::tidy_if_over(&self.runtime, &self.step.actor, CloudSet::NONE).await?)
         }
         .boxed()

@@ -20,7 +20,6 @@ use crate::{
     protocol::{
         commit::{self, CreatedBy},
         end,
-        fan_in::Decider,
         outcome::{self, Committed, Successor},
     },
     runtime::{Runtime, actor::Actor, process::Process},
@@ -44,7 +43,7 @@ pub(crate) enum NextStep {
 
 /// The calls that one execution of an event runs in its process, one after another.
 pub(crate) struct FusedCalls<'r> {
-    decider: Decider<'r>,
+    runtime: &'r Runtime,
     pub(crate) process: Process,
     /// How many calls the execution has run after the first.
     ran: u32,
@@ -55,7 +54,7 @@ impl<'r> FusedCalls<'r> {
     pub(crate) fn of(runtime: &'r Runtime, call: &Call, remaining: Duration) -> Result<Self, Fault> {
         let (first, _) = runtime.called_at(runtime.node(call.node)?)?;
         let process = Process { first, end: Instant::now() + remaining };
-        Ok(FusedCalls { decider: Decider::of(runtime), process, ran: 0 })
+        Ok(FusedCalls { runtime, process, ran: 0 })
     }
 
     /// How much time of the execution is left.
@@ -76,14 +75,14 @@ impl<'r> FusedCalls<'r> {
         made: CreatedBy,
     ) -> Result<NextStep, Fault> {
         if made == CreatedBy::AnotherExecution {
-            let followed = follow(self.decider.runtime, step, committed).await?;
+            let followed = follow(self.runtime, step, committed).await?;
             return Ok(
                 followed.map_or(NextStep::Nothing, |(step, committed)| NextStep::Dispatch(step, committed))
             );
         }
         match committed {
             Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. })
-                if self.process.takes(self.decider.runtime, &call) =>
+                if self.process.takes(self.runtime, &call) =>
             {
                 self.ran += 1;
                 let Step { actor, frames, .. } = step;
@@ -101,7 +100,7 @@ impl<'r> FusedCalls<'r> {
 
     /// Whether no further call may begin: the run is past its deadline, has ended, or is being cancelled.
     async fn is_over(&self, actor: &Actor) -> bool {
-        let runtime = self.decider.runtime;
+        let runtime = self.runtime;
         // If the run row cannot be read, the run continues.
         let checks_run = self.ran.is_multiple_of(CALLS_PER_RUN_CHECK);
         runtime.is_past(&actor.term).await

@@ -4,6 +4,7 @@ use std::{iter, time::Duration};
 
 use futures_util::future::{Either, select};
 
+use super::race::losers;
 use crate::{
     backoff,
     error::Fault,
@@ -46,7 +47,7 @@ impl Receiver<'_> {
                 return Found::Past;
             }
             // An error of the store says nothing about the call.
-            if let Ok(Some(committed)) = self.decider.settled_or_lost(step).await {
+            if let Ok(Some(committed)) = losers::read_outcome_or_loss(self.runtime, step).await {
                 return Found::Committed(committed);
             }
         }

@@ -8,9 +8,11 @@
 //! feature must pay no request and no allocation for it. `tests/integration/structure.rs` checks that the protocol uses no
 //! other door.
 
+pub(crate) mod at_most;
 pub(crate) mod at_most_once;
 pub(crate) mod batch;
 pub(crate) mod call_info;
+pub(crate) mod catch;
 pub(crate) mod children;
 pub(crate) mod chunks;
 pub(crate) mod cleanups;
@@ -23,6 +25,7 @@ pub(crate) mod limits;
 pub(crate) mod max_calls;
 pub(crate) mod outbox;
 pub(crate) mod pure;
+pub(crate) mod pure_fan_in;
 pub(crate) mod race;
 pub(crate) mod rehearsal;
 pub(crate) mod related_runs;
@@ -30,26 +33,33 @@ pub(crate) mod retry;
 pub(crate) mod waits;
 pub(crate) mod within;
 
-use std::ops::ControlFlow::{self, Break, Continue};
+use std::{
+    mem,
+    ops::ControlFlow::{self, Break, Continue},
+};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use crate::{
-    backend::{Arrived, Row, Sent},
-    error::Fault,
+    backend::{Arrival, Arrived, Row, Sent},
+    definition::NodeDef,
+    error::{Failed, Fault},
     lang::transaction::Open,
     protocol::{
         commit::{Commit, Committer, RowWrite},
+        cursor::At,
         end::EndedBy,
-        outcome::Successor,
+        fan_in::Branch,
+        outcome::{Committed, Successor},
     },
     runtime::{Runtime, actor::Actor, process::Process},
     store::{
         runs::{OnEnd, Run},
         series::Hold,
-        step::{Home, Step},
+        step::{DueFanIn, Home, Step},
     },
-    wire::envelope::{Continuation, Ending, Frame},
+    wire::envelope::{Continuation, Ended, Ending, Frame},
 };
 
 // The start of a run: `start.rs`.
@@ -147,6 +157,138 @@ pub(super) async fn create_row(
 // An invocation: `failover.rs`.
 
 // A fan-in: `fan_in.rs`.
+
+/// What the features remember during one arrival.
+#[derive(Default)]
+pub(super) struct ArrivalState {
+    /// The slots of the other branches of a chunk, which the same write fills.
+    more_slots: Vec<(u32, Bytes)>,
+    /// The turn that the branch has taken in a fan-out that fails fast.
+    turn: Option<u32>,
+    /// Set if the arrival lets a waiting branch start.
+    freed: Option<at_most::Freed>,
+}
+
+/// A branch has ended, and its end may still be changed.
+pub(super) async fn before_arrival(
+    runtime: &Runtime,
+    actor: &Actor,
+    frame: &Frame,
+    ending: &mut Ending,
+) -> Result<(), Fault> {
+    if frame.fan_in.fails_fast() {
+        fail_fast::recognise_err(runtime, actor, ending).await?;
+    }
+    Ok(())
+}
+
+/// The arrival at a fan-in that does not wait for all its branches. It replaces the plain arrival.
+pub(super) fn other_arrival<'a>(
+    branch: &'a Branch<'a>,
+) -> Option<BoxFuture<'a, Result<Option<DueFanIn>, Fault>>> {
+    branch.frame.fan_in.first().map(|first| race::arrive(branch, first))
+}
+
+/// The next write fills the slot of a branch.
+pub(super) async fn before_slot(branch: &Branch<'_>, features: &mut ArrivalState) -> Result<(), Fault> {
+    // The turn comes before the slot. A branch that crashes in between is still open, and takes the same turn again.
+    if let Some(limit) = fail_fast::turns::limit_with_turns(branch.frame)
+        && matches!(branch.ending.ended, Ended::Returned(_))
+    {
+        features.turn = Some(Box::pin(fail_fast::turns::take_turn(branch, limit)).await?);
+    }
+    Ok(())
+}
+
+/// Adds to the write that fills the slot of a branch.
+pub(super) fn adapt_arrival(branch: &Branch<'_>, arrival: Arrival, features: &mut ArrivalState) -> Arrival {
+    at_most::number_arrival(branch, Arrival { more: mem::take(&mut features.more_slots), ..arrival })
+}
+
+/// The leaf has answered the arrival of a branch. `Break` ends the arrival, with the fan-in if that is due early.
+pub(super) async fn on_arrival(
+    branch: &Branch<'_>,
+    arrival: &Arrival,
+    answer: &mut Arrived,
+    features: &mut ArrivalState,
+) -> Result<ControlFlow<Option<DueFanIn>>, Fault> {
+    // This comes first, because it may replace the answer.
+    if !arrival.more.is_empty() {
+        chunks::arrive::fill_open_slots(branch, arrival, answer).await?;
+    }
+
+    // An arrival that stops the fan-out must not start a further branch.
+    if branch.frame.fan_in.fails_fast()
+        && let Some(ending) = fail_fast::read_stopping_end(branch, answer).await?
+    {
+        return fail_fast::continue_after_stop(branch, ending, answer).await.map(Break);
+    }
+
+    if branch.frame.fan_in.limit().is_some() {
+        features.freed = at_most::read_freed_place(branch, answer, features.turn).await?;
+    }
+    Ok(Continue(()))
+}
+
+/// A branch has arrived, and its fan-in is not due. Returns the branch that starts in its place.
+pub(super) async fn after_arrival(
+    runtime: &Runtime,
+    actor: &Actor,
+    frames: &[Frame],
+    features: ArrivalState,
+) -> Result<Option<(At, Continuation)>, Fault> {
+    match features.freed {
+        Some(freed) => at_most::start_next_branch(runtime, actor, frames, freed).await,
+        None => Ok(None),
+    }
+}
+
+/// All branches have arrived. Returns their fan-in, with the ends that count.
+pub(super) fn due_fan_in(branch: &Branch<'_>, step: Step, endings: Vec<Ending>) -> DueFanIn {
+    let Branch { runtime, actor, frame, .. } = *branch;
+
+    if frame.fan_in.fails_fast() {
+        return race::due_fan_in(runtime, step, frame, &Vec::from_iter(endings.into_iter().map(Some)));
+    }
+    DueFanIn::new(step, frame.clone(), endings, || runtime.stamp(actor))
+}
+
+/// A fan-in is due, and nothing is committed for it yet.
+pub(super) async fn on_due(runtime: &Runtime, due: &DueFanIn) -> Result<(), Fault> {
+    race::losers::stop_losers(runtime, due).await
+}
+
+/// The failure of a branch, if the glue after the fan-in gets it as a value.
+pub(super) fn caught_failure(runtime: &Runtime, due: &DueFanIn) -> Option<Failed> {
+    catch::failure_of_fan_in(runtime, due)
+}
+
+/// A fan-in ends like one of its branches, without a value. Returns the outcome that this execution has to dispatch.
+pub(super) async fn on_missing_value(
+    runtime: &Runtime,
+    due: &DueFanIn,
+    ending: Ending,
+) -> Result<Option<Committed>, Fault> {
+    if due.frame.fan_in.counts_ok() {
+        return race::commit_loss(runtime, due, ending).await;
+    }
+
+    // All executions see the same branches, so this end needs no commit.
+    Ok(Some(Committed::Ended(ending)))
+}
+
+/// The glue after a fan-in is about to run.
+pub(super) async fn before_glue_of_fan_in(runtime: &Runtime, due: &DueFanIn) -> Result<(), Fault> {
+    if due.frame.of == 0 {
+        Box::pin(waits::write::make_write(runtime, due)).await?;
+    }
+    Ok(())
+}
+
+/// Whether the continuation after a fan-in may be dispatched without a commit.
+pub(super) fn needs_no_commit(runtime: &Runtime, node: &NodeDef, next: &Continuation) -> bool {
+    pure_fan_in::is_same_for_all(runtime, node, next)
+}
 
 // The end of a run: `end.rs`.
 

@@ -5,6 +5,7 @@
 use futures_util::FutureExt as _;
 
 use super::{
+    fail_fast,
     race::{self, select::arm},
     waits::until,
 };
@@ -14,7 +15,7 @@ use crate::{
     lang::child::{ChildOutcome, LAUNCH, Launch},
     protocol::{
         cursor::{At, FanOut, Head},
-        fan_in::Decider,
+        fan_in,
         start::first_continuation,
     },
     runtime::{Runtime, actor::Actor},
@@ -73,15 +74,14 @@ impl Rehearsal<'_> {
             return None;
         }
 
-        let decider = Decider::of(self.runtime);
-        let full = decider.full_of(join, &frame, &arrived);
-        if full.arrived.iter().any(|arrived| arrived.ended.value().is_none()) {
+        let runtime = self.runtime;
+        let due = race::due_fan_in(runtime, join, &frame, &arrived);
+        if due.arrived.iter().any(|arrived| arrived.ended.value().is_none()) {
             return None;
         }
 
         // No value has been stored yet, so this has nothing to wait for.
-        let node = self.runtime.node(frame.join).ok()?;
-        let (continuation, _) = decider.glue_after(&full, node).now_or_never()?.ok()?;
+        let (continuation, _) = fan_in::run_glue(runtime, &due).now_or_never()?.ok()?;
         Some(continuation)
     }
 
@@ -98,7 +98,7 @@ impl Rehearsal<'_> {
 
             let mut ending = self.advance(&at, branch)?;
             if fails_fast {
-                Decider::of(self.runtime).recognise_err(&self.actor, &mut ending).now_or_never()?.ok()?;
+                fail_fast::recognise_err(self.runtime, &self.actor, &mut ending).now_or_never()?.ok()?;
             }
             Some(ending)
         });

@@ -8,6 +8,7 @@ use crate::{
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Position, Visit, Visitor},
+        fan_in,
         outcome::{self, Committed},
     },
     runtime::Runtime,
@@ -64,9 +65,9 @@ impl Visitor for Survey<'_> {
     }
 
     async fn fan_out(&self, at: At, fan_out: FanOut, visit: &mut Visited) -> Result<(), Fault> {
-        let TakeOver { runtime, actor, decider, .. } = self.0;
+        let TakeOver { runtime, actor, .. } = self.0;
         let step = fan_out.fan_in(actor, &at);
-        let arrived = decider.arrived(&actor.of, &at.frames, &fan_out.frame).await?;
+        let arrived = fan_in::read_arrivals(runtime, &actor.of, &at.frames, &fan_out.frame).await?;
         let settled = match outcome::read(runtime, &step).await? {
             None => self.0.uncommitted(&step, &fan_out.frame, &at, &arrived).await?,
             settled => settled,

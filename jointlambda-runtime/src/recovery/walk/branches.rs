@@ -6,7 +6,10 @@ use super::Walker;
 use crate::{
     definition::NodeIndex,
     error::Fault,
-    protocol::cursor::{At, FanOut},
+    protocol::{
+        cursor::{At, FanOut},
+        fan_in,
+    },
     runtime::Runtime,
     store::runs::Run,
     wire::envelope::{Continuation, Ended, Fork, Value, Vars},
@@ -49,7 +52,8 @@ impl Walker<'_> {
                 return Ok(());
             }
 
-            let arrived = self.decider.arrived(&self.actor.of, &around.frames, &fan_out.frame).await?;
+            let arrived =
+                fan_in::read_arrivals(self.runtime, &self.actor.of, &around.frames, &fan_out.frame).await?;
             let branches = (0..).zip(fan_out.branches(&around).zip(arrived));
             for (branch, ((at, first), slot)) in branches.filter(|(branch, _)| is_wanted(join, *branch)) {
                 match self.last_step(&at, first, true).await?.0 {

@@ -6,7 +6,8 @@ use crate::{
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Position},
-        extensions::race,
+        extensions::{pure_fan_in, race},
+        fan_in,
         outcome::{self, Committed},
     },
     random,
@@ -63,7 +64,7 @@ impl Walker<'_> {
             return self.fire(DueFanIn::new(instance, fan_out.frame, Vec::new(), now), found).await;
         }
         let frame = fan_out.frame.clone();
-        let arrived = self.decider.arrived(&self.actor.of, &around.frames, &frame).await?;
+        let arrived = fan_in::read_arrivals(self.runtime, &self.actor.of, &around.frames, &frame).await?;
         found.looked_at += arrived.len().div_ceil(frame.width() as usize);
         // A fan-in that is due waits for no branch.
         let is_due = race::is_due(&frame.fan_in, &arrived);
@@ -72,7 +73,8 @@ impl Walker<'_> {
         // The walk continues from the branches as they were read, and does not fill the rows above them.
         // Otherwise a copy that finds a slot there filled by a sweep would take itself for a repetition, and
         // fire too.
-        let full = (is_due && !is_decided).then(|| self.decider.full_of(instance.clone(), &frame, &arrived));
+        let full = (is_due && !is_decided)
+            .then(|| race::due_fan_in(self.runtime, instance.clone(), &frame, &arrived));
         // Branches that wait for their turn must be stopped, too, because a copy may be about to start them.
         let limit = frame.fan_in.limit().filter(|_| !self.stops_everything());
         let started = at_most::started(&fan_out.branches, limit, frame.fan_in.numbered_together(), &arrived);
@@ -149,7 +151,7 @@ impl Walker<'_> {
         if self.stops_everything() {
             return Ok(false);
         }
-        let Some(next) = self.decider.bare_next(node) else { return Ok(false) };
+        let Some(next) = pure_fan_in::known_call(self.runtime, node) else { return Ok(false) };
         let Step { frames, iterations, objects, .. } = join;
         let instance = Step::new(self.actor, frames.clone(), next, iterations.clone(), *objects);
         let Some(settled) = outcome::read(self.runtime, &instance).await? else { return Ok(false) };
@@ -175,7 +177,7 @@ impl Walker<'_> {
                     return Ok(());
                 }
                 let (join, node) = (full.join.clone(), self.runtime.node(full.join.node)?);
-                match self.decider.fan_in(full).await {
+                match fan_in::commit_due(self.runtime, full).await {
                     // Only the branch is broken for good, and not the run.
                     Err(fault) if fault.is_of_the_code() && race::innermost(&join.frames).is_some() => {
                         let (ended, stamp) = (
@@ -189,9 +191,9 @@ impl Walker<'_> {
                 }
             }
             Purpose::Find { .. } => {
-                self.decider.undecided_fan_in(&full).await?.map(|settled| (full.join, settled))
+                pure_fan_in::derive_outcome(self.runtime, &full).await?.map(|settled| (full.join, settled))
             }
-            Purpose::Stop => match self.decider.undecided_fan_in(&full).await {
+            Purpose::Stop => match pure_fan_in::derive_outcome(self.runtime, &full).await {
                 // Nothing is decided between such a fan-in and the call that follows it.
                 Ok(Some(settled)) => Some((full.join, settled)),
                 Err(fault) if !fault.is_of_the_code() => return Err(fault),
@@ -215,7 +217,9 @@ impl Walker<'_> {
         }
         let definition = self.runtime.definition;
         let node = definition.node(full.join.node);
-        let next = node.and_then(|node| self.decider.bare_next(node)).and_then(|next| definition.node(next));
+        let next = node
+            .and_then(|node| pure_fan_in::known_call(self.runtime, node))
+            .and_then(|next| definition.node(next));
         next.and_then(|next| definition.function_of(next)).is_none_or(|function| self.is_due(function, since))
     }
 }

@@ -9,7 +9,8 @@ use crate::{
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Follows, Head, Position, Visit},
-        extensions::race,
+        extensions::{fail_fast::turns, pure_fan_in, race},
+        fan_in,
         outcome::{self, Committed},
     },
     runtime::Runtime,
@@ -156,11 +157,15 @@ impl<'a> Walker<'a> {
             return Ok(None);
         }
         let frame = Frame::of_first(fork);
-        let arrived = self.decider.arrived(&self.actor.of, &join.frames, &frame).await?;
+        let arrived = fan_in::read_arrivals(self.runtime, &self.actor.of, &join.frames, &frame).await?;
         if arrived.iter().any(|slot| slot.as_ref().is_none_or(|slot| slot.ended == Ended::Cancelled)) {
             return Ok(None);
         }
-        self.decider.undecided_fan_in(&self.decider.full_of(join.clone(), &frame, &arrived)).await
+        pure_fan_in::derive_outcome(
+            self.runtime,
+            &race::due_fan_in(self.runtime, join.clone(), &frame, &arrived),
+        )
+        .await
     }
 
     fn rest(
@@ -216,7 +221,7 @@ impl<'a> Walker<'a> {
         reach: Reach,
     ) -> Result<Option<Resting>, Fault> {
         let (frame, kind) = (fan_out.frame.clone().carried_over(at.since), fan_out.frame.wait_for());
-        let mut arrived = self.decider.arrived(&self.actor.of, &at.frames, &frame).await?;
+        let mut arrived = fan_in::read_arrivals(self.runtime, &self.actor.of, &at.frames, &frame).await?;
         arrived.iter_mut().for_each(|slot| _ = slot.take_if(|slot| slot.ended == Ended::Cancelled));
         let is_due = matches!(kind, None | Some(WaitFor::Call)) && race::is_due(&frame.fan_in, &arrived);
         if is_due || kind.is_some_and(WaitFor::is_request) {
@@ -239,7 +244,7 @@ impl<'a> Walker<'a> {
             });
             return Ok(Some(Resting { left: FanOut { frame, branches: branches.collect() }.into(), open }));
         }
-        let started_by_turns = self.decider.started_by_turns(self.actor, &at.frames, &fan_out).await?;
+        let started_by_turns = turns::read_started(self.runtime, self.actor, &at.frames, &fan_out).await?;
         let started = at_most::started(
             &fan_out.branches,
             frame.fan_in.limit(),

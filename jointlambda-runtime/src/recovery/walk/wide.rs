@@ -14,7 +14,7 @@ use super::{Found, Mark, Walker};
 use crate::{
     error::Fault,
     id::RowKey,
-    protocol::{cursor::Position, failover::Sender},
+    protocol::{cursor::Position, extensions::chunks, failover::Sender},
     recovery::traversal::note,
     store::step::{DueFanIn, Step, join_home},
     wire::envelope::{CloudSet, Continuation, Ended, Ending, Frame, WIDE},
@@ -86,7 +86,7 @@ impl Walker<'_> {
         let writes: Vec<_> = cancelled
             .chunk_by(|one, next| row(&one.0) == row(&next.0))
             .flat_map(|row| row.chunks(home.provider.limits().slots_per_write as usize))
-            .map(|together| self.decider.arrive_together(self.actor, together.to_vec()))
+            .map(|together| chunks::arrive::arrive_together(self.runtime, self.actor, together.to_vec()))
             .collect();
         let (mut writes, mut done) = (stream::iter(writes).buffer_unordered(ROWS_AT_ONCE), Ok(()));
         while let Some(written) = writes.next().await {

@@ -13,7 +13,7 @@ use futures_util::{
 };
 
 use self::gather::{Seal, Slot, batch_key};
-use super::{call_info::id_of, cleanups, late};
+use super::{call_info::id_of, cleanups, late, race::losers};
 use crate::{
     backend::{Delivery, Row},
     backoff::{self, CONCURRENCY},
@@ -27,13 +27,16 @@ use crate::{
     protocol::{
         commit::{self, Commit, Committer},
         dispatch, end,
+        execute::Executor,
         failover::Sender,
-        fan_in::Decider,
         glue::{self, Loaded},
         outcome,
     },
     runtime::{Runtime, actor::Actor},
-    store::step::{Ran, Step},
+    store::{
+        payload::Values,
+        step::{Ran, Step},
+    },
     wire::{
         envelope::{Batch, Call, Envelope, Task, Value},
         keys::as_member,
@@ -54,13 +57,12 @@ struct Member {
 #[derive(Clone, Copy)]
 pub(crate) struct Batches<'r> {
     runtime: &'r Runtime,
-    decider: Decider<'r>,
     sender: Sender<'r>,
 }
 
 impl<'r> Batches<'r> {
     pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Batches { runtime, decider: Decider::of(runtime), sender: Sender::new(runtime) }
+        Batches { runtime, sender: Sender::new(runtime) }
     }
 
     /// How long a batch still waits for more members.
@@ -79,7 +81,7 @@ impl<'r> Batches<'r> {
         delivery: Delivery,
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let Batches { runtime, decider, sender } = self;
+            let Batches { runtime, sender } = self;
             let (def, _) = runtime.batch_function(batch.function)?;
             let early = self.due_in(batch)?;
             if !early.is_zero() {
@@ -125,7 +127,7 @@ impl<'r> Batches<'r> {
                 .collect();
             let about = About::of_batch(ids).with(def, &actor.external_work);
             let (ran, loaded, _) = future::join3(
-                decider.executor.batch(batch.function, &args, remaining, &about),
+                Executor::of(runtime).batch(batch.function, &args, remaining, &about),
                 future::join_all(open.iter().map(|(member, _)| self.load_for(member))),
                 future::join_all(warmed),
             )
@@ -158,7 +160,7 @@ impl<'r> Batches<'r> {
         attempts: u32,
     ) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let Batches { runtime, sender, .. } = self;
+            let Batches { runtime, sender } = self;
             let Some(row) = self.seal(actor, batch).await? else { return Ok(()) };
             let (members, done) = self.members(actor, batch.function, row).await;
             let all = members.into_iter().map(|member| async move {
@@ -228,7 +230,7 @@ impl<'r> Batches<'r> {
         let Slot { objects, of, envelope, proof } = codec::unpack_row(&slot, "a slot")?;
         let wire = match (of, envelope) {
             (_, Value::Inline(wire) | Value::Lasting(wire, _)) => wire,
-            (Some(of), stored) => self.decider.values.fetch(&of, &stored).await?,
+            (Some(of), stored) => Values::of(self.runtime).fetch(&of, &stored).await?,
             (None, Value::Stored(_) | Value::Delta(_)) => {
                 return Err(Fault::Poison("a member is stored for no run".to_owned()));
             }
@@ -257,11 +259,11 @@ impl<'r> Batches<'r> {
     /// member, this continues from its outcome.
     async fn look_at(self, member: Member) -> Result<Option<(Member, Bytes)>, Fault> {
         let step = &member.step;
-        match self.decider.settled_or_lost(step).await? {
+        match losers::read_outcome_or_loss(self.runtime, step).await? {
             None if cleanups::is_too_late_to_undo(self.runtime, &step.actor).await? => Ok(None),
             None => {
                 late::refuse_if_over(self.runtime, &step.actor, step.actor.term.started_at).await?;
-                let args = self.decider.values.fetch(&step.actor.of, &member.call.args).await?;
+                let args = Values::of(self.runtime).fetch(&step.actor.of, &member.call.args).await?;
                 Ok(Some((member, args)))
             }
             Some(committed) => {

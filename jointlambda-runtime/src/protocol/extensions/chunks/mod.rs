@@ -2,6 +2,7 @@
 //! The calls that end their branches arrive together, when all calls have ended. The others continue one by
 //! one.
 
+pub(crate) mod arrive;
 pub(crate) mod send;
 
 use std::{iter, sync::Arc, time::Duration};

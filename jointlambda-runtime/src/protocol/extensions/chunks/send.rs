@@ -9,8 +9,8 @@ use crate::{
     protocol::{
         cursor::{At, FanOut, Position},
         dispatch::{Dispatch, FaultAt, Tasks, positions},
+        extensions::chunks,
         failover::{Outgoing, SendMode},
-        fan_in::Decider,
     },
     runtime::{Runtime, actor::Actor},
     wire::envelope::{Call, Chunk, Continuation, Ending, Frame, Task},
@@ -29,7 +29,7 @@ pub(crate) fn end_together<'a>(
     Box::pin(async move {
         let Some((frames, _)) = ended.first() else { return Ok(()) };
         let around = frames[..frames.len().saturating_sub(1)].to_vec();
-        let full = Decider::of(runtime).arrive_together(actor, ended).await;
+        let full = chunks::arrive::arrive_together(runtime, actor, ended).await;
         let tasks = Tasks {
             full: full.map_err(FaultAt::in_frames(&around))?.into_iter().collect(),
             ..Tasks::default()

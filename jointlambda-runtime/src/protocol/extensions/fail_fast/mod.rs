@@ -13,12 +13,13 @@ use crate::{
     error::Fault,
     protocol::{
         end,
-        fan_in::{Decider, arrival_in},
+        fan_in::{Branch, arrival_in},
     },
-    runtime::actor::Actor,
+    runtime::{Runtime, actor::Actor},
     store::{
+        payload::Values,
         rows::Rows,
-        step::{DueFanIn, JoinRows, Step},
+        step::{DueFanIn, JoinRows},
     },
     wire::envelope::{Ended, Ending, Frame},
 };
@@ -39,64 +40,64 @@ pub(crate) async fn has_lost(rows: Rows<'_>, join: &JoinRows<'_>, frame: &Frame)
     Ok(own.is_none_or(|own| own.ended.value().is_none()))
 }
 
-impl Decider<'_> {
-    /// Marks the end of a branch as an `Err` if its value is one. Rows before the slot do not say so, because the release
-    /// a21105e would refuse them.
-    pub(crate) async fn recognise_err(self, actor: &Actor, arrived: &mut Ending) -> Result<(), Fault> {
-        if let Ended::Returned(value) = &arrived.ended
-            && codec::is_err(&self.values.fetch(&actor.of, value).await?)
-        {
-            arrived.ended = Ended::Err(value.clone());
-        }
-        Ok(())
+/// Marks the end of a branch as an `Err` if its value is one. Rows before the slot do not say so, because the release a21105e
+/// would refuse them.
+pub(super) async fn recognise_err(
+    runtime: &Runtime,
+    actor: &Actor,
+    ending: &mut Ending,
+) -> Result<(), Fault> {
+    if let Ended::Returned(value) = &ending.ended
+        && codec::is_err(&Values::of(runtime).fetch(&actor.of, value).await?)
+    {
+        ending.ended = Ended::Err(value.clone());
+    }
+    Ok(())
+}
+
+/// The end in the slot of a branch that has just tried to arrive, if that end [`stops`] the others.
+pub(super) async fn read_stopping_end(
+    branch: &Branch<'_>,
+    answer: &mut Arrived,
+) -> Result<Option<Ending>, Fault> {
+    if answer.fresh {
+        return Ok(stops(branch.ending).then(|| branch.ending.clone()));
     }
 
-    /// The end in the slot of a branch that has just tried to arrive, if it [`stops`] the others.
-    pub(crate) async fn stopping_end(
-        self,
-        join: &JoinRows<'_>,
-        frame: &Frame,
-        own: &Ending,
-        answer: &mut Arrived,
-    ) -> Result<Option<Ending>, Fault> {
-        if answer.fresh {
-            return Ok(stops(own).then(|| own.clone()));
-        }
+    let (leaf, slot) = branch.rows.of_branch(branch.frame.index);
+    if answer.row.is_none() {
+        answer.row = branch.table()?.get(&leaf).await?;
+    }
+    Ok(arrival_in(answer.row.as_ref(), slot)?.filter(stops))
+}
 
-        let (leaf, slot) = join.of_branch(frame.index);
-        if answer.row.is_none() {
-            answer.row = self.runtime.rows(join.cloud)?.get(&leaf).await?;
-        }
-        Ok(arrival_in(answer.row.as_ref(), slot)?.filter(stops))
+/// The fan-in that such an end has made due, if this execution has to continue from it.
+pub(super) async fn continue_after_stop(
+    branch: &Branch<'_>,
+    ending: Ending,
+    answer: &Arrived,
+) -> Result<Option<DueFanIn>, Fault> {
+    let Branch { runtime, actor, frame, .. } = *branch;
+
+    // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
+    if !answer.fresh
+        && !actor.continues_any_outcome
+        && (ending.stamp.event != actor.event || end::tidy_if_over(runtime, actor, ending.objects).await?)
+    {
+        return Ok(None);
     }
 
-    /// The fan-in that such an end has made due, if this execution is to continue from it.
-    pub(crate) async fn stopped_by(
-        self,
-        actor: &Actor,
-        around: &[Frame],
-        frame: &Frame,
-        end: Ending,
-        is_fresh: bool,
-    ) -> Result<Option<DueFanIn>, Fault> {
-        // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
-        if !is_fresh
-            && !actor.continues_any_outcome
-            && (end.stamp.event != actor.event || end::tidy_if_over(self.runtime, actor, end.objects).await?)
-        {
-            return Ok(None);
-        }
+    // The other branches may have objects anywhere.
+    let step = branch.fan_in(runtime.objects_of(&[None]));
+    Ok(Some(DueFanIn::new(step, frame.clone(), vec![ending], || runtime.stamp(actor))))
+}
 
-        // The other branches may have objects anywhere.
-        let objects = self.runtime.objects_of(&[None]);
-        let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-        Ok(Some(DueFanIn::new(join, frame.clone(), vec![end], || self.runtime.stamp(actor))))
-    }
-
-    /// Writes the stop row of a fan-in that is due.
-    pub(crate) async fn stop(self, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
-        let keys = JoinRows::of(self.runtime.definition, &join.actor.of, &join.frames, frame);
-        let rows = self.runtime.rows(keys.cloud)?;
-        rows.arrive(&keys.stop(), &rows.arrival(&join.actor.term, 0, 1)).await.map(drop)
-    }
+/// Writes the stop row of a fan-in that is due.
+pub(super) async fn write_stop_row(
+    runtime: &Runtime,
+    DueFanIn { join, frame, .. }: &DueFanIn,
+) -> Result<(), Fault> {
+    let keys = JoinRows::of(runtime.definition, &join.actor.of, &join.frames, frame);
+    let rows = runtime.rows(keys.cloud)?;
+    rows.arrive(&keys.stop(), &rows.arrival(&join.actor.term, 0, 1)).await.map(drop)
 }

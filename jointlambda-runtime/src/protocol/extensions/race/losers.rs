@@ -18,10 +18,10 @@ use crate::{
     id::{Digest, Incarnation, RowKey},
     protocol::{
         extensions::{delivery::sweepers::SweeperOf, fail_fast, race},
-        fan_in::{Decider, arrivals_in},
+        fan_in::{self, arrivals_in},
         outcome::{self, Committed},
     },
-    runtime::actor::Actor,
+    runtime::{Runtime, actor::Actor},
     store::{
         step::{DueFanIn, JoinRows, Step},
         timers::{Timer, Timers},
@@ -56,156 +56,166 @@ pub(crate) enum Guard {
     All,
 }
 
-impl<'r> Decider<'r> {
-    /// Whether a call must read join rows before it begins.
-    pub(crate) fn is_guarded(self, call: &Step, guard: Guard) -> bool {
-        self.guards(call, guard).next().is_some()
+/// Whether a call must read join rows before it begins.
+pub(crate) fn is_guarded(runtime: &Runtime, call: &Step, guard: Guard) -> bool {
+    guards(runtime, call, guard).next().is_some()
+}
+
+/// The depths of the races that a call looks at.
+fn guards(runtime: &Runtime, call: &Step, guard: Guard) -> impl Iterator<Item = usize> {
+    races(&call.frames).filter(move |&depth| {
+        let frame = &call.frames[depth];
+        guard == Guard::All
+            || frame.fan_in == FanIn::Select
+            || runtime.races.is_later_step(call.node, frame.join)
+            || call.frames[depth..].iter().any(|inside| inside.fan_in.limit().is_some())
+    })
+}
+
+/// What counts in the place of an open call's outcome: [`Committed::Gone`] if its branch has lost.
+pub(crate) async fn read_if_lost(
+    runtime: &Runtime,
+    call: &Step,
+    guard: Guard,
+) -> Result<Option<Committed>, Fault> {
+    let depths = guards(runtime, call, guard).collect();
+    Ok(has_lost(runtime, &call.actor.of, &call.frames, depths).await?.then_some(Committed::Gone))
+}
+
+/// Reads the outcome of a call that has begun before, or finds that its branch has lost.
+pub(crate) async fn read_outcome_or_loss(runtime: &Runtime, call: &Step) -> Result<Option<Committed>, Fault> {
+    match outcome::read(runtime, call).await? {
+        None => read_if_lost(runtime, call, Guard::All).await,
+        committed => Ok(committed),
     }
+}
 
-    /// The depths of the races that a call looks at.
-    fn guards(self, call: &Step, guard: Guard) -> impl Iterator<Item = usize> {
-        races(&call.frames).filter(move |&depth| {
-            let frame = &call.frames[depth];
-            guard == Guard::All
-                || frame.fan_in == FanIn::Select
-                || self.runtime.races.is_later_step(call.node, frame.join)
-                || call.frames[depth..].iter().any(|inside| inside.fan_in.limit().is_some())
-        })
-    }
+/// Whether the branch in these frames has lost any race around it.
+pub(crate) async fn branch_has_lost(
+    runtime: &Runtime,
+    of: &Incarnation,
+    frames: &[Frame],
+) -> Result<bool, Fault> {
+    has_lost(runtime, of, frames, races(frames).collect()).await
+}
 
-    /// What counts in the place of an open call's outcome: [`Committed::Gone`] if its branch has lost.
-    pub(crate) async fn if_lost(self, call: &Step, guard: Guard) -> Result<Option<Committed>, Fault> {
-        let depths = self.guards(call, guard).collect();
-        Ok(self.has_lost(&call.actor.of, &call.frames, depths).await?.then_some(Committed::Gone))
-    }
-
-    /// Reads the outcome of a call that has begun before, or finds that its branch has lost.
-    pub(crate) async fn settled_or_lost(self, call: &Step) -> Result<Option<Committed>, Fault> {
-        match outcome::read(self.runtime, call).await? {
-            None => self.if_lost(call, Guard::All).await,
-            committed => Ok(committed),
-        }
-    }
-
-    /// Whether the branch in these frames has lost any race around it.
-    pub(crate) async fn branch_has_lost(self, of: &Incarnation, frames: &[Frame]) -> Result<bool, Fault> {
-        self.has_lost(of, frames, races(frames).collect()).await
-    }
-
-    /// Whether one of the races at these depths is due, and has no value of the branch in `frames`.
-    fn has_lost<'a>(
-        self,
-        of: &'a Incarnation,
-        frames: &'a [Frame],
-        depths: Vec<usize>,
-    ) -> BoxFuture<'a, Result<bool, Fault>>
-    where
-        'r: 'a,
-    {
-        let reads = depths.into_iter().map(move |depth| async move {
-            let frame = &frames[depth];
-            if frame.fan_in.fails_fast() {
-                let join = JoinRows::of(self.runtime.definition, of, &frames[..depth], frame);
-                return fail_fast::has_lost(self.runtime.rows(join.cloud)?, &join, frame).await;
-            }
-
-            let arrived = self.arrived(of, &frames[..depth], frame).await?;
-            let own = arrived.get(frame.index as usize).and_then(Option::as_ref);
-            let has_value = own.is_some_and(|own| own.ended.value().is_some());
-            Ok::<_, Fault>(!has_value && race::is_due(&frame.fan_in, &arrived))
-        });
-        let reads: Vec<_> = reads.collect();
-        Box::pin(async move { Ok(try_join_all(reads).await?.contains(&true)) })
-    }
-
-    /// Adds a wait to the lists of the races around it. After that, the caller checks whether it has lost already.
-    pub(crate) async fn enlist(self, actor: &Actor, gate: &RowKey, waiting: &Waiting) -> Result<(), Fault> {
-        let rows = self.runtime.home_rows();
-        for depth in races(&waiting.frames) {
-            let frame = &waiting.frames[depth];
-            let entry = Enlisted { branch: frame.index, gate: gate.clone(), spare_slot: waiting.frame.of };
-            let arrival =
-                rows.arrival(&waiting.term, Digest::of(gate.as_str().as_bytes()).short(), MOST_ENLISTED);
-            let arrival = Arrival { value: codec::pack_row(&entry), mode: ArrivalMode::IfOpen, ..arrival };
-            let list = list_of(&actor.of, &waiting.frames[..depth], frame);
-            if rows.arrive(&list, &arrival).await?.closed && waiting.has_child() {
-                // The fan-in will not find this child, so sweeps keep checking whether it has lost.
-                Timers::of(self.runtime).set(gate, Timer::Wait, rows.now(), rows.now()).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Ends the wait of a branch that has lost. If it has a child, the sweeper does so, and cancels that first.
-    pub(crate) async fn dismiss(self, actor: &Actor, gate: &RowKey, waiting: &Waiting) -> Result<(), Fault> {
-        match waiting.has_child() {
-            true => SweeperOf::own(self.runtime).notify(actor, gate).await,
-            false => Timers::of(self.runtime).cancel(gate, &actor.term, waiting.frame.of).await,
-        }
-    }
-
-    /// Tells the other branches of a fan-in that it is due, and cancels their timers. A timer that is left does no harm, so
-    /// the run continues if that fails, unless a loser may have a child.
-    pub(crate) async fn stop_losers(self, full: &DueFanIn) -> Result<(), Fault> {
-        if full.frame.fan_in.fails_fast() {
-            if !full.arrived.iter().any(fail_fast::stops) {
-                return Ok(());
-            }
-            self.stop(full).await?;
+/// Whether one of the races at these depths is due, and has no value of the branch in `frames`.
+fn has_lost<'a>(
+    runtime: &'a Runtime,
+    of: &'a Incarnation,
+    frames: &'a [Frame],
+    depths: Vec<usize>,
+) -> BoxFuture<'a, Result<bool, Fault>> {
+    let reads = depths.into_iter().map(move |depth| async move {
+        let frame = &frames[depth];
+        if frame.fan_in.fails_fast() {
+            let join = JoinRows::of(runtime.definition, of, &frames[..depth], frame);
+            return fail_fast::has_lost(runtime.rows(join.cloud)?, &join, frame).await;
         }
 
-        if self.runtime.races.has_waits(full.frame.join)
-            && let Err(fault) = Box::pin(self.close_enlisted(full)).await
-        {
-            if !self.runtime.code.links.children.is_empty() {
-                return Err(fault);
-            }
-            tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "failed to cancel the timers of the losers of a race");
-        }
-        Ok(())
-    }
+        let arrived = fan_in::read_arrivals(runtime, of, &frames[..depth], frame).await?;
+        let own = arrived.get(frame.index as usize).and_then(Option::as_ref);
+        let has_value = own.is_some_and(|own| own.ended.value().is_some());
+        Ok::<_, Fault>(!has_value && race::is_due(&frame.fan_in, &arrived))
+    });
+    let reads: Vec<_> = reads.collect();
+    Box::pin(async move { Ok(try_join_all(reads).await?.contains(&true)) })
+}
 
-    async fn close_enlisted(self, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
-        let (rows, actor) = (self.runtime.home_rows(), &join.actor);
-        let race = JoinRows::of(self.runtime.definition, &actor.of, &join.frames, frame);
-        let keys = [vec![list_of(&actor.of, &join.frames, frame)], race.leaves(frame.of)].concat();
-        let mut read = match race.cloud == self.runtime.definition.home {
-            true => rows.get_many(&keys).await?,
-            false => {
-                let list = rows.get(&keys[0]).await?;
-                [vec![list], self.runtime.rows(race.cloud)?.get_many(&keys[1..]).await?].concat()
-            }
-        };
-        let (arrived, list) = (arrivals_in(frame, &read.split_off(1))?, read.remove(0).unwrap_or_default());
-        let all = list.slots.values().map(|slot| codec::unpack_row(slot, "a wait in a race"));
-        let mut losers: Vec<Enlisted> = all.collect::<Result<_, _>>()?;
-        let is_open = |wait: &Enlisted| matches!(arrived.get(wait.branch as usize), Some(None));
-        // Children run on in a branch that has failed.
-        let has_failed = |wait: &Enlisted| {
-            !self.runtime.code.links.children.is_empty()
-                && matches!(
-                    arrived.get(wait.branch as usize),
-                    Some(Some(Ending { ended: Ended::Failed(_), .. }))
-                )
-        };
-        // The wait that made the race due keeps its timer until the run has continued.
-        losers.retain(|wait| {
-            (is_open(wait) || has_failed(wait)) && wait.gate.as_str().starts_with(&RowKey::prefix(&actor.of))
-        });
-        if losers.is_empty() {
+/// Adds a wait to the lists of the races around it. After that, the caller checks whether it has lost already.
+pub(crate) async fn enlist(
+    runtime: &Runtime,
+    actor: &Actor,
+    gate: &RowKey,
+    waiting: &Waiting,
+) -> Result<(), Fault> {
+    let rows = runtime.home_rows();
+    for depth in races(&waiting.frames) {
+        let frame = &waiting.frames[depth];
+        let entry = Enlisted { branch: frame.index, gate: gate.clone(), spare_slot: waiting.frame.of };
+        let arrival =
+            rows.arrival(&waiting.term, Digest::of(gate.as_str().as_bytes()).short(), MOST_ENLISTED);
+        let arrival = Arrival { value: codec::pack_row(&entry), mode: ArrivalMode::IfOpen, ..arrival };
+        let list = list_of(&actor.of, &waiting.frames[..depth], frame);
+        if rows.arrive(&list, &arrival).await?.closed && waiting.has_child() {
+            // The fan-in will not find this child, so sweeps keep checking whether it has lost.
+            Timers::of(runtime).set(gate, Timer::Wait, rows.now(), rows.now()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends the wait of a branch that has lost. If it has a child, the sweeper does so, and cancels that first.
+pub(crate) async fn dismiss(
+    runtime: &Runtime,
+    actor: &Actor,
+    gate: &RowKey,
+    waiting: &Waiting,
+) -> Result<(), Fault> {
+    match waiting.has_child() {
+        true => SweeperOf::own(runtime).notify(actor, gate).await,
+        false => Timers::of(runtime).cancel(gate, &actor.term, waiting.frame.of).await,
+    }
+}
+
+/// Tells the other branches of a fan-in that it is due, and cancels their timers. A timer that is left does no harm, so
+/// the run continues if that fails, unless a loser may have a child.
+pub(crate) async fn stop_losers(runtime: &Runtime, due: &DueFanIn) -> Result<(), Fault> {
+    if due.frame.fan_in.fails_fast() {
+        if !due.arrived.iter().any(fail_fast::stops) {
             return Ok(());
         }
-        let gates = rows.get_many(&losers.iter().map(|wait| wait.gate.clone()).collect::<Vec<_>>()).await?;
-        for (wait, gate) in losers.iter().zip(gates) {
-            if let Some(body) = gate.filter(|gate| gate.check_at.is_some()).and_then(|gate| gate.body) {
-                let waiting = Waiting::decode(&body)?;
-                if waiting.has_child() || is_open(wait) {
-                    self.dismiss(actor, &wait.gate, &waiting).await?;
-                }
+        fail_fast::write_stop_row(runtime, due).await?;
+    }
+
+    if runtime.races.has_waits(due.frame.join)
+        && let Err(fault) = Box::pin(close_enlisted(runtime, due)).await
+    {
+        if !runtime.code.links.children.is_empty() {
+            return Err(fault);
+        }
+        tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "failed to cancel the timers of the losers of a race");
+    }
+    Ok(())
+}
+
+async fn close_enlisted(runtime: &Runtime, DueFanIn { join, frame, .. }: &DueFanIn) -> Result<(), Fault> {
+    let (rows, actor) = (runtime.home_rows(), &join.actor);
+    let race = JoinRows::of(runtime.definition, &actor.of, &join.frames, frame);
+    let keys = [vec![list_of(&actor.of, &join.frames, frame)], race.leaves(frame.of)].concat();
+    let mut read = match race.cloud == runtime.definition.home {
+        true => rows.get_many(&keys).await?,
+        false => {
+            let list = rows.get(&keys[0]).await?;
+            [vec![list], runtime.rows(race.cloud)?.get_many(&keys[1..]).await?].concat()
+        }
+    };
+    let (arrived, list) = (arrivals_in(frame, &read.split_off(1))?, read.remove(0).unwrap_or_default());
+    let all = list.slots.values().map(|slot| codec::unpack_row(slot, "a wait in a race"));
+    let mut losers: Vec<Enlisted> = all.collect::<Result<_, _>>()?;
+    let is_open = |wait: &Enlisted| matches!(arrived.get(wait.branch as usize), Some(None));
+    // Children run on in a branch that has failed.
+    let has_failed = |wait: &Enlisted| {
+        !runtime.code.links.children.is_empty()
+            && matches!(arrived.get(wait.branch as usize), Some(Some(Ending { ended: Ended::Failed(_), .. })))
+    };
+    // The wait that made the race due keeps its timer until the run has continued.
+    losers.retain(|wait| {
+        (is_open(wait) || has_failed(wait)) && wait.gate.as_str().starts_with(&RowKey::prefix(&actor.of))
+    });
+    if losers.is_empty() {
+        return Ok(());
+    }
+    let gates = rows.get_many(&losers.iter().map(|wait| wait.gate.clone()).collect::<Vec<_>>()).await?;
+    for (wait, gate) in losers.iter().zip(gates) {
+        if let Some(body) = gate.filter(|gate| gate.check_at.is_some()).and_then(|gate| gate.body) {
+            let waiting = Waiting::decode(&body)?;
+            if waiting.has_child() || is_open(wait) {
+                dismiss(runtime, actor, &wait.gate, &waiting).await?;
             }
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// The depths of the frames that are branches of races.

@@ -1,12 +1,12 @@
-//! Fan-ins that wait only for the first `Ok` branches: when such a fan-in is due, and which of its branches
-//! count.
+//! Races: `first_ok`, `race!` and `select!`, whose fan-in waits only for the first `Ok` branches. This file says when such a
+//! fan-in is due, and which of its branches count.
 //!
 //! The step that fills a slot of the join row also counts how many arrivals are `Ok`. The fan-in is due when
 //! enough are `Ok`, or when so many others have arrived that this is impossible. The execution whose arrival makes
 //! it due continues. Later arrivals change nothing.
 //!
 //! Executions may read the row at different times, and see different arrivals. So which branches count is committed
-//! once, together with what follows: it is committed under the fan-in's own name.
+//! once, together with what follows, under the fan-in's own name.
 
 pub(crate) mod losers;
 pub(crate) mod select;
@@ -21,9 +21,13 @@ use crate::{
     },
     codec,
     error::{Fault, StoreError},
-    protocol::{end, fan_in::Decider},
-    runtime::actor::Actor,
-    store::step::{DueFanIn, JoinRows, Step},
+    protocol::{
+        commit, end,
+        fan_in::{Branch, arrival_in},
+        outcome::Committed,
+    },
+    runtime::Runtime,
+    store::step::{DueFanIn, Step},
     wire::envelope::{Ended, Ending, FanIn, Frame},
 };
 
@@ -78,58 +82,84 @@ fn is_ok(fan_in: &FanIn, arrived: &Ending) -> bool {
     }
 }
 
-impl<'r> Decider<'r> {
-    /// Ends a branch of a fan-in that waits for the `first` branches that are `Ok`. Returns the fan-in, if
-    /// this execution is to continue from it.
-    pub(crate) fn arrive_first(
-        self,
-        actor: &'r Actor,
-        around: &'r [Frame],
-        frame: &'r Frame,
-        first: u32,
-        arrived: Ending,
-    ) -> BoxFuture<'r, Result<Option<DueFanIn>, Fault>> {
-        Box::pin(async move {
-            let rows = JoinRows::of(self.runtime.definition, &actor.of, around, frame);
-            let (home, (key, slot)) = (rows.cloud, rows.of_branch(frame.index));
-            let (ok, value) = (is_ok(&frame.fan_in, &arrived), codec::pack_row(&arrived));
-            let arrival = self.runtime.rows(home)?.arrival(&actor.term, slot, frame.of);
-            let arrival = Arrival { ok, first: Some(first), value, ..arrival };
-            let answer = self.runtime.rows(home)?.arrive(&key, &arrival).await?;
-            match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
-                Verdict::Waits | Verdict::Late => return Ok(None),
-                Verdict::Due | Verdict::Repeated => {}
+/// Ends a branch of a fan-in that waits for the `first` branches that are `Ok`. Returns the fan-in, if this execution has to
+/// continue from it.
+pub(super) fn arrive<'a>(
+    branch: &'a Branch<'a>,
+    first: u32,
+) -> BoxFuture<'a, Result<Option<DueFanIn>, Fault>> {
+    Box::pin(async move {
+        let Branch { runtime, actor, frame, ending, .. } = *branch;
+        let table = branch.table()?;
+        let (key, slot) = branch.rows.of_branch(frame.index);
+
+        let arrival = Arrival {
+            ok: is_ok(&frame.fan_in, ending),
+            first: Some(first),
+            value: codec::pack_row(ending),
+            ..table.arrival(&actor.term, slot, frame.of)
+        };
+        let answer = table.arrive(&key, &arrival).await?;
+        match arrival.rule().step(answer.counters(), arrival.ok, answer.fresh) {
+            Verdict::Waits | Verdict::Late => return Ok(None),
+            Verdict::Due | Verdict::Repeated => {}
+        }
+
+        let row = match answer.row {
+            Some(row) => row,
+            None => table.get(&key).await?.unwrap_or_default(),
+        };
+        let all: Vec<_> =
+            (0..frame.of).map(|index| arrival_in(Some(&row), index)).collect::<Result<_, _>>()?;
+
+        // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
+        if !answer.fresh && !actor.continues_any_outcome {
+            let is_of_another_event =
+                all[frame.index as usize].as_ref().is_some_and(|own| own.stamp.event != actor.event);
+            if is_of_another_event || end::tidy_if_over(runtime, actor, ending.objects).await? {
+                return Ok(None);
             }
-            let row = match answer.row {
-                Some(row) => row,
-                None => self.runtime.rows(home)?.get(&key).await?.unwrap_or_default(),
-            };
-            let slot =
-                |index| row.slots.get(&index).map(|slot| codec::unpack_row(slot, "a slot")).transpose();
-            let all: Vec<Option<Ending>> = (0..frame.of).map(slot).collect::<Result<_, _>>()?;
-            // As in any fan-in: an earlier delivery of this event may have made it due, and crashed.
-            if !answer.fresh && !actor.continues_any_outcome {
-                let theirs = all[frame.index as usize].as_ref();
-                if theirs.is_some_and(|theirs| theirs.stamp.event != actor.event) {
-                    return Ok(None);
-                }
-                if end::tidy_if_over(self.runtime, actor, arrived.objects).await? {
-                    return Ok(None);
-                }
+        }
+
+        if !is_due(&frame.fan_in, &all) {
+            // The run had ended. A slot that is counted took the wait out of the run index.
+            if frame.fan_in.wait().is_some() {
+                return Ok(None);
             }
-            let objects = self.runtime.objects_of(&all);
-            let join = Step::new(actor, around.to_vec(), frame.join, frame.turns.clone(), objects);
-            if !is_due(&frame.fan_in, &all) {
-                if frame.fan_in.wait().is_some() {
-                    // The run had ended. A slot that is counted took the wait out of the run index.
-                    return Ok(None);
-                }
-                return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
-            }
-            let count = that_count(&frame.fan_in, &all);
-            Ok(Some(DueFanIn::new(join, frame.clone(), count, || self.runtime.stamp(actor))))
-        })
-    }
+            return Err(StoreError::Corrupt("a fan-in that is due lacks a branch".to_owned()).into());
+        }
+
+        let step = branch.fan_in(runtime.objects_of(&all));
+        Ok(Some(DueFanIn::new(step, frame.clone(), that_count(&frame.fan_in, &all), || runtime.stamp(actor))))
+    })
+}
+
+/// A fan-in of any kind that is due with these arrivals.
+pub(crate) fn due_fan_in(
+    runtime: &Runtime,
+    step: Step,
+    frame: &Frame,
+    arrived: &[Option<Ending>],
+) -> DueFanIn {
+    // Nothing is stored for a signal that has not come.
+    let objects = match frame.fan_in.wait() {
+        Some(_) => arrived.iter().flatten().fold(step.objects, |all, one| all | one.objects),
+        None => runtime.objects_of(arrived),
+    };
+
+    let stamp = runtime.stamp(&step.actor);
+    DueFanIn::new(Step { objects, ..step }, frame.clone(), that_count(&frame.fan_in, arrived), || stamp)
+}
+
+/// Commits that a race has no winner. Another execution may have seen one more branch, which has a value, so the fan-in's own
+/// row decides. Returns the outcome that this execution has to dispatch.
+pub(super) async fn commit_loss(
+    runtime: &Runtime,
+    due: &DueFanIn,
+    ending: Ending,
+) -> Result<Option<Committed>, Fault> {
+    let committed = commit::commit_end(runtime, &due.join, ending.ended).await?;
+    Ok(commit::adopt(runtime, &due.join, committed).await?.into_outcome())
 }
 
 #[cfg(test)]

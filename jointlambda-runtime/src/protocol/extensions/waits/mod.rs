@@ -9,7 +9,7 @@ use futures_util::{StreamExt, future::BoxFuture, stream};
 
 use super::{
     delivery::sweepers::{self, SweeperOf},
-    race::select::arm,
+    race::{self, select::arm},
 };
 use crate::{
     backoff::{self, CONCURRENCY},
@@ -91,7 +91,9 @@ impl<'r> Dispatch<'r> {
         if fan_out.branches.is_empty() {
             let until = until(&fan_out);
             if self.runtime.is_over(until).await {
-                return self.unless_yielding(gate, self.decider.full_of(join, &fan_out.frame, &[])).await;
+                return self
+                    .unless_yielding(gate, race::due_fan_in(self.runtime, join, &fan_out.frame, &[]))
+                    .await;
             }
             let left = self.time_until(until);
             if left <= MAX_WAIT_IN_PLACE && self.actor.has_time(left + TIME_AFTER_WAIT) {
@@ -113,7 +115,9 @@ impl<'r> Dispatch<'r> {
             if has_source && arrived[0].as_ref().is_some_and(|own| own.stamp.event == self.actor.event) {
                 gate.close().await?;
             }
-            return self.unless_yielding(gate, self.decider.full_of(join, &fan_out.frame, &arrived)).await;
+            return self
+                .unless_yielding(gate, race::due_fan_in(self.runtime, join, &fan_out.frame, &arrived))
+                .await;
         }
         // Answers come by themselves.
         let is_to_start = |(branch, arrived): &(Position, Option<Ending>)| {
