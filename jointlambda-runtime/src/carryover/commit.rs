@@ -19,8 +19,10 @@ use crate::{
     id::{Incarnation, RunId},
     protocol::{
         commit, end,
-        extensions::{delivery::sweepers::SweeperOf, limits::Limits},
-        failover::Sender,
+        extensions::{
+            delivery::{queued, sweepers::SweeperOf},
+            limits::Limits,
+        },
         fan_in,
         outcome::Committed,
         start::{self, RunSpec},
@@ -266,7 +268,7 @@ impl<'r> Carrier<'r> {
 
         for_each(&open.waits, |wait| Box::pin(gate(wait).close())).await?;
         if !open.work.is_empty() {
-            Sender::new(self.runtime).discard(run.record.deployment, &old.run).await?;
+            queued::discard(self.runtime, run.record.deployment, &old.run).await?;
             Limits::of(self.runtime).withdraw(old).await;
         }
         if is_in_last_call || end::end_moved(reader, old).await? {

@@ -15,7 +15,7 @@ use crate::{
         machine::{Code, Links},
         topic::AnyTopic,
     },
-    protocol::{extensions::delivery::sweepers, failover::Sender},
+    protocol::extensions::delivery::{queued, sweepers},
     recovery::{recoverer::Recoverer, unread::unread},
     runtime::Runtime,
     store::{
@@ -55,7 +55,7 @@ impl Runtime {
 /// its definition in the lock file, and the workflows of its children in this binary.
 pub(crate) async fn stop(current: &Runtime, run: &Run, until: Option<Instant>) -> Result<bool, Fault> {
     let Some(reader) = current.reader_of(run) else { return Ok(false) };
-    Sender::new(current).discard(run.record.deployment, &run.actor.run).await?;
+    queued::discard(current, run.record.deployment, &run.actor.run).await?;
     match Recoverer::of(&reader).stop(run, until).await {
         Err(fault) if fault.is_of_the_code() => Ok(false),
         stopped => stopped,

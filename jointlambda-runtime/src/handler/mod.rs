@@ -14,12 +14,12 @@ use crate::{
     error::{Fault, GivenUp},
     protocol::{
         call::{Order, Receiver, Route},
-        dispatch, end,
+        end,
         extensions::{
             batch::Batches,
             fusion::CALLS_PER_RUN_CHECK,
             limits::{Limits, Permit},
-            retry,
+            relay, retry, waits,
         },
         failover::{Outgoing, SendMode, Sender},
     },
@@ -138,14 +138,14 @@ impl Runtime {
             Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
             // It may have waited while its run was cancelled.
             Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
-            Task::Relay(relay) => dispatch::relay(self, &actor, envelope.clone(), relay).await,
+            Task::Relay(relay) => relay::handle(self, &actor, envelope.clone(), relay).await,
             Task::Wake(wake) if wake.gate.is_later() => retry::send_at(self, &wake).await,
             Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
             Task::Attend => family::attend(self, &actor).await,
             Task::Move => carryover::finish_move(self, &actor).await,
             Task::Dispatch(node, turns) => {
                 let instance = Step::new(&actor, envelope.frames.clone(), node, turns, envelope.objects);
-                dispatch::take_over(self, instance).await
+                waits::take_over(self, instance).await
             }
         };
         actor.external_work.stopped(actor.ends).await;

@@ -18,7 +18,7 @@ use super::{
         limits::Permit,
         pure::{CompletedLine, Line},
         race::losers::{self, Guard},
-        retry, within,
+        retry, warm, within,
     },
     failover::Sender,
     glue::{self, Loaded},
@@ -167,7 +167,7 @@ impl<'r> Receiver<'r> {
                     NextStep::Dispatch(step, committed) => {
                         // The arrival is the commit of an end.
                         let retry_until = retry_until.filter(|_| matches!(committed, Committed::Ended(_)));
-                        let dispatched = dispatch::go_on(self.runtime, step, committed);
+                        let dispatched = dispatch::dispatch(self.runtime, step, committed);
                         return Ok(backoff::retry_until(retry_until, dispatched).await?);
                     }
                     NextStep::Nothing => return Ok(()),
@@ -383,7 +383,7 @@ impl<'r> Receiver<'r> {
         delivery: Delivery,
         end: Instant,
     ) -> Result<(Answer<Committed>, Loaded), Fault> {
-        let (Receiver { runtime, executor, sender, .. }, Line { at, call, frames, .. }) = (self, line);
+        let (Receiver { runtime, executor, .. }, Line { at, call, frames, .. }) = (self, line);
         let ((node, function), actor) = (runtime.callee(call.node)?, &step.actor);
         let remaining = || end.saturating_duration_since(Instant::now());
         let checked_at = runtime.now();
@@ -431,7 +431,7 @@ impl<'r> Receiver<'r> {
         let warm = async {
             // This covers the whole line.
             if line.inner_call().is_none() {
-                sender.warm(node, frames).await;
+                warm::warm_next_clouds(runtime, node, frames).await;
             }
         };
         let (answer, loaded, ()) = futures_util::join!(user, load, warm);

@@ -5,13 +5,14 @@ use futures_util::future::BoxFuture;
 use super::{
     call::Receiver,
     commit::{self, Committer},
-    dispatch, glue,
+    dispatch, extensions, glue,
     outcome::{self, Committed},
 };
 use crate::{
     definition::{NodeDef, NodeKind},
     error::{Cause, Failed, Fault, GivenUp},
     lang::machine::Input,
+    runtime::Runtime,
     store::step::{Ran, Step},
     wire::envelope::{Call, Ended},
 };
@@ -60,7 +61,7 @@ impl<'r> Receiver<'r> {
                     }
                 },
             };
-            dispatch::continue_abandoned(self.runtime, step, committed, attempts).await
+            dispatch_abandoned(self.runtime, step, committed, attempts).await
         })
     }
 
@@ -78,4 +79,23 @@ impl<'r> Receiver<'r> {
             Committer::new(self.runtime).commit_result(step, Input::Failed(failed), ran, loaded).await?;
         Ok(decided.into_outcome())
     }
+}
+
+/// Dispatches the outcome of a step whose event is no longer delivered, or what that event has committed since.
+pub(crate) fn dispatch_abandoned(
+    runtime: &Runtime,
+    step: Step,
+    committed: Committed,
+    attempts: u32,
+) -> BoxFuture<'_, Result<(), Fault>> {
+    Box::pin(async move {
+        let Some(committed) = commit::adopt(runtime, &step, committed).await?.into_outcome() else {
+            return Ok(());
+        };
+        let Some((step, committed)) = extensions::after_adoption(runtime, step, committed).await? else {
+            return Ok(());
+        };
+
+        dispatch::dispatch_or_fail(runtime, step, committed, attempts).await
+    })
 }

@@ -1,14 +1,24 @@
-//! Sends messages to functions, and fails over between their clouds.
+//! Invokes a function, and fails over to its other clouds.
+//!
+//! A function is deployed to its own cloud and to each of its `failover` clouds. The sender tries them in that order, until one
+//! accepts the event. A failover moves only the execution. The step's home row stays in the table of the function's own cloud,
+//! wherever the function runs.
+//!
+//! That makes a failover safe. A cloud that did not respond may have accepted the event all the same, and then the function runs
+//! on two clouds. Both executions try to create the same home row, and only the first one counts. It also means that a failover
+//! does not help if the table with the home row is down: the step then stays open until that table is back.
 
-use std::{iter, time::Duration};
+use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
+use super::extensions;
 use crate::{
     backend::Invoked,
     backoff::Backoff,
-    definition::{FunctionDef, NodeDef},
+    definition::{CloudIndex, FunctionDef},
     error::Fault,
     runtime::{Runtime, actor::Actor},
     store::step::Step,
@@ -25,45 +35,34 @@ const ROUNDS: u32 = 3;
 const BETWEEN_ROUNDS: Backoff =
     Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(1), jitter_percent: 50 };
 
-/// A message to send.
+/// An event to send.
 pub(crate) struct Outgoing {
     pub(crate) function: &'static FunctionDef,
     pub(crate) envelope: Envelope,
-    /// How it reaches the function.
     pub(crate) mode: SendMode,
 }
 
-/// How a message reaches its function.
+/// How an event reaches its function.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SendMode {
     /// In an event of its own.
     Alone,
-    /// In an event of its own, for a message that was sent before, and that the function's first cloud may
+    /// In an event of its own, for a call that was sent before, and that the function's first cloud may
     /// have lost.
     Again,
     /// Together with other calls, in a batch of calls that were committed at about the same time.
     Gather {
-        /// When it was committed.
+        /// When the call was committed.
         since: Timestamp,
-        /// Whether it was sent before. Then its batch may be lost, too.
+        /// Whether the call was sent before. Then its batch may be lost, too.
         again: bool,
     },
 }
 
-/// An open call, with its place and the time since when it has been open.
-pub(crate) struct OpenCall {
-    pub(crate) frames: Vec<Frame>,
-    pub(crate) call: Call,
-    pub(crate) objects: CloudSet,
-    pub(crate) since: Timestamp,
-    /// Whether the call was never sent, because the execution that should send it crashed.
-    pub(crate) is_unsent: bool,
-}
-
-/// Sends messages to functions.
+/// Sends events to functions.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'r> {
-    pub(crate) runtime: &'r Runtime,
+    pub(super) runtime: &'r Runtime,
 }
 
 impl<'r> Sender<'r> {
@@ -71,86 +70,107 @@ impl<'r> Sender<'r> {
         Sender { runtime }
     }
 
-    /// Sends a message to its function, by an invocation or through a batch.
-    pub(crate) async fn send(self, one: &Outgoing) -> Result<(), Fault> {
-        match one.mode {
-            SendMode::Alone | SendMode::Again => self.invoke(one).await,
-            SendMode::Gather { since, again } => self.gather(one, since, again).await,
-        }
+    /// Sends an event to its function.
+    pub(crate) async fn send(self, outgoing: &Outgoing) -> Result<(), Fault> {
+        extensions::other_delivery(self, outgoing).unwrap_or_else(|| self.invoke(outgoing)).await
     }
 
-    /// Sends a call as an event of its own, for example after its batch was given up.
+    /// Sends a call in an event of its own, for example after it has failed in an event that it shared.
     pub(crate) async fn send_alone(self, step: &Step, call: &Call) -> Result<(), Fault> {
-        let function = self.runtime.callee(call.node)?.1;
-        let Step { actor, frames, objects, .. } = step;
-        let envelope = self.envelope(actor, frames.clone(), *objects, Task::Call(call.clone()));
+        let (_, function) = self.runtime.callee(call.node)?;
+
+        let envelope =
+            self.envelope(&step.actor, step.frames.clone(), step.objects, Task::Call(call.clone()));
         self.invoke(&Outgoing { function, envelope, mode: SendMode::Alone }).await
     }
 
-    /// Invokes a function on its own cloud, or on its failover clouds if that fails. Each request makes a
-    /// separate event. An execution on another cloud has the same home row, so a lost answer does no harm.
-    pub(crate) fn invoke(self, one: &'r Outgoing) -> BoxFuture<'r, Result<(), Fault>> {
+    /// Invokes a function on the first of its clouds that accepts the event.
+    ///
+    /// # Errors
+    /// No cloud has accepted the event. The caller's own event then fails, and is delivered again.
+    pub(crate) fn invoke(self, outgoing: &'r Outgoing) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let keys = &self.runtime.options.keys;
-            let mut wire = keys.seal(one.function.name, one.envelope.encode());
-            let mut is_first = true;
-            let mut cause = String::new();
-            let all = self.runtime.placements(one.function);
-            let count = all.len();
+            let runtime = self.runtime;
+            let function = outgoing.function.name;
+            let placements = runtime.placements(outgoing.function);
+            let mut wire = runtime.options.keys.seal(function, outgoing.envelope.encode());
+            let mut last_cause = None;
+
             for round in 1..=ROUNDS {
-                let (mut refused, mut denied) = (0, 0);
-                let first = usize::from(matches!(one.mode, SendMode::Again));
-                let mut placements: Vec<_> = all.iter().copied().cycle().skip(first).take(count).collect();
-                self.runtime.circuit_breaker.sort(&mut placements);
-                self.prefer_served(&mut placements).await;
-                for index in placements {
-                    let cloud = self.runtime.cloud(index)?;
-                    if !std::mem::take(&mut is_first) {
-                        wire = Envelope::renamed(&wire, EventId::sent_at(self.runtime.now()));
+                let mut rejected = 0;
+                let mut denied = 0;
+
+                for index in self.order_clouds(&placements, outgoing.mode).await {
+                    // Each request is an event of its own. If two clouds run the call, only the event that commits it
+                    // dispatches what follows.
+                    if last_cause.is_some() {
+                        wire = Envelope::renamed(&wire, EventId::sent_at(runtime.now()));
                     }
-                    let function = one.function.name;
-                    let asked = Instant::now();
-                    let invoked = match one.envelope.rank() {
-                        Some(rank) => cloud.functions.invoke_behind(function, wire.clone(), rank).await,
-                        None => cloud.functions.invoke(function, wire.clone()).await,
-                    };
-                    match invoked {
-                        Invoked::Unavailable(_) | Invoked::Unknown(_) => {
-                            self.runtime.circuit_breaker.failed(index, asked.elapsed());
-                        }
-                        _ => self.runtime.circuit_breaker.answered(index),
-                    }
-                    match invoked {
-                        Invoked::Accepted => return Ok(()),
-                        Invoked::Throttled => cause = format!("{} throttles", cloud.name),
-                        Invoked::Unavailable(why) => cause = format!("{} is unavailable: {why}", cloud.name),
-                        Invoked::Unknown(why) => cause = format!("{} did not respond: {why}", cloud.name),
-                        Invoked::Rejected(why) => {
-                            cause = format!("{} refuses: {why}", cloud.name);
-                            refused += 1;
-                        }
-                        Invoked::Denied(why) => {
-                            cause = format!("{} refuses: {why}", cloud.name);
-                            denied += 1;
-                        }
-                    }
-                    tracing::warn!(target: LOG_TARGET, function = one.function.name, cloud = %cloud.name, cause, "not invoked");
+
+                    let invoked = self.invoke_on(index, outgoing, wire.clone()).await?;
+                    rejected += usize::from(matches!(invoked, Invoked::Rejected(_)));
+                    denied += usize::from(matches!(invoked, Invoked::Denied(_)));
+
+                    let cloud = &runtime.cloud(index)?.name;
+                    let Some(cause) = why_not_accepted(cloud, invoked) else { return Ok(()) };
+                    tracing::warn!(target: LOG_TARGET, function, cloud = %cloud, cause, "not invoked");
+                    last_cause = Some(cause);
                 }
-                if refused == count {
-                    return Err(Fault::Bound(format!("failed to invoke {}: {cause}", one.function.name)));
+
+                // Every cloud has rejected the event itself, for example for its size. No later try can succeed.
+                if rejected == placements.len() {
+                    let cause = last_cause.unwrap_or_default();
+                    return Err(Fault::Bound(format!("failed to invoke {function}: {cause}")));
                 }
-                // A deployment or a permission may take a minute. Another round now would not help.
-                if refused + denied == count {
+
+                // A missing function or permission may take a minute to appear. Another round now would not help.
+                if rejected + denied == placements.len() {
                     break;
                 }
                 if round < ROUNDS {
                     BETWEEN_ROUNDS.pause(round).await;
                 }
             }
-            Err(Fault::Invoke { function: one.function.name.to_owned(), cause })
+
+            Err(Fault::Invoke { function: function.to_owned(), cause: last_cause.unwrap_or_default() })
         })
     }
 
+    /// The order in which to try the clouds of a function. Any order is safe, and a good one is fast.
+    async fn order_clouds(self, placements: &[CloudIndex], mode: SendMode) -> Vec<CloudIndex> {
+        // The function's own cloud may have lost a call that is sent again, so the next cloud comes first.
+        let first = usize::from(matches!(mode, SendMode::Again));
+        let mut clouds: Vec<_> =
+            placements.iter().copied().cycle().skip(first).take(placements.len()).collect();
+
+        // A cloud that has lately failed this process comes last, so that few calls wait for it during an outage.
+        self.runtime.circuit_breaker.sort(&mut clouds);
+        extensions::reorder_clouds(self.runtime, &mut clouds).await;
+        clouds
+    }
+
+    /// Makes one request to one cloud, and tells the circuit breaker whether the cloud has responded.
+    async fn invoke_on(self, cloud: CloudIndex, outgoing: &Outgoing, wire: Bytes) -> Result<Invoked, Fault> {
+        let functions = &self.runtime.cloud(cloud)?.functions;
+        let name = outgoing.function.name;
+
+        // The branches of a wide fan-out have a rank, by which a queue lets the calls of other runs pass them.
+        let asked_at = Instant::now();
+        let invoked = match outgoing.envelope.rank() {
+            None => functions.invoke(name, wire).await,
+            Some(rank) => functions.invoke_behind(name, wire, rank).await,
+        };
+
+        match invoked {
+            Invoked::Unavailable(_) | Invoked::Unknown(_) => {
+                self.runtime.circuit_breaker.failed(cloud, asked_at.elapsed())
+            }
+            _ => self.runtime.circuit_breaker.answered(cloud),
+        }
+        Ok(invoked)
+    }
+
+    /// The envelope of a new event for the actor's run.
     pub(crate) fn envelope(
         self,
         actor: &Actor,
@@ -169,30 +189,15 @@ impl<'r> Sender<'r> {
             task,
         }
     }
+}
 
-    /// Opens connections to the clouds of the next functions, while the user function runs. At the end of a
-    /// branch, the next functions are those after its fan-in, because the last arrival invokes them.
-    pub(crate) fn warm(self, node: &'r NodeDef, frames: &'r [Frame]) -> BoxFuture<'r, ()> {
-        Box::pin(async move {
-            let (runtime, definition) = (self.runtime, self.runtime.definition);
-            let joins = frames.iter().rev().filter_map(|frame| definition.node(frame.join));
-            let mut clouds = Vec::new();
-            for ends in iter::once(node).chain(joins) {
-                // The calls of its line run here.
-                let line = definition.line_of(ends);
-                let inside = line.iter().filter_map(|&call| definition.node(call));
-                let nexts = iter::once(ends).chain(inside).flat_map(|node| node.next);
-                let nexts =
-                    nexts.filter(|&next| !line.contains(next)).filter_map(|&next| definition.node(next));
-                clouds.extend(nexts.map(|next| runtime.canonical_cloud(definition.home_of(next))));
-                if !ends.tail {
-                    break;
-                }
-            }
-            clouds.sort_unstable();
-            clouds.dedup();
-            let backends = clouds.into_iter().filter_map(|cloud| runtime.cloud(cloud).ok());
-            join_all(backends.map(|cloud| cloud.functions.warm())).await;
-        })
-    }
+/// Why a cloud has not accepted an event. Returns `None` if it has.
+fn why_not_accepted(cloud: &str, invoked: Invoked) -> Option<String> {
+    Some(match invoked {
+        Invoked::Accepted => return None,
+        Invoked::Throttled => format!("{cloud} throttles"),
+        Invoked::Unavailable(why) => format!("{cloud} is unavailable: {why}"),
+        Invoked::Unknown(why) => format!("{cloud} did not respond: {why}"),
+        Invoked::Rejected(why) | Invoked::Denied(why) => format!("{cloud} refuses: {why}"),
+    })
 }

@@ -12,8 +12,7 @@ use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use super::{
-    dispatch::{go_on, or_fail},
-    end,
+    dispatch, end,
     extensions::{
         batch::placement::place_in_batches, delivery::sweepers::SweeperOf, max_calls::check_calls, outbox,
         rehearsal::rehearse,
@@ -500,9 +499,13 @@ pub(crate) async fn dispatch_first(
 ) -> Result<(), Fault> {
     let root = Step::new(actor, Vec::new(), NodeIndex(0), Vec::new(), objects);
     let stamp = Stamp { at_ms: 0, ..runtime.stamp(actor) };
-    let done =
-        go_on(runtime, root.clone(), Committed::Next(Successor { continuation, objects, stamp })).await;
-    or_fail(runtime, &root, done, Failure::at_the_start).await
+    let done = dispatch::dispatch(
+        runtime,
+        root.clone(),
+        Committed::Next(Successor { continuation, objects, stamp }),
+    )
+    .await;
+    dispatch::fail_if_broken(runtime, &root, done, Failure::at_the_start).await
 }
 
 /// Refuses to start a run on a machine whose clock is far from that of the home table.

@@ -14,7 +14,11 @@ use crate::{
     error::Fault,
     id::RunId,
     lang::cleanup::{AbortReason, Aborted, CleanupSite},
-    protocol::{end, extensions::delivery::delayed, failover::Sender, start},
+    protocol::{
+        end,
+        extensions::delivery::{delayed, queued},
+        start,
+    },
     runtime::{Runtime, actor::Actor},
     store::{
         compensations,
@@ -94,7 +98,7 @@ impl<'r> CleanupStarter<'r> {
             rows.check_at(run, rows.soon()).await?;
         }
         if !runtime.owns(run) {
-            Sender::new(runtime).discard(run.record.deployment, &run.actor.run).await?;
+            queued::discard(runtime, run.record.deployment, &run.actor.run).await?;
         }
         if let Some(reader) = runtime.reader_of(run) {
             match Recoverer::of(&reader).close(run, until).await {

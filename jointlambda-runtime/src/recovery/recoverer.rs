@@ -13,9 +13,9 @@ use crate::{
     protocol::{
         end,
         extensions::limits::Limits,
-        failover::{OpenCall, Outgoing, SendMode, Sender},
+        failover::{Outgoing, SendMode, Sender},
     },
-    recovery::walk::{LookTimes, Purpose, Waits, Walker},
+    recovery::walk::{LookTimes, OpenCall, Purpose, Waits, Walker},
     runtime::{Runtime, actor::Actor},
     store::runs::Run,
     time::Timestamp,

@@ -6,7 +6,7 @@
 
 use crate::{
     error::Fault,
-    protocol::{end, failover::Sender},
+    protocol::{end, extensions::delivery::queued},
     runtime::Runtime,
     store::runs::{Owner, Run, RunState},
     wire::envelope::Failure,
@@ -32,7 +32,7 @@ impl Stranded {
             return end::end_cancelled(&self.0, run).await;
         }
         // Workers of the release 54cf1f5 do not report, so only the events that they hold show them.
-        let is_held = Sender::new(&self.0).discard(run.record.deployment, &run.actor.run).await?;
+        let is_held = queued::discard(&self.0, run.record.deployment, &run.actor.run).await?;
         if is_held || self.0.owner_of(run.record.deployment).await? != Owner::Nobody {
             return Ok(());
         }

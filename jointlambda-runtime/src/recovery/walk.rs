@@ -26,10 +26,10 @@ use crate::{
         cursor::{At, FanOut, Follows, Position, Visit, Visitor},
         end,
         extensions::{
+            delivery::queued,
             limits::Limits,
             retry::{self, Phase},
         },
-        failover::{OpenCall, Sender},
         fan_in::{self, ArrivalResult},
         outcome::{self, Committed, Successor},
     },
@@ -42,13 +42,23 @@ use crate::{
     time::Timestamp,
     waits::signal::Watchers,
     wire::{
-        envelope::{Call, Ended, Ending, Frame, Stamp},
+        envelope::{Call, CloudSet, Ended, Ending, Frame, Stamp},
         record::RunRecord,
     },
 };
 pub(crate) use branches::Reached;
 pub(crate) use resting::{OpenSteps, Reach, Resting};
 pub(crate) use waits::Waits;
+
+/// An open call, with its place and the time since when it has been open.
+pub(crate) struct OpenCall {
+    pub(crate) frames: Vec<Frame>,
+    pub(crate) call: Call,
+    pub(crate) objects: CloudSet,
+    pub(crate) since: Timestamp,
+    /// Whether the call was never sent, because the execution that should send it crashed.
+    pub(crate) is_unsent: bool,
+}
 
 /// How many calls a walk collects before they are sent and it continues. This limits its memory.
 const MAX_FOUND: usize = 10_000;
@@ -252,7 +262,7 @@ impl<'a> Walker<'a> {
     async fn is_queued(&self, function: &FunctionDef, mark: Mark) -> bool {
         matches!(self.purpose, Purpose::Resume { .. })
             && !mark.is_unsent
-            && Sender::new(self.runtime).is_queued(function, &self.actor.run).await
+            && queued::is_queued(self.runtime, function, &self.actor.run).await
     }
 
     /// Checks the key of one open call of each limited call site. A call is sent again far more rarely than its run is checked.

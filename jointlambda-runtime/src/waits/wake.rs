@@ -140,7 +140,12 @@ impl<'r> Waker<'r> {
             }
             gate.release(&arrived).await?;
             let full = race::due_fan_in(self.runtime, waiting.join(&actor), &waiting.frame, &arrived);
-            end::tidy_after_event(self.runtime, &actor, dispatch::fire(self.runtime, full).await).await?;
+            end::tidy_after_event(
+                self.runtime,
+                &actor,
+                dispatch::commit_due_or_fail(self.runtime, full).await,
+            )
+            .await?;
             self.schedule_sweep(gate).await?;
             gate.close().await.map(|()| true)
         })

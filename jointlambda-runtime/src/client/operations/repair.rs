@@ -24,7 +24,7 @@ use crate::{
     id::RunId,
     protocol::{
         commit::{self, Committer},
-        dispatch, glue,
+        dead_letter, glue,
     },
     recovery::{
         redrive::load_values,
@@ -285,7 +285,7 @@ impl Core {
             next => Committer::new(runtime).commit_continuation(&mut instance, next).await?.into_outcome(),
         };
         if let Some(settled) = settled {
-            dispatch::continue_abandoned(runtime, instance, settled, 1).await?;
+            dead_letter::dispatch_abandoned(runtime, instance, settled, 1).await?;
         }
         Ok((entry, edited))
     }

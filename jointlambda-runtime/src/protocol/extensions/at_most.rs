@@ -9,11 +9,16 @@ use crate::{
     backend::{Arrival, ArrivalMode, Arrived},
     codec,
     error::Fault,
-    protocol::{cursor::At, end, fan_in::Branch},
+    protocol::{
+        cursor::{At, FanOut, Position},
+        dispatch::positions,
+        end,
+        fan_in::Branch,
+    },
     runtime::{Runtime, actor::Actor},
     store::payload::Values,
     wire::{
-        at_most::{find, place},
+        at_most::{find, first, place},
         envelope::{CloudSet, Continuation, Ending, Frame, Stamp},
     },
 };
@@ -25,6 +30,20 @@ pub(super) struct Freed {
     /// When the branch arrived, in milliseconds since the run's start. All executions of its event see the same time.
     at_ms: u64,
     objects: CloudSet,
+}
+
+/// Leaves only those branches in a fan-out that start at once. Each of the others starts when a branch has arrived, unless it
+/// ends without a call. Such a branch is added to `at_once`.
+pub(super) fn keep_first_branches(around: &At, fan_out: &mut FanOut, at_once: &mut Vec<Position>) {
+    let Some(limit) = fan_out.frame.fan_in.limit() else { return };
+
+    let index = first(&fan_out.branches, limit.at_once);
+    let branches = fan_out.branches.split_off(index);
+    let mut frame = Frame { index: index as u32, ..fan_out.frame.clone() };
+    frame.fan_in.unlimit();
+
+    let later = positions(FanOut { frame, branches }, around);
+    at_once.extend(later.filter(|position| !position.continuation.takes_a_turn()));
 }
 
 /// Has the leaf number an arrival, if its fan-out has a limit.

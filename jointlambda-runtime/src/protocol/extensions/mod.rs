@@ -29,8 +29,10 @@ pub(crate) mod pure_fan_in;
 pub(crate) mod race;
 pub(crate) mod rehearsal;
 pub(crate) mod related_runs;
+pub(crate) mod relay;
 pub(crate) mod retry;
 pub(crate) mod waits;
+pub(crate) mod warm;
 pub(crate) mod within;
 
 use std::{
@@ -43,13 +45,15 @@ use futures_util::future::BoxFuture;
 
 use crate::{
     backend::{Arrival, Arrived, Row, Sent},
-    definition::NodeDef,
+    definition::{CloudIndex, FunctionDef, NodeDef},
     error::{Failed, Fault},
     lang::transaction::Open,
     protocol::{
         commit::{Commit, Committer, RowWrite},
-        cursor::At,
+        cursor::{At, FanOut, Visit},
+        dispatch::{Dispatcher, FaultAt, Tasks},
         end::EndedBy,
+        failover::{Outgoing, SendMode, Sender},
         fan_in::Branch,
         outcome::{Committed, Successor},
     },
@@ -59,6 +63,7 @@ use crate::{
         series::Hold,
         step::{DueFanIn, Home, Step},
     },
+    time::Timestamp,
     wire::envelope::{Continuation, Ended, Ending, Frame},
 };
 
@@ -154,7 +159,135 @@ pub(super) async fn create_row(
 
 // The dispatch: `dispatch.rs`.
 
+/// The tasks that the features add to a dispatch. Each is a wait, with its position.
+#[derive(Default)]
+pub(super) struct DispatchState {
+    /// Waits whose rows are yet to be created.
+    waits: Vec<(At, FanOut)>,
+    /// Waits that end so soon that this execution waits for them.
+    short: Vec<(At, FanOut)>,
+    /// Waits for children in arms of a `select!`, until it is known whether an arm above them is ready.
+    of_arms: Vec<(At, FanOut)>,
+}
+
+impl DispatchState {
+    pub(super) fn is_empty(&self) -> bool {
+        let DispatchState { waits, short, of_arms } = self;
+        waits.is_empty() && short.is_empty() && of_arms.is_empty()
+    }
+}
+
+/// How a call that was committed at `since` reaches its function.
+pub(super) fn send_mode(function: &FunctionDef, since: Timestamp) -> SendMode {
+    function.batch.map_or(SendMode::Alone, |_| SendMode::Gather { since, again: false })
+}
+
+/// The dispatch has come to a fan-out. `Break` means that the fan-out is a wait, which [`after_split`] opens.
+pub(super) fn before_fan_out(at: At, fan_out: FanOut, tasks: &mut Tasks) -> ControlFlow<(), (At, FanOut)> {
+    if fan_out.frame.fan_in.wait().is_none() {
+        return Continue((at, fan_out));
+    }
+
+    tasks.features.waits.push((at, fan_out));
+    Break(())
+}
+
+/// The branches of a fan-out are about to start. `Continue` returns those that the plain dispatch has to start, one by one.
+pub(super) async fn on_fan_out(
+    dispatcher: Dispatcher<'_>,
+    at: &At,
+    mut fan_out: FanOut,
+    visit: &mut Visit<(), Tasks>,
+) -> Result<ControlFlow<(), FanOut>, Fault> {
+    // This comes first, so that only the branches that start now count for the others.
+    at_most::keep_first_branches(at, &mut fan_out, &mut visit.positions);
+    start_in_groups(dispatcher, at, fan_out, visit).await
+}
+
+/// Starts branches with fewer events than one each, where a feature can. A relay begins here.
+async fn start_in_groups(
+    dispatcher: Dispatcher<'_>,
+    at: &At,
+    fan_out: FanOut,
+    visit: &mut Visit<(), Tasks>,
+) -> Result<ControlFlow<(), FanOut>, Fault> {
+    // Relays come before chunks, because each relay cuts its own part into chunks.
+    let left = if let Some(wide) = relay::Wide::of(dispatcher.runtime, &fan_out)? {
+        wide.start(dispatcher, at, fan_out, &mut visit.found).await?
+    } else if let Some(size) = fan_out.frame.fan_in.chunk() {
+        chunks::send::in_chunks(dispatcher, size, fan_out, at, &mut visit.found)
+    } else {
+        return Ok(Continue(fan_out));
+    };
+
+    visit.positions.extend(left);
+    Ok(Break(()))
+}
+
+/// Continuations were split into tasks, and nothing is sent yet.
+pub(super) async fn after_split(dispatcher: Dispatcher<'_>, tasks: &mut Tasks) -> Result<(), FaultAt> {
+    // The row of a wait must exist before a call is sent that fills it.
+    if tasks.features.waits.is_empty() { Ok(()) } else { waits::open_waits(dispatcher, tasks).await }
+}
+
+/// Takes out the tasks that have to wait for the next round, so that the right branch wins a race.
+pub(super) fn hold_back(tasks: &mut Tasks) -> Tasks {
+    let mut held = race::order::take_arms_below_ready(tasks);
+    held.arrivals.append(&mut race::order::take_failures_beside_values(tasks));
+    held
+}
+
+/// Calls are about to be sent. `Break` drops them.
+pub(super) async fn before_sending(dispatcher: Dispatcher<'_>) -> ControlFlow<()> {
+    // If the run's table cannot be read, branches on other clouds continue.
+    match late::has_missed_cancellation(dispatcher.runtime, dispatcher.actor).await {
+        Ok(true) => Break(()),
+        Ok(false) | Err(_) => Continue(()),
+    }
+}
+
+/// A round has sent its calls and made its arrivals, and the fan-ins `due` are next. This gives back what [`hold_back`] took.
+pub(super) async fn after_round(
+    dispatcher: Dispatcher<'_>,
+    tasks: &mut Tasks,
+    held: Tasks,
+    due: &[DueFanIn],
+) {
+    // An execution sleeps only when it has started everything else.
+    if due.is_empty() && tasks.positions.is_empty() && held.is_empty() && tasks.features.of_arms.is_empty() {
+        waits::wait_in_place(dispatcher, tasks).await;
+    }
+
+    race::order::put_back(tasks, held);
+}
+
+/// A fan-in is committed, in so many rounds of this dispatch. `Break` leaves its outcome to the sweeper.
+pub(super) async fn after_fan_in(
+    dispatcher: Dispatcher<'_>,
+    rounds: u32,
+    step: &Step,
+    committed: &Committed,
+) -> ControlFlow<()> {
+    if waits::hand_on_if_long(dispatcher, rounds, step, committed).await { Break(()) } else { Continue(()) }
+}
+
 // An invocation: `failover.rs`.
+
+/// The way to a function that replaces a direct invocation, if the event has one.
+pub(super) fn other_delivery<'a>(
+    sender: Sender<'a>,
+    outgoing: &'a Outgoing,
+) -> Option<BoxFuture<'a, Result<(), Fault>>> {
+    match outgoing.mode {
+        SendMode::Alone | SendMode::Again => None,
+        SendMode::Gather { since, again } => Some(batch::gather::gather(sender, outgoing, since, again)),
+    }
+}
+
+/// The clouds of a function are about to be tried in this order.
+pub(super) async fn reorder_clouds(runtime: &Runtime, clouds: &mut [CloudIndex]) {
+    delivery::workers::prefer_served(runtime, clouds).await;
+}
 
 // A fan-in: `fan_in.rs`.
 
@@ -339,3 +472,13 @@ pub(super) async fn after_end(runtime: &Runtime, run: &Run, by: EndedBy) -> Resu
 }
 
 // A dead letter: `dead_letter.rs`.
+
+/// An execution has adopted the outcome of an earlier one. Returns the last outcome that the earlier execution has committed,
+/// unless another event continues from there.
+pub(super) fn after_adoption(
+    runtime: &Runtime,
+    step: Step,
+    committed: Committed,
+) -> BoxFuture<'_, Result<Option<(Step, Committed)>, Fault>> {
+    fusion::follow(runtime, step, committed)
+}

@@ -1,6 +1,7 @@
 //! Sends the events of the next calls in the same step that creates the row of an outcome. That saves a request, and a wait
 //! for the disk. Stores that cannot do this have the events sent after the commit instead.
 
+use super::delivery::workers;
 use crate::{
     backend::{Invocation, SWEEPER},
     definition::CloudIndex,
@@ -68,7 +69,7 @@ fn events(
         let frames = frames.iter().cloned().chain(branch).collect();
         let function = runtime.callee(call.node).ok()?.1;
         let is_there = runtime.cloud(function.on).ok()?.place == home.place;
-        if !is_there || function.batch.is_some() || !Sender::new(runtime).is_known_to_stay(function) {
+        if !is_there || function.batch.is_some() || !workers::is_known_to_stay(runtime, function) {
             return None;
         }
         let envelope = Sender::new(runtime).envelope(actor, frames, objects, Task::Call(call.clone()));

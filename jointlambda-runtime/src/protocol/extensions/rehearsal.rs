@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 
 use super::{
     fail_fast,
-    race::{self, select::arm},
+    race::{self, order::arm},
     waits::until,
 };
 use crate::{

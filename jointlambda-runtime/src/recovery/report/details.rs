@@ -13,8 +13,7 @@ use crate::{
     error::{Fault, StoreError},
     id::Incarnation,
     protocol::{
-        extensions::{limits::Limits, retry},
-        failover::Sender,
+        extensions::{delivery::queued, limits::Limits, retry},
         outcome::Committed,
     },
     runtime::Runtime,
@@ -261,7 +260,7 @@ impl Report<'_> {
 
         let mut known = self.waiting_for_python.lock().await;
         if !known.contains_key(function.name) {
-            let waits = Sender::new(runtime).is_queued(function, run).await
+            let waits = queued::is_queued(runtime, function, run).await
                 && !catalog.has_begun(function.name, run).await?;
             known.insert(function.name, waits);
         }

@@ -14,7 +14,10 @@ use super::{Found, Mark, Walker};
 use crate::{
     error::Fault,
     id::RowKey,
-    protocol::{cursor::Position, extensions::chunks, failover::Sender},
+    protocol::{
+        cursor::Position,
+        extensions::{chunks, delivery::queued},
+    },
     recovery::traversal::note,
     store::step::{DueFanIn, Step, join_home},
     wire::envelope::{CloudSet, Continuation, Ended, Ending, Frame, WIDE},
@@ -56,7 +59,7 @@ impl Walker<'_> {
     /// Removes the run's waiting events. Otherwise workers would read a row for each, only to drop it.
     pub(super) async fn discard_backlog(&self) -> Result<(), Fault> {
         if !self.stopped.has_discarded.swap(true, Relaxed) {
-            Sender::new(self.runtime).discard(self.runtime.deployment, &self.actor.run).await?;
+            queued::discard(self.runtime, self.runtime.deployment, &self.actor.run).await?;
         }
         Ok(())
     }

@@ -13,16 +13,14 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use super::placement;
 use crate::{
     backend::{Arrival, ArrivalMode, Row, rule::Verdict},
     codec,
     definition::{BatchDef, FunctionDef, FunctionIndex},
     error::Fault,
     id::{Digest, Incarnation, RowKey},
-    protocol::{
-        extensions::batch::placement,
-        failover::{Outgoing, SendMode, Sender},
-    },
+    protocol::failover::{Outgoing, SendMode, Sender},
     runtime::{Runtime, actor::Actor},
     store::{
         payload::{Values, fits_batch},
@@ -71,144 +69,148 @@ pub(crate) struct Seal {
     pub(crate) event: EventId,
 }
 
-impl<'r> Sender<'r> {
-    /// Adds a call, committed at `since`, to a batch, and makes sure that the batch is flushed. Idempotent.
-    /// If the call is sent `again` and its batch is already in flight, the call is also sent alone, because
-    /// that batch may be lost.
-    pub(crate) fn gather(
-        self,
-        one: &'r Outgoing,
-        since: Timestamp,
-        again: bool,
-    ) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let runtime = self.runtime;
-            let mut functions = runtime.definition.functions.iter();
-            let index = functions.position(|def| std::ptr::eq(def, one.function));
-            let unknown = || Fault::Poison(format!("`{}` is of another workflow", one.function.name));
-            let function = FunctionIndex::from(index.ok_or_else(unknown)?);
-            let (def, gathers) = runtime.batch_function(function)?;
-            let table = runtime.rows(def.on)?;
-            let (slot, member) = self.slot(one, def, gathers).await?;
-            let value = codec::pack_row(&member);
-            let Task::Call(Call { gathers: first, .. }) = one.envelope.task else {
-                return Err(Fault::Poison("only calls gather in batches".to_owned()));
-            };
-            let mut rows = placement::rows(first);
-            let epoch = since / gathers.wait_ms.max(1);
-            let mut batch = Batch { function, epoch, index: rows.next().unwrap_or_default(), due: 0 };
-            let first = batch.index;
-            // The rows after the first one, read when they are needed.
-            let mut others: Option<VecDeque<u32>> = None;
-            let arrival = table.arrival(&table.term_of_batch(&one.envelope.term), slot, gathers.size);
-            let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
-            loop {
-                let key = batch_key(self.runtime, &batch);
-                let answer = table.arrive(&key, &arrival).await?;
-                if answer.fresh {
-                    runtime.batch_loads.found(function, epoch, batch.index == first, answer.filled == 1);
-                    if arrival.rule().step(answer.counters(), true, true) == Verdict::Due {
-                        return self.call_for(one, batch).await;
-                    }
-                    if answer.filled == 1 {
-                        batch.due = table.now().saturating_add(gathers.wait_ms);
-                        return self.call_for(one, batch).await;
-                    }
-                    return Ok(());
-                }
-                if !answer.closed {
-                    let is_full = arrival.rule().is_due(answer.counters());
-                    let row = match answer.row {
-                        Some(row) => row,
-                        None => table.get(&key).await?.unwrap_or_default(),
-                    };
-                    if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
-                        // The member is in the row. The execution that added it may have crashed right after that.
-                        if row.body.is_some() {
-                            return if again { self.invoke(one).await } else { Ok(()) };
-                        }
-                        if !is_full {
-                            batch.due = table.now().saturating_add(gathers.wait_ms);
-                        }
-                        return self.call_for(one, batch).await;
-                    }
-                }
-                let others = others.get_or_insert_with(|| rows.by_ref().collect());
-                match self.find_row_with_room(batch, others, gathers, (slot, &member)).await? {
-                    Some(index) => batch.index = index,
-                    None => {
-                        tracing::warn!(target: LOG_TARGET, function = def.name, "no room in any batch of its time: sent alone");
-                        return self.invoke(one).await;
-                    }
-                }
-            }
-        })
-    }
-
-    /// Finds the first of these rows that has room for the member, or already has it. Removes that row and
-    /// those before it from `rows`.
-    async fn find_row_with_room(
-        self,
-        batch: Batch,
-        rows: &mut VecDeque<u32>,
-        gathers: &BatchDef,
-        (slot, member): (u32, &Slot),
-    ) -> Result<Option<u32>, Fault> {
-        let (def, _) = self.runtime.batch_function(batch.function)?;
-        let fits = |row: &Option<Row>| {
-            row.as_ref().is_none_or(|row| match row.slots.get(&slot) {
-                Some(found) => member.is_same_as(found),
-                None => row.body.is_none() && row.slots.len() < gathers.size as usize,
-            })
-        };
-        while !rows.is_empty() {
-            let some: Vec<u32> = rows.iter().copied().take(ROWS_PER_READ).collect();
-            let keys: Vec<_> =
-                some.iter().map(|&index| batch_key(self.runtime, &Batch { index, ..batch })).collect();
-            let read = self.runtime.rows(def.on)?.get_many(&keys).await?;
-            match read.iter().position(fits) {
-                Some(at) => {
-                    rows.drain(..=at);
-                    return Ok(Some(some[at]));
-                }
-                None => drop(rows.drain(..some.len())),
-            }
-        }
-        Ok(None)
-    }
-
-    /// Invokes a function for a batch.
-    async fn call_for(self, one: &Outgoing, batch: Batch) -> Result<(), Fault> {
-        let envelope = Envelope {
-            event: EventId::fresh(),
-            objects: CloudSet::NONE,
-            frames: Vec::new(),
-            task: Task::Batch(batch),
-            ..one.envelope.clone()
-        };
-        self.invoke(&Outgoing { function: one.function, envelope, mode: SendMode::Alone }).await
-    }
-
-    /// The slot of a member, and its content. They are the same for every execution that dispatches the call.
-    async fn slot(self, one: &Outgoing, def: &FunctionDef, gathers: &BatchDef) -> Result<(u32, Slot), Fault> {
-        let objects = one.envelope.objects;
-        let envelope = Envelope { event: EventId::NONE, objects: CloudSet::NONE, ..one.envelope.clone() };
-        let Task::Call(call) = &envelope.task else {
+/// Adds a call, committed at `since`, to a batch, and makes sure that the batch is flushed. Idempotent.
+/// If the call is sent `again` and its batch is already in flight, the call is also sent alone, because
+/// that batch may be lost.
+pub(crate) fn gather<'r>(
+    sender: Sender<'r>,
+    outgoing: &'r Outgoing,
+    since: Timestamp,
+    again: bool,
+) -> BoxFuture<'r, Result<(), Fault>> {
+    Box::pin(async move {
+        let runtime = sender.runtime;
+        let mut functions = runtime.definition.functions.iter();
+        let index = functions.position(|def| std::ptr::eq(def, outgoing.function));
+        let unknown = || Fault::Poison(format!("`{}` is of another workflow", outgoing.function.name));
+        let function = FunctionIndex::from(index.ok_or_else(unknown)?);
+        let (def, gathers) = runtime.batch_function(function)?;
+        let table = runtime.rows(def.on)?;
+        let (slot, member) = store_slot(sender, outgoing, def, gathers).await?;
+        let value = codec::pack_row(&member);
+        let Task::Call(Call { gathers: first, .. }) = outgoing.envelope.task else {
             return Err(Fault::Poison("only calls gather in batches".to_owned()));
         };
-        let actor = Actor::client_or_sweep(envelope.run.clone(), envelope.term.clone());
-        let name = Step::of_call(&actor, &envelope, call).row();
-        let wire = envelope.encode();
-        let proof = self.runtime.options.keys.proof(&as_member(def.name), &wire);
-        let bytes = wire.len() + proof.len();
-        let slot = if fits_batch(self.runtime.prices(def.on), bytes, gathers.size as usize) {
-            Slot { objects, of: None, envelope: Value::Inline(wire), proof }
-        } else {
-            let envelope = Values::of(self.runtime).store(&actor, wire, def.on, StoredIn::Row).await?;
-            Slot { objects, of: Some(actor.of), envelope, proof }
-        };
-        Ok((Digest::of(name.as_str().as_bytes()).short(), slot))
+        let mut rows = placement::rows(first);
+        let epoch = since / gathers.wait_ms.max(1);
+        let mut batch = Batch { function, epoch, index: rows.next().unwrap_or_default(), due: 0 };
+        let first = batch.index;
+        // The rows after the first one, read when they are needed.
+        let mut others: Option<VecDeque<u32>> = None;
+        let arrival = table.arrival(&table.term_of_batch(&outgoing.envelope.term), slot, gathers.size);
+        let arrival = Arrival { value, mode: ArrivalMode::IfOpen, ..arrival };
+        loop {
+            let key = batch_key(sender.runtime, &batch);
+            let answer = table.arrive(&key, &arrival).await?;
+            if answer.fresh {
+                runtime.batch_loads.found(function, epoch, batch.index == first, answer.filled == 1);
+                if arrival.rule().step(answer.counters(), true, true) == Verdict::Due {
+                    return invoke_for(sender, outgoing, batch).await;
+                }
+                if answer.filled == 1 {
+                    batch.due = table.now().saturating_add(gathers.wait_ms);
+                    return invoke_for(sender, outgoing, batch).await;
+                }
+                return Ok(());
+            }
+            if !answer.closed {
+                let is_full = arrival.rule().is_due(answer.counters());
+                let row = match answer.row {
+                    Some(row) => row,
+                    None => table.get(&key).await?.unwrap_or_default(),
+                };
+                if row.slots.get(&slot).is_some_and(|found| member.is_same_as(found)) {
+                    // The member is in the row. The execution that added it may have crashed right after that.
+                    if row.body.is_some() {
+                        return if again { sender.invoke(outgoing).await } else { Ok(()) };
+                    }
+                    if !is_full {
+                        batch.due = table.now().saturating_add(gathers.wait_ms);
+                    }
+                    return invoke_for(sender, outgoing, batch).await;
+                }
+            }
+            let others = others.get_or_insert_with(|| rows.by_ref().collect());
+            match find_row_with_room(sender, batch, others, gathers, (slot, &member)).await? {
+                Some(index) => batch.index = index,
+                None => {
+                    tracing::warn!(target: LOG_TARGET, function = def.name, "no room in any batch of its time: sent alone");
+                    return sender.invoke(outgoing).await;
+                }
+            }
+        }
+    })
+}
+
+/// Finds the first of these rows that has room for the member, or already has it. Removes that row and
+/// those before it from `rows`.
+async fn find_row_with_room(
+    sender: Sender<'_>,
+    batch: Batch,
+    rows: &mut VecDeque<u32>,
+    gathers: &BatchDef,
+    (slot, member): (u32, &Slot),
+) -> Result<Option<u32>, Fault> {
+    let (def, _) = sender.runtime.batch_function(batch.function)?;
+    let fits = |row: &Option<Row>| {
+        row.as_ref().is_none_or(|row| match row.slots.get(&slot) {
+            Some(found) => member.is_same_as(found),
+            None => row.body.is_none() && row.slots.len() < gathers.size as usize,
+        })
+    };
+    while !rows.is_empty() {
+        let some: Vec<u32> = rows.iter().copied().take(ROWS_PER_READ).collect();
+        let keys: Vec<_> =
+            some.iter().map(|&index| batch_key(sender.runtime, &Batch { index, ..batch })).collect();
+        let read = sender.runtime.rows(def.on)?.get_many(&keys).await?;
+        match read.iter().position(fits) {
+            Some(at) => {
+                rows.drain(..=at);
+                return Ok(Some(some[at]));
+            }
+            None => drop(rows.drain(..some.len())),
+        }
     }
+    Ok(None)
+}
+
+/// Invokes a function for a batch.
+async fn invoke_for(sender: Sender<'_>, outgoing: &Outgoing, batch: Batch) -> Result<(), Fault> {
+    let envelope = Envelope {
+        event: EventId::fresh(),
+        objects: CloudSet::NONE,
+        frames: Vec::new(),
+        task: Task::Batch(batch),
+        ..outgoing.envelope.clone()
+    };
+    sender.invoke(&Outgoing { function: outgoing.function, envelope, mode: SendMode::Alone }).await
+}
+
+/// Returns the slot of a member, and its content, which are the same for every execution that dispatches the call. An
+/// envelope that is too large for the slot is stored first.
+async fn store_slot(
+    sender: Sender<'_>,
+    outgoing: &Outgoing,
+    def: &FunctionDef,
+    gathers: &BatchDef,
+) -> Result<(u32, Slot), Fault> {
+    let objects = outgoing.envelope.objects;
+    let envelope = Envelope { event: EventId::NONE, objects: CloudSet::NONE, ..outgoing.envelope.clone() };
+    let Task::Call(call) = &envelope.task else {
+        return Err(Fault::Poison("only calls gather in batches".to_owned()));
+    };
+    let actor = Actor::client_or_sweep(envelope.run.clone(), envelope.term.clone());
+    let name = Step::of_call(&actor, &envelope, call).row();
+    let wire = envelope.encode();
+    let proof = sender.runtime.options.keys.proof(&as_member(def.name), &wire);
+    let bytes = wire.len() + proof.len();
+    let slot = if fits_batch(sender.runtime.prices(def.on), bytes, gathers.size as usize) {
+        Slot { objects, of: None, envelope: Value::Inline(wire), proof }
+    } else {
+        let envelope = Values::of(sender.runtime).store(&actor, wire, def.on, StoredIn::Row).await?;
+        Slot { objects, of: Some(actor.of), envelope, proof }
+    };
+    Ok((Digest::of(name.as_str().as_bytes()).short(), slot))
 }
 
 /// The row of a batch.

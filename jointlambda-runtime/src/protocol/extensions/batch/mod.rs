@@ -13,7 +13,7 @@ use futures_util::{
 };
 
 use self::gather::{Seal, Slot, batch_key};
-use super::{call_info::id_of, cleanups, late, race::losers};
+use super::{call_info::id_of, cleanups, late, race::losers, warm};
 use crate::{
     backend::{Delivery, Row},
     backoff::{self, CONCURRENCY},
@@ -26,7 +26,7 @@ use crate::{
     },
     protocol::{
         commit::{self, Commit, Committer},
-        dispatch, end,
+        dead_letter, dispatch, end,
         execute::Executor,
         failover::Sender,
         glue::{self, Loaded},
@@ -120,7 +120,9 @@ impl<'r> Batches<'r> {
             let mut members: Vec<_> = open.iter().map(|(member, _)| member).collect();
             members.sort_unstable_by_key(|member| member.call.node);
             members.dedup_by_key(|member| member.call.node);
-            let warmed = members.into_iter().map(|member| sender.warm(member.node, &member.step.frames));
+            let warmed = members
+                .into_iter()
+                .map(|member| warm::warm_next_clouds(runtime, member.node, &member.step.frames));
             let ids = open
                 .iter()
                 .map(|(member, _)| id_of(self.runtime, &member.step, member.call.carried_id()))
@@ -169,7 +171,7 @@ impl<'r> Batches<'r> {
                 let done = async {
                     match outcome::read(runtime, &step).await? {
                         Some(committed) => {
-                            dispatch::continue_abandoned(runtime, step, committed, attempts).await
+                            dead_letter::dispatch_abandoned(runtime, step, committed, attempts).await
                         }
                         None => sender.send_alone(&step, &call).await,
                     }
@@ -268,7 +270,7 @@ impl<'r> Batches<'r> {
             }
             Some(committed) => {
                 if let Some(committed) = commit::adopt(self.runtime, step, committed).await?.into_outcome() {
-                    dispatch::go_on(self.runtime, member.step, committed).await?;
+                    dispatch::dispatch(self.runtime, member.step, committed).await?;
                 }
                 Ok(None)
             }
@@ -298,7 +300,7 @@ impl<'r> Batches<'r> {
             Err(fault) => Err(fault),
         };
         match decided.map(Commit::into_outcome) {
-            Ok(Some(committed)) => Ok(dispatch::go_on(self.runtime, step, committed).await?),
+            Ok(Some(committed)) => Ok(dispatch::dispatch(self.runtime, step, committed).await?),
             Ok(None) => Ok(()),
             Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&step, &call).await,
             Err(fault) => Err(fault),

@@ -17,7 +17,7 @@ use crate::{
     error::{Fault, GivenUp, chain},
     protocol::{
         call::{Order, Read, Receiver},
-        dispatch,
+        dead_letter, dispatch,
         outcome::{self, Committed},
     },
     runtime::actor::Actor,
@@ -65,7 +65,7 @@ impl<'r> Receiver<'r> {
                     Err(fault) => done = done.and(Err(fault)),
                 }
             }
-            done.and(dispatch::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
+            done.and(send::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
         })
     }
 
@@ -105,7 +105,7 @@ impl<'r> Receiver<'r> {
             Some(Committed::Ended(arrived)) if self.ends_branch(&step, &arrived)? => {
                 return Ok(Some((step.frames, arrived)));
             }
-            Some(committed) => dispatch::go_on(self.runtime, step, committed).await?,
+            Some(committed) => dispatch::dispatch(self.runtime, step, committed).await?,
         }
         Ok(None)
     }
@@ -155,7 +155,8 @@ impl<'r> Receiver<'r> {
                 {
                     continue;
                 }
-                done = done.and(dispatch::continue_abandoned(self.runtime, step, committed, attempts).await);
+                done =
+                    done.and(dead_letter::dispatch_abandoned(self.runtime, step, committed, attempts).await);
             }
             done
         })

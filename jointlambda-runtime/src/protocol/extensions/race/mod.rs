@@ -9,7 +9,7 @@
 //! once, together with what follows, under the fan-in's own name.
 
 pub(crate) mod losers;
-pub(crate) mod select;
+pub(crate) mod order;
 
 use futures_util::future::BoxFuture;
 

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::{
-    delivery::{delayed, kept::KeptCall},
+    delivery::{delayed, kept::KeptCall, queued},
     limits::Limits,
 };
 use crate::{
@@ -251,7 +251,7 @@ pub(crate) fn send<'a>(
         // A second execution of a call that only waits would skip the pause after the first.
         if matches!(mode, SendMode::Again)
             && (Limits::of(runtime).keeps(&step).await?
-                || Sender::new(runtime).is_queued(function, &actor.run).await)
+                || queued::is_queued(runtime, function, &actor.run).await)
         {
             return Ok(false);
         }

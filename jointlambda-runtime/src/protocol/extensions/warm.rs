@@ -1,0 +1,40 @@
+//! Opens connections to the clouds of the next functions while the user's function runs, so that the dispatch need not wait
+//! for a handshake.
+
+use std::iter;
+
+use futures_util::future::{BoxFuture, join_all};
+
+use crate::{definition::NodeDef, runtime::Runtime, wire::envelope::Frame};
+
+/// Warms the connections that the dispatch after this node may need. At the end of a branch, the next functions are those
+/// after its fan-in, because the last arrival invokes them.
+pub(crate) fn warm_next_clouds<'a>(
+    runtime: &'a Runtime,
+    node: &'a NodeDef,
+    frames: &'a [Frame],
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let definition = runtime.definition;
+        let joins = frames.iter().rev().filter_map(|frame| definition.node(frame.join));
+
+        let mut clouds = Vec::new();
+        for ends in iter::once(node).chain(joins) {
+            // The calls of its line run here.
+            let line = definition.line_of(ends);
+            let inside = line.iter().filter_map(|&call| definition.node(call));
+            let nexts = iter::once(ends).chain(inside).flat_map(|node| node.next);
+            let nexts = nexts.filter(|&next| !line.contains(next)).filter_map(|&next| definition.node(next));
+
+            clouds.extend(nexts.map(|next| runtime.canonical_cloud(definition.home_of(next))));
+            if !ends.tail {
+                break;
+            }
+        }
+        clouds.sort_unstable();
+        clouds.dedup();
+
+        let backends = clouds.into_iter().filter_map(|cloud| runtime.cloud(cloud).ok());
+        join_all(backends.map(|cloud| cloud.functions.warm())).await;
+    })
+}
