@@ -1,4 +1,5 @@
-//! What a function does when an envelope arrives. Start here to read the protocol.
+//! What a function does when an envelope arrives: it checks and decodes the envelope, and routes its task. The task of a
+//! call continues in `protocol/call.rs`.
 
 mod family;
 mod refused;
@@ -13,10 +14,12 @@ use crate::{
     carryover,
     error::{Fault, GivenUp},
     protocol::{
-        call::{Order, Receiver, Route},
-        end,
+        call::{Execution, ReadTime, Route},
+        dead_letter, end,
         extensions::{
+            CallState,
             batch::Batches,
+            chunks,
             fusion::CALLS_PER_RUN_CHECK,
             limits::{Limits, Permit},
             relay, retry, waits,
@@ -52,7 +55,7 @@ impl Handler for Runtime {
 
         match wire.map(|wire| Envelope::decode(&wire, self.definition, self.deployment)) {
             Some(Ok(Envelope { task: Task::Batch(batch), .. })) => {
-                Batches::of(self).due_in(batch).unwrap_or_default()
+                Batches::new(self).due_in(batch).unwrap_or_default()
             }
             _ => Duration::ZERO,
         }
@@ -72,13 +75,13 @@ impl Handler for Runtime {
         }
         let actor = Actor::copy(&envelope, given_up.attempts);
         let done = match &envelope.task {
-            Task::Batch(batch) => return Batches::of(self).disband(&actor, *batch, given_up.attempts).await,
+            Task::Batch(batch) => return Batches::new(self).disband(&actor, *batch, given_up.attempts).await,
             _ if self.is_past(&envelope.term).await => return Ok(()),
             Task::Call(call) | Task::Invited(call, _) => {
-                let instance = Step::of_call(&actor, &envelope, call);
-                Receiver::of(self).fail(instance, call, given_up).await
+                let step = Step::of_call(&actor, &envelope, call);
+                dead_letter::fail_step(self, step, call, given_up).await
             }
-            Task::Chunk(_) => Receiver::of(self).disband(&actor, &envelope, given_up.attempts).await,
+            Task::Chunk(_) => chunks::disband(self, &actor, &envelope, given_up.attempts).await,
             // A sweep does the same.
             Task::Wake(_) | Task::Attend | Task::Move | Task::Dispatch(..) | Task::Limit(..) => return Ok(()),
             // A sweep sends the branches that the relay did not start.
@@ -106,10 +109,13 @@ impl Runtime {
             return Ok(());
         }
         let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
-        let (order, permit) = (Order::of(self, &envelope, route), Permit::of(self, &actor, &envelope));
+        let read_time = ReadTime::of_event(self, &envelope, route);
+        let permit = Permit::of(self, &actor, &envelope);
+        let execution =
+            |permit| Execution { runtime: self, delivery, read_time, features: CallState::new(permit) };
 
         // A parent only marks a child that it no longer wants, and the event that stops it waits behind its calls.
-        let may_be_unwanted = self.code.links.is_child && order == Order::AfterBacklog;
+        let may_be_unwanted = self.code.links.is_child && read_time == ReadTime::AfterBacklog;
         if may_be_unwanted || envelope.event.is_older_than(CONFIRMED_FOR, self.now()) {
             actor.confirm(None);
         }
@@ -117,7 +123,7 @@ impl Runtime {
         let done = match envelope.task.clone() {
             // A batch and a limit mix runs, so the deadline of one run does not apply.
             Task::Batch(batch) => {
-                let flushed = Batches::of(self).flush(&actor, batch, delivery).await;
+                let flushed = Batches::new(self).flush(&actor, batch, delivery).await;
                 actor.external_work.stopped(actor.ends).await;
                 return flushed;
             }
@@ -130,22 +136,26 @@ impl Runtime {
             }
             // The run is past its deadline: drop the event. A sweep fails the run.
             _ if self.is_past(&envelope.term).await => Ok(()),
-            _ if route == Route::HandOff && checks_run(&envelope) && self.is_over_for(&actor).await => Ok(()),
-            Task::Call(call) | Task::Invited(call, _) => {
-                let instance = Step::of_call(&actor, &envelope, &call);
-                Receiver::of(self).with(permit.as_deref()).call(instance, &call, order, delivery).await
+            _ if route == Route::HandOff && checks_run(&envelope) && self.tidy_if_over(&actor).await => {
+                Ok(())
             }
-            Task::Chunk(_) => Receiver::of(self).chunk(&actor, &envelope, order, delivery).await,
+            Task::Call(call) | Task::Invited(call, _) => {
+                let step = Step::of_call(&actor, &envelope, &call);
+                execution(permit.as_deref()).handle_call(step, &call).await
+            }
+            Task::Chunk(_) => chunks::handle(execution(None), &actor, &envelope).await,
             // It may have waited while its run was cancelled.
-            Task::Relay(_) if order == Order::AfterBacklog && self.is_cancelled(&actor).await => Ok(()),
+            Task::Relay(_) if read_time == ReadTime::AfterBacklog && self.is_cancelled(&actor).await => {
+                Ok(())
+            }
             Task::Relay(relay) => relay::handle(self, &actor, envelope.clone(), relay).await,
             Task::Wake(wake) if wake.gate.is_later() => retry::send_at(self, &wake).await,
             Task::Wake(wake) => Waker::of(self).wake_at(&wake).await,
             Task::Attend => family::attend(self, &actor).await,
             Task::Move => carryover::finish_move(self, &actor).await,
             Task::Dispatch(node, turns) => {
-                let instance = Step::new(&actor, envelope.frames.clone(), node, turns, envelope.objects);
-                waits::take_over(self, instance).await
+                let step = Step::new(&actor, envelope.frames.clone(), node, turns, envelope.objects);
+                waits::take_over(self, step).await
             }
         };
         actor.external_work.stopped(actor.ends).await;
@@ -162,8 +172,8 @@ impl Runtime {
         done
     }
 
-    /// Whether a run is known to have ended, or is being cancelled.
-    async fn is_over_for(&self, actor: &Actor) -> bool {
+    /// Returns whether a run is known to be over, and [tidies](end::tidy_if_over) it then.
+    async fn tidy_if_over(&self, actor: &Actor) -> bool {
         end::tidy_if_over(self, actor, CloudSet::NONE).await.unwrap_or(false)
     }
 

@@ -47,6 +47,8 @@ pub(crate) enum Commit {
     HandedOff,
     /// The execution stops, and has committed nothing: its time is over, or the call runs again in another event.
     Skipped,
+    /// Nothing was committed, and this execution may run the function again: the function's SQL has had a conflict.
+    Conflict,
 }
 
 impl Commit {

@@ -1,380 +1,180 @@
-//! Runs a workflow's code: user functions, and the glue between them.
+//! Runs the user's function of a step: fetches its arguments, calls it, and loads the variables for the glue after it.
+//!
+//! A function runs at least once, and may run several times, also at the same time. Nothing in this file decides an outcome.
+
+pub(super) mod attempt;
 
 use std::{
-    any::Any,
-    panic::{AssertUnwindSafe, catch_unwind},
-    pin::pin,
-    sync::Arc,
+    ops::ControlFlow::{Break, Continue},
     time::Duration,
 };
 
 use bytes::Bytes;
-use futures_util::{
-    FutureExt,
-    future::{BoxFuture, Either, select},
-};
-use tokio::time::Instant;
+use futures_util::future::BoxFuture;
+use tokio::time::{Instant, timeout_at};
 
-use super::extensions::limits::Permit;
+use super::{
+    call::{CallResult, Execution},
+    extensions::{self, AttemptState, FunctionState, History, Unfinished},
+    glue::{self, Loaded},
+    outcome::Committed,
+};
 use crate::{
-    backend::{Delivery, Handler as _, Measured},
-    backoff,
-    definition::{FunctionDef, FunctionIndex, NodeDef},
-    error::{Fault, StoreError, message_of},
+    definition::{FunctionDef, NodeDef},
+    error::Fault,
     lang::{
-        abandonable::{self, Busy},
-        around::hooked,
-        current::{About, CurrentCall},
-        in_place::Streak,
-        machine::{Outcome, Start, Started},
-        private::wrong_count,
-        transaction::is_conflict,
+        current::About,
+        machine::{Outcome, Start},
     },
-    runtime::{LONGEST, Runtime},
-    store::attempts::{AttemptCounter, Why},
+    store::{
+        payload::{Base, Values},
+        step::Step,
+    },
+    wire::envelope::{Call, Frame},
 };
 
 /// How long the process waits to record a failed attempt.
 const NOTED_WITHIN: Duration = Duration::from_secs(1);
-/// How much time after the function's own the process has to record a failed attempt, and to schedule the
-/// next one. The rest of the delivery's time is for the answer to the platform.
-pub(crate) const NOTED_AFTER_END: Duration = Duration::from_millis(100);
+/// How much time after the function's own the process has to record a failed attempt, and to schedule the next one. The rest
+/// of the delivery's time is for the response to the platform.
+pub(super) const NOTED_AFTER_END: Duration = Duration::from_millis(100);
 
-/// A shorter pause before a retry costs less than another delivery.
-const LONGEST_PAUSE_IN_TURN: Duration = Duration::from_millis(250);
+/// Runs the function of a step. The execution's time counts from now, even if the caller awaits the future later.
+pub(super) fn run_step<'a>(
+    execution: Execution<'a>,
+    step: &'a Step,
+    call: &'a Call,
+) -> BoxFuture<'a, Result<CallResult, Fault>> {
+    let end = Instant::now() + execution.delivery.remaining;
 
-/// The result of running a call.
-pub(crate) enum Answer<D> {
-    Returned(Outcome),
-    /// The call was committed before the next attempt.
-    Decided(D),
-    /// The next attempt does not fit into this delivery.
-    Again(Again),
-    /// The call waits for its limit.
-    Queued(Attempts),
+    Box::pin(async move {
+        let (node, function) = execution.runtime.callee(call.node)?;
+        let features = FunctionState::default();
+        let run = FunctionRun { execution, step, call, frames: &step.frames, node, function, end, features };
+
+        if let Break(result) = extensions::before_step(run).await? {
+            return Ok(result);
+        }
+        let result = run.execute().await?;
+        extensions::after_function(run, result).await
+    })
 }
 
-/// The failed attempts of a call in earlier deliveries.
-#[derive(Default)]
-pub(crate) struct Attempts {
-    pub(crate) made: u32,
-    pub(crate) last_err: Option<Outcome>,
-}
-
-/// A further attempt of a call that does not fit into the time of this delivery.
-pub(crate) struct Again {
-    /// How long to wait before the attempt.
-    pub(crate) wait: Duration,
-    /// The result of the attempts so far: the last `Err`, or the last fault if there was no `Err`.
-    pub(crate) last: Result<Outcome, Fault>,
-    /// The number of attempts so far, in all deliveries.
-    pub(crate) made: u32,
-    /// The latest time at which this delivery can schedule the attempt.
-    pub(crate) by: Instant,
-}
-
-/// Runs user functions and glue.
+/// One function, as one execution runs it.
 #[derive(Clone, Copy)]
-pub(crate) struct Executor<'r> {
-    runtime: &'r Runtime,
-    /// Set for the event of a limited function. Each attempt needs a permit.
-    pub(crate) permit: Option<&'r Permit<'r>>,
+pub(super) struct FunctionRun<'a> {
+    pub(super) execution: Execution<'a>,
+    pub(super) step: &'a Step,
+    pub(super) call: &'a Call,
+    /// The fan-outs around the call.
+    pub(super) frames: &'a [Frame],
+    pub(super) node: &'static NodeDef,
+    pub(super) function: &'static FunctionDef,
+    /// When the execution has to end.
+    pub(super) end: Instant,
+    pub(super) features: FunctionState<'a>,
 }
 
-impl<'r> Executor<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
-        Executor { runtime, permit: None }
-    }
+/// What has come of the attempts of one execution. A function without `retry` has one attempt.
+pub(super) enum Attempted {
+    Returned(Outcome),
+    /// Another execution has committed the step between two attempts.
+    AlreadyCommitted(Committed),
+    /// The call needs another attempt, which this execution will not make.
+    Unfinished(Unfinished),
+}
 
-    /// Returns the permit, if the function has a limit.
-    pub(crate) async fn leave(self) {
-        if let Some(permit) = self.permit {
-            permit.leave().await;
+impl FunctionRun<'_> {
+    /// Runs the function. An `Err` that the function returns is a result like any other. A panic or a timeout is a fault.
+    pub(super) async fn execute(self) -> Result<CallResult, Fault> {
+        let mut history = extensions::before_arguments(self).await?;
+        let args = Values::of(self.execution.runtime).read(&self.step.actor.of, &self.call.args).await?;
+        if let Break(result) = extensions::before_function(self, &args, &mut history).await? {
+            return Ok(result);
         }
+
+        // The variables are fetched while the function runs, because only the glue after it needs them.
+        let (attempted, loaded, ()) = futures_util::join!(
+            self.make_attempts(&args.bytes, history),
+            self.load_variables(&args),
+            extensions::beside_function(self),
+        );
+
+        let loaded = loaded?;
+        self.result_of(attempted?, loaded).await
     }
 
-    /// Makes the function take as long as a simulation says.
-    async fn pace(self, function: &FunctionDef) {
-        if let Some(pace) = &self.runtime.options.pace {
-            pace.wait(function.name, self.runtime.here).await;
+    pub(super) async fn load_variables(self, args: &Base) -> Result<Loaded, Fault> {
+        let of = &self.step.actor.of;
+
+        let mut loaded =
+            glue::load(self.execution.runtime, of, self.node.resume, self.frames, self.call.vars.clone())
+                .await?;
+        loaded.bases.add([args.clone()]);
+        Ok(loaded)
+    }
+
+    /// Makes the attempts of this execution. If they end with a fault, this records the fault for the run's report.
+    pub(super) async fn make_attempts(self, args: &Bytes, mut history: History) -> Result<Attempted, Fault> {
+        let about = extensions::before_attempts(self, args, &mut history).await?;
+        let rows = self.execution.runtime.rows(self.function.on)?;
+
+        let attempted = self.attempt_until_done(args, &about, history).await;
+
+        // Only people read this record, so it must not delay the response to the platform.
+        if let Err(fault) = &attempted {
+            _ = timeout_at(noted_by(self.end), Box::pin(rows.record_fault(self.step, fault))).await;
         }
+        attempted
     }
 
-    /// Whether a pause would keep a Python process from other calls, although a delayed event could end it on time.
-    fn wastes_turn(self, function: &FunctionDef, pause: Duration) -> bool {
-        let home = &self.runtime.clouds[usize::from(self.runtime.definition.home)];
-        pause > LONGEST_PAUSE_IN_TURN
-            && home.functions.wakes_waits_within().is_some()
-            && self.runtime.prerequisite_of(function.name).is_some()
-    }
-
-    /// Counts an attempt that has just ended.
-    fn record(self, function: &FunctionDef, began: Instant, is_err: Result<bool, &Fault>) {
-        let status = is_err.map_or("failed", |is_err| if is_err { "err" } else { "returned" });
-        self.runtime.record(Measured::Attempt { function: function.name, status, took: began.elapsed() });
-    }
-
-    /// The outcome, unless its transaction says that it does not count.
-    fn unless_faulty(self, node: &NodeDef, mut outcome: Outcome) -> Result<Outcome, Fault> {
-        let has_failed_statement =
-            matches!(outcome.transaction.as_deref(), Some(Err(Fault::Store(StoreError::Throttled))));
-        if has_failed_statement
-            && !(outcome.is_err && is_conflict(&self.runtime.excerpt(node, &*outcome.value)))
-        {
-            outcome.transaction = None;
-        }
-        outcome.unless_faulty()
-    }
-
-    /// Runs the user function, and retries it as its `retry(…)` says, while there is time. Before each retry
-    /// it checks with `decided` whether another execution has committed the call, or the run was cancelled.
-    pub(crate) async fn call<D, F>(
+    async fn attempt_until_done(
         self,
-        node: &NodeDef,
         args: &Bytes,
-        delivery: Delivery,
-        (about, earlier): (&About, Attempts),
-        decided: impl Fn() -> F,
-        mut counter: AttemptCounter<'_>,
-    ) -> Result<Answer<D>, Fault>
-    where
-        F: Future<Output = Result<Option<D>, Fault>>,
-    {
-        let (index, function) = self.runtime.called_at(node)?;
-        let start = match self.runtime.code.functions[usize::from(index)] {
+        about: &About,
+        history: History,
+    ) -> Result<Attempted, Fault> {
+        let runtime = self.execution.runtime;
+        let (index, _) = runtime.called_at(self.node)?;
+        let start = match runtime.code.functions[usize::from(index)] {
             Start::Call(start) => start,
             Start::Pure(start, _) => {
                 #[cfg(feature = "testing")]
-                crate::lang::hooks::called(self.runtime.definition.name, index, args);
+                crate::lang::hooks::called(runtime.definition.name, index, args);
                 start
             }
-            Start::Batch(_) => {
-                let outcomes =
-                    self.batch(index, std::slice::from_ref(args), delivery.remaining, about).await?;
-                let outcome = outcomes.into_iter().next();
-                return outcome.map(Answer::Returned).ok_or_else(|| Fault::Poison("no outcome".to_owned()));
-            }
+            Start::Batch(_) => return extensions::run_other_function(self, index, args, about).await,
         };
-        let retry = &function.retry;
-        let counts_attempts = retry.is_declared && !function.at_most_once;
-        // Only another delivery can time out a call that blocks in place.
-        let streak = self
-            .runtime
-            .streaks
-            .get(usize::from(index))
-            .filter(|_| delivery.attempt == 1 && !function.at_most_once);
-        let end = Instant::now() + Duration::from_millis(function.attempts_ms()).min(delivery.remaining);
-        // The attempts of this delivery, and those that earlier deliveries recorded, once this one has read
-        // them.
-        let Attempts { mut made, mut last_err } = earlier;
-        let (repeats_until, mut repeated) = (end - end.saturating_duration_since(Instant::now()) / 2, 0);
+
+        let end = self.end.min(Instant::now() + Duration::from_millis(self.function.attempts_ms()));
+        let mut features = AttemptState::new(self, history, end)?;
+
+        // Unless a feature asks for another attempt, this loop runs once.
         loop {
-            if let Some(permit) = self.permit
-                && !permit.enter(args).await?
-            {
-                return Ok(Answer::Queued(Attempts { made, last_err }));
-            }
-            made += 1;
-            let paced = async {
-                self.pace(function).await;
-                let began = Instant::now();
-                let left = end.saturating_duration_since(began);
-                let limit = retry.per_attempt_ms.map_or(left, |each| Duration::from_millis(each).min(left));
-                (
-                    began,
-                    attempt(function, limit, (about, made), streak, || start(args), |outcome| outcome.is_err)
-                        .await,
-                )
+            let plan = match extensions::before_attempt(self, args, &mut features).await? {
+                Continue(plan) => plan,
+                Break(attempted) => return Ok(attempted),
             };
-            let (began, attempted) = match self.permit {
-                Some(permit) => Box::pin(permit.during(paced)).await?,
-                None => paced.await,
-            };
-            let attempted = attempted.and_then(|outcome| self.unless_faulty(node, outcome));
-            // The transaction has had a conflict, or no connection. Each delivery for that would come later than the last.
-            if matches!(attempted, Err(Fault::Store(_))) && Instant::now() < repeats_until {
-                self.runtime.record(Measured::Attempt {
-                    function: function.name,
-                    status: "repeated",
-                    took: began.elapsed(),
-                });
-                (made, repeated) = (made - 1, repeated + 1);
-                backoff::STORE.pause(repeated).await;
-                if let Ok(Ok(Some(decided))) = tokio::time::timeout_at(end, Box::pin(decided())).await {
-                    return Ok(Answer::Decided(decided));
-                }
-                continue;
-            }
-            self.record(function, began, attempted.as_ref().map(|outcome| outcome.is_err));
-            let named_pause = attempted.as_ref().ok().and_then(|outcome| Some(outcome.pause?.min(LONGEST)));
-            self.permit.zip(named_pause).into_iter().for_each(|(permit, pause)| permit.pause_key(pause));
-            let fault = match attempted {
-                Ok(outcome) if !outcome.is_err || outcome.is_final => {
-                    return Ok(Answer::Returned(Outcome { times: made, ..outcome }));
-                }
-                Ok(outcome) => {
-                    last_err = Some(outcome);
-                    None
-                }
-                Err(fault) if !counts_attempts || !fault.is_of_the_function() => return Err(fault),
-                Err(fault) => Some(fault),
-            };
-            let failed_at = Instant::now();
-            let pause_after = |made| named_pause.unwrap_or_else(|| backoff::of_function(retry).after(made));
-            let mut pause = pause_after(made);
-            if made < retry.attempts {
-                // Without an answer, only the attempts of this delivery count.
-                let why = match &fault {
-                    Some(fault) => Why::fault(fault),
-                    None => Why::err(
-                        last_err
-                            .as_ref()
-                            .map(|err| self.runtime.excerpt(node, &*err.value))
-                            .unwrap_or_default(),
-                    ),
-                };
-                counter.add(made, why, pause);
 
-                let in_all = counter.store(noted_by(end)).await;
-                if in_all > made {
-                    made = in_all;
-                    pause = pause_after(made);
-                }
-            }
-            let is_last = made >= retry.attempts;
-            if let Some(permit) = self.permit.filter(|_| named_pause.is_some())
-                && !is_last
-                && pause > LONGEST_PAUSE_IN_TURN
-                && Box::pin(permit.leave_to_wait(pause)).await
-            {
-                counter.confirm(end).await;
-                continue;
-            }
+            let attempt = attempt::call_function(runtime, index, about, plan, || start(args));
+            let attempt = extensions::around_attempt(self, attempt).await?;
 
-            let next = failed_at + pause;
-            // A function that blocks its thread would keep running beside the next attempt.
-            let keeps_thread = matches!(fault, Some(Fault::Timeout { blocks: true, .. }));
-            // The next attempt may take as long as this one.
-            let fits = next + (failed_at - began) < end && !self.wastes_turn(function, next - failed_at);
-            if !is_last && !keeps_thread && fits {
-                self.leave().await;
-                backoff::pause(next.saturating_duration_since(Instant::now())).await;
-                // Without an answer, the commit decides.
-                if let Ok(Ok(Some(decided))) = tokio::time::timeout_at(end, Box::pin(decided())).await {
-                    return Ok(Answer::Decided(decided));
-                }
-                if self.permit.is_some() {
-                    counter.confirm(end).await;
-                }
-                if Instant::now() < end {
-                    continue;
-                }
+            if let Break(attempted) = extensions::after_attempt(self, attempt, &mut features).await? {
+                return Ok(attempted);
             }
-            let last = match (last_err, fault) {
-                // An `Err` counts for more than a later attempt without a result.
-                (Some(outcome), _) => Ok(Outcome { times: made, ..outcome }),
-                (None, Some(fault)) => Err(fault),
-                (None, None) => unreachable!("an attempt gives an `Err` or a fault"),
-            };
-            if !is_last {
-                counter.confirm(end).await;
-                let wait = next.saturating_duration_since(Instant::now());
-                return Ok(Answer::Again(Again { wait, last, made, by: end + NOTED_AFTER_END }));
-            }
-            return last.map(Answer::Returned).map_err(|fault| fault.after(made));
         }
     }
 
-    /// Runs a batch function on the arguments of several calls. Returns one outcome for each call.
-    pub(crate) fn batch(
-        self,
-        function: FunctionIndex,
-        args: &'r [Bytes],
-        remaining: Duration,
-        about: &'r About,
-    ) -> BoxFuture<'r, Result<Vec<Outcome>, Fault>> {
-        Box::pin(async move {
-            let (def, _) = self.runtime.batch_function(function)?;
-            let Start::Batch(start) = self.runtime.code.functions[usize::from(function)] else {
-                return Err(Fault::Poison(format!("`{}` runs on one call", def.name)));
-            };
-            self.pace(def).await;
-            let limit = Duration::from_millis(def.attempts_ms()).min(remaining);
-            let began = Instant::now();
-            let has_err = |all: &Vec<Outcome>| all.iter().any(|outcome| outcome.is_err);
-            let outcomes = attempt(def, limit, (about, 1), None, || start(args), has_err).await;
-            self.record(def, began, outcomes.as_ref().map(has_err));
-            let outcomes = outcomes?;
-            if outcomes.len() != args.len() {
-                return Err(Fault::Poison(wrong_count(def.name, args.len(), outcomes.len())));
-            }
-            Ok(outcomes)
-        })
+    pub(super) async fn result_of(self, attempted: Attempted, loaded: Loaded) -> Result<CallResult, Fault> {
+        match attempted {
+            Attempted::Returned(outcome) => Ok(CallResult::Returned(outcome, loaded)),
+            Attempted::AlreadyCommitted(committed) => Ok(CallResult::AlreadyCommitted(committed)),
+            Attempted::Unfinished(unfinished) => extensions::postpone(self, unfinished, loaded).await,
+        }
     }
 }
 
 /// Until when an attempt that has just failed may be recorded, if its function had time until `end`.
-pub(crate) fn noted_by(end: Instant) -> Instant {
+pub(super) fn noted_by(end: Instant) -> Instant {
     (Instant::now() + NOTED_WITHIN).min(end + NOTED_AFTER_END)
-}
-
-/// Runs a user function once, for no longer than `limit`.
-async fn attempt<T: Send + 'static>(
-    function: &FunctionDef,
-    limit: Duration,
-    (about, count): (&About, u32),
-    streak: Option<&Arc<Streak>>,
-    start: impl FnOnce() -> Started<T>,
-    is_err: fn(&T) -> bool,
-) -> Result<T, Fault> {
-    let (busy, deadline) = (Arc::<Busy>::default(), Instant::now() + limit);
-    let call = CurrentCall::new(about.clone(), count, deadline);
-    let call = if function.batch.is_some() { call.of_batch() } else { call };
-    let run = async {
-        #[cfg(feature = "testing")]
-        crate::lang::hooks::begins().await;
-        // The `Deserialize` impl of an argument is user code, and may panic too.
-        let started =
-            catch_unwind(AssertUnwindSafe(start)).map_err(|panic| panicked(function.name, &*panic))?;
-        let started = started.map_err(|fault| fault.of_call(function.name))?;
-        let started = hooked((function.name, &call), started, is_err);
-        #[cfg(feature = "testing")]
-        let started = crate::lang::real_io::with_io(started);
-        let user = Box::pin(call.clone().scope(AssertUnwindSafe(started).catch_unwind()));
-        let user =
-            match select(pin!(abandonable::run(user, &busy, streak, deadline)), pin!(call.failed_to_start()))
-                .await
-            {
-                Either::Left((user, _)) => user,
-                Either::Right((why, _)) => {
-                    return Err(Fault::Startup { function: function.name.to_owned(), why });
-                }
-            };
-        #[cfg(feature = "testing")]
-        crate::lang::hooks::ended().await;
-        if let Some(why) = call.level().refusal() {
-            return Err(Fault::Bound(why.clone()));
-        }
-        user.map_err(|panic| panicked(function.name, &*panic))
-    };
-    let waits_for = {
-        // Dropping the future also drops the record of what it waits for.
-        let mut run = pin!(run);
-        match tokio::time::timeout_at(deadline, run.as_mut()).await {
-            Ok(done) => return done,
-            Err(_) => call.waits_for(),
-        }
-    };
-    let (function, timeout_ms) = (function.name.to_owned(), limit.as_micros().div_ceil(1000) as u64);
-    Err(match waits_for {
-        Some(what) => {
-            let why = format!("the `{what}` that it needs was not made in {timeout_ms} ms");
-            Fault::Startup { function, why }
-        }
-        None => Fault::Timeout { function, timeout_ms, blocks: busy.is_busy() },
-    })
-}
-
-fn panicked(function: &str, panic: &(dyn Any + Send)) -> Fault {
-    Fault::Panic { function: function.to_owned(), message: message_of(panic) }
 }

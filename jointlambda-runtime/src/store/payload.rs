@@ -35,6 +35,7 @@ use crate::{
         value::ROW_INLINE_MAX,
     },
 };
+pub(crate) use compose::Base;
 pub(crate) use deltas::Bases;
 pub(crate) use leaves::leaf_width;
 

@@ -6,13 +6,17 @@ use std::{
     time::Duration,
 };
 
+use tokio::time::Instant;
+
+use super::History;
 use crate::{
     codec,
     definition::FunctionDef,
-    error::Fault,
+    error::{Cause, Fault},
+    protocol::{call::CallResult, execute::FunctionRun},
     random,
     runtime::{Runtime, clocks::APART_MS},
-    store::step::Step,
+    store::{payload::Base, step::Step},
     wire::{continuation::BEGUN_AT, envelope::Call, row::Begun},
 };
 
@@ -24,13 +28,30 @@ pub fn has_found_a_begun_call() -> bool {
     HAS_FOUND_A_BEGUN_CALL.load(Relaxed)
 }
 
+/// Runs the function, unless another execution has begun it.
+pub(super) async fn execute(
+    run: FunctionRun<'_>,
+    args: &Base,
+    history: History,
+) -> Result<CallResult, Fault> {
+    // Everything else that can fail comes first, because another delivery would not run the function.
+    let loaded = run.load_variables(args).await?;
+    let remaining = run.end.saturating_duration_since(Instant::now());
+    begin(run.execution.runtime, run.step, run.call, run.function, remaining).await?;
+
+    let is_final = |fault: &Fault| fault.cause() == Cause::Call || matches!(fault, Fault::Foreign(_));
+    let attempted = run.make_attempts(&args.bytes, history).await;
+    let attempted = attempted.map_err(|fault| if is_final(&fault) { fault } else { fault.after(1) })?;
+    run.result_of(attempted, loaded).await
+}
+
 /// Records that this execution begins a call. The execution may run it for as long as the delivery and the function's
 /// timeout allow.
 ///
 /// # Errors
 /// [`Fault::Interrupted`] if another execution began the call and has ended without an outcome.
 /// [`Fault::Underway`] if that execution may still commit an outcome.
-pub(crate) async fn begin(
+async fn begin(
     runtime: &Runtime,
     step: &Step,
     call: &Call,
@@ -41,9 +62,11 @@ pub(crate) async fn begin(
     let longest_ms = function.timeout_ms.min(remaining.as_millis() as u64);
     let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
     let ours = Begun { by: random::rng().u64(..), at, until };
+
     let (cloud, key) = call.carried(BEGUN_AT).unwrap_or_else(|| (function.on, step.row().begun()));
     let there = runtime.rows(cloud)?.create(&key, &step.actor.term, codec::pack_row(&ours)).await?;
     let Some(row) = there else { return Ok(()) };
+
     let begun: Begun = codec::unpack_row(&row.body.unwrap_or_default(), "the beginning of a call")?;
     if begun == ours {
         // The first answer to this same request was lost.

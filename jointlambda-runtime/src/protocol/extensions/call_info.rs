@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 
-use super::race::losers;
+use super::{pure, race::losers};
 use crate::{
     error::Fault,
     id::Digest,
@@ -14,7 +14,7 @@ use crate::{
         stream::{Opening, Writer},
         tags::NewTags,
     },
-    protocol::end,
+    protocol::{end, execute::FunctionRun},
     runtime::Runtime,
     store::{
         step::{Step, call_id},
@@ -38,21 +38,17 @@ struct Rows {
     args: Bytes,
 }
 
-/// What a function may know that runs for this step, or for `call`, a part of it.
-pub(crate) fn about(
-    runtime: &Runtime,
-    step: &Step,
-    call: Option<&Step>,
-    carried_id: Option<Digest>,
-    args: Bytes,
-) -> About {
-    About::of(Arc::new(Rows {
-        runtime: runtime.clone(),
-        step: step.clone(),
-        call: call.cloned(),
-        carried_id,
+/// What a function may know about its call.
+pub(super) fn about(run: FunctionRun<'_>, args: Bytes) -> About {
+    let (line, _) = pure::line_of(run);
+    let rows = Rows {
+        runtime: run.execution.runtime.clone(),
+        step: line.clone(),
+        call: run.features.line.map(|_| run.step.clone()),
+        carried_id: run.call.carried_id(),
         args,
-    }))
+    };
+    About::of(Arc::new(rows)).with(run.function, &line.actor.external_work)
 }
 
 /// The id of a call, as its function sees it.

@@ -1,4 +1,4 @@
-//! Calls that run in the process of the call before them, and what the other executions of that event do.
+//! Fusion: calls that run in the process of the call before them, and what the other executions of that event do.
 //!
 //! Only the execution whose own request created the row of a call may run the next call in its process, under the
 //! same event. So at most one execution of an event does this. Every other execution *follows*: it reads the rows that
@@ -9,20 +9,25 @@
 //! function, memory and deliveries of its own. If the platform gives up on the event, only the call that the
 //! event was sent for can fail.
 
-use std::time::Duration;
+use std::{
+    mem,
+    ops::ControlFlow::{self, Break, Continue},
+};
 
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::{
     definition::NodeIndex,
-    error::Fault,
+    error::{Fault, GivenUp, chain},
     protocol::{
-        commit::{self, CreatedBy},
-        end,
+        call::{Execution, ReadTime},
+        commit::{self, Commit, CreatedBy},
+        dead_letter, end,
+        failover::Sender,
         outcome::{self, Committed, Successor},
     },
-    runtime::{Runtime, actor::Actor, process::Process},
+    runtime::{Runtime, actor::Actor},
     store::step::Step,
     wire::envelope::{Call, CloudSet, Continuation},
 };
@@ -31,94 +36,106 @@ use crate::{
 /// with it.
 pub(crate) const CALLS_PER_RUN_CHECK: u32 = 16;
 
-/// How an execution continues from the outcome of a call.
-pub(crate) enum NextStep {
-    /// In its own process, with this call.
-    NextCall(Step, Call),
-    /// With the dispatch of this outcome: events, or the end of a branch.
-    Dispatch(Step, Committed),
-    /// Not at all: the run is over, or the execution of another event continues.
-    Nothing,
-}
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "jointlambda_runtime::handler::call";
 
-/// The calls that one execution of an event runs in its process, one after another.
-pub(crate) struct FusedCalls<'r> {
-    runtime: &'r Runtime,
-    pub(crate) process: Process,
-    /// How many calls the execution has run after the first.
-    ran: u32,
-}
+/// Runs and commits the calls after `step` for as long as this process can take them. Returns the last commit, and leaves its
+/// step in `step`.
+pub(super) async fn run_next_calls(
+    mut execution: Execution<'_>,
+    step: &mut Step,
+    mut commit: Commit,
+) -> Result<Commit, Fault> {
+    let runtime = execution.runtime;
+    let Some(process) = execution.features.process else { return Ok(commit) };
 
-impl<'r> FusedCalls<'r> {
-    /// The fused calls that begin with the call of an event.
-    pub(crate) fn of(runtime: &'r Runtime, call: &Call, remaining: Duration) -> Result<Self, Fault> {
-        let (first, _) = runtime.called_at(runtime.node(call.node)?)?;
-        let process = Process { first, end: Instant::now() + remaining };
-        Ok(FusedCalls { runtime, process, ran: 0 })
-    }
-
-    /// How much time of the execution is left.
-    pub(crate) fn remaining(&self) -> Duration {
-        self.process.remaining()
-    }
-
-    /// Whether the current call has no event of its own.
-    pub(crate) fn is_fused_call(&self) -> bool {
-        self.ran > 0
-    }
-
-    /// Decides how this execution continues from an outcome that it has committed or found.
-    pub(crate) async fn onward(
-        &mut self,
-        step: Step,
-        committed: Committed,
-        made: CreatedBy,
-    ) -> Result<NextStep, Fault> {
-        if made == CreatedBy::AnotherExecution {
-            let followed = follow(self.runtime, step, committed).await?;
-            return Ok(
-                followed.map_or(NextStep::Nothing, |(step, committed)| NextStep::Dispatch(step, committed))
-            );
-        }
-        match committed {
-            Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. })
-                if self.process.takes(self.runtime, &call) =>
-            {
-                self.ran += 1;
-                let Step { actor, frames, .. } = step;
-                if self.is_over(&actor).await {
-                    return Ok(NextStep::Nothing);
-                }
-                Ok(NextStep::NextCall(
-                    Step::new(&actor.next_call(), frames, call.node, call.turns.clone(), objects),
-                    call,
-                ))
+    let mut calls = 0;
+    loop {
+        let (call, objects) = match commit {
+            Commit::Dispatch(committed, CreatedBy::AnotherExecution) => {
+                let Some((last, committed)) = follow(runtime, step.clone(), committed).await? else {
+                    return Ok(Commit::Superseded);
+                };
+                *step = last;
+                return Ok(Commit::Dispatch(committed, CreatedBy::AnotherExecution));
             }
-            committed => Ok(NextStep::Dispatch(step, committed)),
+            Commit::Dispatch(
+                Committed::Next(Successor { continuation: Continuation::Call(call), objects, .. }),
+                _,
+            ) if process.takes(runtime, &call) => (call, objects),
+            commit => return Ok(commit),
+        };
+
+        calls += 1;
+        if stop_if_over(runtime, &step.actor, calls).await.is_break() {
+            return Ok(Commit::Superseded);
         }
+
+        *step = Step::new(
+            &step.actor.next_call(),
+            mem::take(&mut step.frames),
+            call.node,
+            call.turns.clone(),
+            objects,
+        );
+        #[cfg(feature = "testing")]
+        crate::lang::hooks::goes_on(|| {
+            let task = crate::wire::envelope::Task::Call(call.clone());
+            Sender::new(runtime).envelope(&step.actor, step.frames.clone(), objects, task).encode()
+        });
+        execution.read_time = ReadTime::after_step(runtime, execution.features.began.elapsed());
+        execution.features.began = Instant::now();
+        execution.delivery.remaining = process.remaining();
+
+        let result = execution.run_and_commit(step, &call).await;
+        commit = match super::finish_call(execution, step, &call, result).await {
+            Ok(commit) => commit,
+            Err(fault) => {
+                return Box::pin(retry_in_own_event(runtime, step, &call, fault))
+                    .await
+                    .map(|()| Commit::Skipped);
+            }
+        };
+    }
+}
+
+/// `Break` if no further call may begin: the run is past its deadline, or it is over and now [tidied](end::tidy_if_over).
+async fn stop_if_over(runtime: &Runtime, actor: &Actor, calls: u32) -> ControlFlow<()> {
+    // If the run row cannot be read, the run continues.
+    let checks_run = calls.is_multiple_of(CALLS_PER_RUN_CHECK);
+    let is_over = runtime.is_past(&actor.term).await
+        || checks_run && end::tidy_if_over(runtime, actor, CloudSet::NONE).await.unwrap_or(false);
+
+    if is_over { Break(()) } else { Continue(()) }
+}
+
+/// Handles the fault of a call that ran after another one in this process. The call gets an event of its own, with all
+/// deliveries of an event, unless it has already used all its attempts here.
+async fn retry_in_own_event(runtime: &Runtime, step: &Step, call: &Call, fault: Fault) -> Result<(), Fault> {
+    if may_be_committed(&fault) {
+        return Err(fault);
     }
 
-    /// Whether no further call may begin: the run is past its deadline, has ended, or is being cancelled.
-    async fn is_over(&self, actor: &Actor) -> bool {
-        let runtime = self.runtime;
-        // If the run row cannot be read, the run continues.
-        let checks_run = self.ran.is_multiple_of(CALLS_PER_RUN_CHECK);
-        runtime.is_past(&actor.term).await
-            || checks_run && end::tidy_if_over(runtime, actor, CloudSet::NONE).await.unwrap_or(false)
+    if let Some(attempts) = fault.attempts() {
+        let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
+        return dead_letter::fail_step(runtime, step.clone(), call, given_up).await;
     }
+
+    tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "a call is run again in a process of its own");
+    Sender::new(runtime).send_alone(step, call).await
 }
 
 /// Whether a call with this fault may be committed all the same: a store may have carried out a request whose
 /// answer was lost, or may still do so. Then this event must be delivered again, because no other event would
 /// continue from there.
-pub(crate) fn may_be_decided(fault: &Fault) -> bool {
+fn may_be_committed(fault: &Fault) -> bool {
     matches!(fault, Fault::Store(_)) && !fault.is_of_the_code()
 }
 
 /// Follows the outcomes that this event has committed, from one call to the next, as far as a crashed process
 /// may have gone. Returns the last outcome, from which this execution continues. Returns `None` if the execution of
 /// another event continues.
-pub(crate) fn follow(
+pub(super) fn follow(
     runtime: &Runtime,
     mut step: Step,
     mut committed: Committed,

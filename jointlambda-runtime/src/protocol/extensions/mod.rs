@@ -31,6 +31,7 @@ pub(crate) mod rehearsal;
 pub(crate) mod related_runs;
 pub(crate) mod relay;
 pub(crate) mod retry;
+pub(crate) mod transaction;
 pub(crate) mod waits;
 pub(crate) mod warm;
 pub(crate) mod within;
@@ -38,40 +39,348 @@ pub(crate) mod within;
 use std::{
     mem,
     ops::ControlFlow::{self, Break, Continue},
+    slice,
 };
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, Either},
+};
+use tokio::time::Instant;
 
 use crate::{
     backend::{Arrival, Arrived, Row, Sent},
-    definition::{CloudIndex, FunctionDef, NodeDef},
-    error::{Failed, Fault},
-    lang::transaction::Open,
+    backoff,
+    definition::{CloudIndex, FunctionDef, FunctionIndex, NodeDef, NodeKind},
+    error::{Cause, Failed, Fault, GivenUp, StoreError},
+    lang::{current::About, machine::Outcome, transaction::Open},
     protocol::{
+        call::{CallResult, Execution, Read},
         commit::{Commit, Committer, RowWrite},
         cursor::{At, FanOut, Visit},
         dispatch::{Dispatcher, FaultAt, Tasks},
         end::EndedBy,
+        execute::{
+            self, Attempted, FunctionRun,
+            attempt::{Attempt, Plan},
+        },
+        extensions::limits::Permit,
         failover::{Outgoing, SendMode, Sender},
         fan_in::Branch,
+        glue::Loaded,
         outcome::{Committed, Successor},
     },
     runtime::{Runtime, actor::Actor, process::Process},
     store::{
+        payload::Base,
         runs::{OnEnd, Run},
         series::Hold,
         step::{DueFanIn, Home, Step},
     },
     time::Timestamp,
-    wire::envelope::{Continuation, Ended, Ending, Frame},
+    wire::envelope::{Call, Continuation, Ended, Ending, Frame},
 };
 
 // The start of a run: `start.rs`.
 
 // A call: `call.rs`.
 
+/// What the features keep during one execution.
+#[derive(Clone, Copy)]
+pub(crate) struct CallState<'r> {
+    /// Set for the event of a limited function. Each attempt needs a permit.
+    permit: Option<&'r Permit<'r>>,
+    /// Set if the execution may run the calls after its own in the same process.
+    process: Option<Process>,
+    /// Set if the function must not run again. Its value must not be lost then, so requests to stores are retried until this time.
+    retries_stores_until: Option<Instant>,
+    /// When the execution began its current call.
+    began: Instant,
+}
+
+impl<'r> CallState<'r> {
+    pub(crate) fn new(permit: Option<&'r Permit<'r>>) -> Self {
+        CallState { permit, process: None, retries_stores_until: None, began: Instant::now() }
+    }
+}
+
+/// An execution begins with the call that its event was sent for.
+pub(super) fn before_first_call<'r>(
+    mut execution: Execution<'r>,
+    call: &Call,
+) -> Result<Execution<'r>, Fault> {
+    let (first, function) = execution.runtime.called_at(execution.runtime.node(call.node)?)?;
+    let end = execution.features.began + execution.delivery.remaining;
+
+    execution.features.retries_stores_until = function.at_most_once.then_some(end);
+    execution.features.process = Some(Process { first, end });
+    Ok(execution)
+}
+
+/// A call is about to run. `Break` prevents that.
+pub(super) async fn before_call(runtime: &Runtime, step: &Step) -> Result<ControlFlow<Commit>, Fault> {
+    let is_cancelled = late::has_missed_cancellation(runtime, &step.actor).await?;
+    Ok(if is_cancelled { Break(Commit::Superseded) } else { Continue(()) })
+}
+
+/// Reads whether the function of a step must not begin any more, although its run is before its deadline.
+pub(super) async fn is_too_late(runtime: &Runtime, step: &Step) -> Result<bool, Fault> {
+    cleanups::is_too_late_to_undo(runtime, &step.actor).await
+}
+
+/// Whether the home row has to be read before the function begins: a second run would be costly, or the call may have lost a race.
+pub(super) fn needs_read_first(execution: Execution<'_>, step: &Step, function: &FunctionDef) -> bool {
+    function.dedupe_before
+        || function.at_most_once
+        || execution.features.permit.is_some()
+        || race::losers::is_guarded(execution.runtime, step, race::losers::Guard::of(execution))
+}
+
+/// Awaits the read before the function, beside the reads that the features need then.
+pub(super) async fn with_first_read(
+    execution: Execution<'_>,
+    step: &Step,
+    read: Read<'_>,
+) -> Result<Option<Committed>, Fault> {
+    race::losers::read_beside(execution, step, read).await
+}
+
+/// Runs the function of a step, and drops it when its result no longer matters.
+pub(super) async fn around_function(
+    runtime: &Runtime,
+    step: &Step,
+    run: BoxFuture<'_, Result<CallResult, Fault>>,
+) -> Result<CallResult, Fault> {
+    // `within` is outermost, so that its limit also ends the reads of `interrupt`.
+    let run = interrupt::unless_interrupted(runtime, step, run);
+    within::in_time(runtime, step, run).await.unwrap_or(Ok(CallResult::TooLate))
+}
+
+/// What the features bring to the commit of a call. This takes the open transaction out of the function's result.
+pub(super) fn commit_state(execution: Execution<'_>, outcome: Option<&mut Outcome>) -> CommitState {
+    let transaction = outcome.and_then(|outcome| outcome.transaction.take()?.ok());
+    CommitState { process: execution.features.process, transaction }
+}
+
+/// Awaits the commit of a function's result.
+pub(super) async fn around_commit(
+    execution: Execution<'_>,
+    features: &CommitState,
+    commit: impl Future<Output = Result<Commit, Fault>>,
+) -> Result<Commit, Fault> {
+    // This comes first: a function that must not run again does not do so after a conflict either.
+    if let until @ Some(_) = execution.features.retries_stores_until {
+        return backoff::retry_until(until, commit).await.map_err(Fault::for_good);
+    }
+
+    match commit.await {
+        Err(Fault::Store(StoreError::Throttled)) if features.transaction.is_some() => Ok(Commit::Conflict),
+        commit => commit,
+    }
+}
+
+/// An execution has tried to commit the call of its event. Returns what the execution does next, for the step that `step` is then.
+pub(super) async fn after_commit(
+    execution: Execution<'_>,
+    step: &mut Step,
+    call: &Call,
+    commit: Result<Commit, Fault>,
+) -> Result<Commit, Fault> {
+    let commit = finish_call(execution, step, call, commit).await?;
+    fusion::run_next_calls(execution, step, commit).await
+}
+
+/// What follows the commit of each call of an execution, before the next call or the dispatch.
+async fn finish_call(
+    execution: Execution<'_>,
+    step: &mut Step,
+    call: &Call,
+    mut commit: Result<Commit, Fault>,
+) -> Result<Commit, Fault> {
+    if matches!(commit, Ok(Commit::Conflict)) {
+        commit = Box::pin(transaction::repeat_call(execution, step, call)).await;
+    }
+
+    // The permit is returned after the last repetition, and also after a fault.
+    if let Some(permit) = execution.features.permit {
+        permit.leave().await;
+    }
+    commit
+}
+
+/// Until when the dispatch of an outcome retries its requests to stores, if it does so for longer than usual.
+pub(super) fn retries_of_dispatch(execution: Execution<'_>, committed: &Committed) -> Option<Instant> {
+    // The value of a tail call is not safe yet, because its arrival is its commit.
+    execution.features.retries_stores_until.filter(|_| matches!(committed, Committed::Ended(_)))
+}
+
 // The function of a call: `execute.rs`.
+
+/// What the features know about the function that runs.
+#[derive(Clone, Copy, Default)]
+pub(super) struct FunctionState<'a> {
+    /// Set for a later call of a line: the line's step and its first call.
+    line: Option<(&'a Step, &'a Call)>,
+}
+
+/// What the features have learnt about a call before its function begins.
+#[derive(Default)]
+pub(super) struct History {
+    earlier: retry::attempts::Attempts,
+    /// When the run was last known to be open.
+    checked_at: Timestamp,
+}
+
+/// What the features keep from one attempt to the next.
+pub(super) struct AttemptState<'a> {
+    retries: retry::attempts::Retries<'a>,
+    repeats: transaction::Repeats,
+}
+
+impl<'a> AttemptState<'a> {
+    pub(super) fn new(run: FunctionRun<'a>, history: History, end: Instant) -> Result<Self, Fault> {
+        let retries = retry::attempts::Retries::new(run, history.earlier, end)?;
+        Ok(AttemptState { retries, repeats: transaction::Repeats::new(end) })
+    }
+}
+
+/// A call that needs a further attempt in another event.
+pub(super) struct Unfinished(retry::attempts::NextAttempt);
+
+/// The function of a step is about to run for the first time in this execution. `Break` is the result instead.
+pub(super) async fn before_step(run: FunctionRun<'_>) -> Result<ControlFlow<CallResult>, Fault> {
+    let runtime = run.execution.runtime;
+
+    let is_paused = retry::moved::may_have_attempts(runtime, run.call)
+        && retry::moved::resume_pause(runtime, run.step, run.call).await?;
+    Ok(if is_paused { Break(CallResult::Postponed) } else { Continue(()) })
+}
+
+/// The arguments of a call are about to be fetched.
+pub(super) async fn before_arguments(run: FunctionRun<'_>) -> Result<History, Fault> {
+    let runtime = run.execution.runtime;
+    let actor = &run.step.actor;
+    let earlier = retry::attempts::read_earlier(run).await?;
+
+    // This comes before the fetch, because the arguments of a removed run are gone.
+    let checked_at = runtime.now();
+    late::refuse_if_over(runtime, actor, actor.term.started_at).await?;
+    Ok(History { earlier, checked_at })
+}
+
+/// The function could begin now. `Break` is the result instead: the call has to wait, or a feature has run the function.
+pub(super) async fn before_function(
+    run: FunctionRun<'_>,
+    args: &Base,
+    history: &mut History,
+) -> Result<ControlFlow<CallResult>, Fault> {
+    // The permit comes before the mark of `at_most_once`, and before a waiter would load its variables in vain.
+    if let Some(permit) = run.execution.features.permit
+        && !permit.enter(&args.bytes).await?
+    {
+        return Ok(Break(CallResult::Postponed));
+    }
+
+    if run.function.at_most_once {
+        return Box::pin(at_most_once::execute(run, args, mem::take(history))).await.map(Break);
+    }
+    Ok(Continue(()))
+}
+
+/// Work that runs beside the function, and cannot fail.
+pub(super) async fn beside_function(run: FunctionRun<'_>) {
+    // The first call of a line does this for the whole line.
+    if run.features.line.is_none() {
+        warm::warm_next_clouds(run.execution.runtime, run.node, run.frames).await;
+    }
+}
+
+/// The first attempt of this execution is next. Returns what the function can ask about its call.
+pub(super) async fn before_attempts(
+    run: FunctionRun<'_>,
+    args: &Bytes,
+    history: &mut History,
+) -> Result<About, Fault> {
+    // The process may have been frozen in a request since the first check.
+    late::refuse_if_over(run.execution.runtime, &run.step.actor, history.checked_at).await?;
+
+    Ok(call_info::about(run, args.clone()))
+}
+
+/// Runs a function that does not take the arguments of one call.
+pub(super) async fn run_other_function(
+    run: FunctionRun<'_>,
+    index: FunctionIndex,
+    args: &Bytes,
+    about: &About,
+) -> Result<Attempted, Fault> {
+    let remaining = run.end.saturating_duration_since(Instant::now());
+
+    let mut outcomes =
+        batch::run_function(run.execution.runtime, index, slice::from_ref(args), remaining, about).await?;
+    outcomes.pop().map(Attempted::Returned).ok_or_else(|| Fault::Poison("no outcome".to_owned()))
+}
+
+/// An attempt is about to begin. `Break` prevents that.
+pub(super) async fn before_attempt(
+    run: FunctionRun<'_>,
+    args: &Bytes,
+    features: &mut AttemptState<'_>,
+) -> Result<ControlFlow<Attempted, Plan>, Fault> {
+    if let Some(permit) = run.execution.features.permit
+        && !permit.enter(args).await?
+    {
+        return Ok(Break(features.retries.queued()));
+    }
+
+    Ok(Continue(features.retries.plan_next()))
+}
+
+/// Awaits an attempt. This is no `async fn`, which would reserve the attempt's memory twice.
+pub(super) fn around_attempt<'a>(
+    run: FunctionRun<'a>,
+    attempt: impl Future<Output = Attempt> + 'a,
+) -> impl Future<Output = Result<Attempt, Fault>> + 'a {
+    match run.execution.features.permit {
+        Some(permit) => Either::Left(Box::pin(permit.during(attempt))),
+        None => Either::Right(attempt.map(Ok)),
+    }
+}
+
+/// An attempt is over. `Break` ends the attempts of this execution, and `Continue` makes another one.
+pub(super) async fn after_attempt(
+    run: FunctionRun<'_>,
+    attempt: Attempt,
+    features: &mut AttemptState<'_>,
+) -> Result<ControlFlow<Attempted>, Fault> {
+    // A transaction that has had a conflict comes first, because such an attempt does not count for `retry`.
+    let result = attempt.result.and_then(|outcome| transaction::unless_faulty(run, outcome));
+    if features.repeats.are_due_after(&result) {
+        features.retries.forget_last();
+        return Ok(features.repeats.pause(run, attempt.began).await);
+    }
+
+    let is_err = result.as_ref().map(|outcome| outcome.is_err);
+    execute::attempt::count(run.execution.runtime, run.function, attempt.began, is_err);
+
+    features.retries.after_attempt(attempt.began, result).await
+}
+
+/// Stores what the next attempt of a call needs, and schedules that attempt.
+pub(super) async fn postpone(
+    run: FunctionRun<'_>,
+    unfinished: Unfinished,
+    loaded: Loaded,
+) -> Result<CallResult, Fault> {
+    let last = retry::attempts::schedule(run, unfinished.0).await?;
+    Ok(last.map_or(CallResult::Postponed, |outcome| CallResult::Returned(outcome, loaded)))
+}
+
+/// The function of a step has run. Returns the result to commit.
+pub(super) async fn after_function(run: FunctionRun<'_>, result: CallResult) -> Result<CallResult, Fault> {
+    if run.node.line.is_empty() { Ok(result) } else { pure::run_rest_of_line(run, result).await }
+}
 
 // The glue: `glue.rs`.
 
@@ -101,10 +410,6 @@ pub(crate) struct CommitState {
 
 impl CommitState {
     pub(super) const NONE: Self = CommitState { process: None, transaction: None };
-
-    pub(super) fn new(process: Option<Process>, transaction: Option<Box<dyn Open>>) -> Self {
-        CommitState { process, transaction }
-    }
 }
 
 /// A continuation is about to be committed, and may still be changed.
@@ -481,4 +786,19 @@ pub(super) fn after_adoption(
     committed: Committed,
 ) -> BoxFuture<'_, Result<Option<(Step, Committed)>, Fault>> {
     fusion::follow(runtime, step, committed)
+}
+
+/// A step is about to be committed as failed. `Continue` has the reason to commit, and `Break` the outcome that counts instead.
+pub(super) async fn before_failure(
+    runtime: &Runtime,
+    step: &mut Step,
+    call: &Call,
+    given_up: GivenUp,
+) -> Result<ControlFlow<Option<Committed>, String>, Fault> {
+    let is_caught = matches!(runtime.node(step.node)?.kind, NodeKind::Call { caught: true, .. });
+
+    if is_caught && given_up.cause == Cause::Function {
+        return catch::commit_failure_as_value(runtime, step, call, &given_up).await;
+    }
+    Ok(Continue(given_up.why))
 }

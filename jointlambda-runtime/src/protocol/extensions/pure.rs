@@ -5,19 +5,14 @@
 //! effect, branches, a wait, or the end. Only that is committed. So every rule for a step also holds for
 //! a line, and after a crash the next execution starts again with the first call.
 
-use std::borrow::Cow;
-
+use super::FunctionState;
 use crate::{
     error::Fault,
-    lang::machine::{Input, Outcome},
-    protocol::glue::{self, Loaded},
-    runtime::Runtime,
-    store::{
-        payload::Bases,
-        step::{Ran, Step},
-    },
+    lang::machine::Input,
+    protocol::{call::CallResult, execute::FunctionRun, glue},
+    store::step::{Ran, Step},
     wire::{
-        envelope::{Call, Continuation, Frame},
+        envelope::{Call, Continuation},
         stamp::Inside,
     },
 };
@@ -25,70 +20,56 @@ use crate::{
 /// How many calls of a line its row describes at most.
 const MAX_RECORDED: usize = 64;
 
-/// The end of a line.
-pub(crate) struct CompletedLine {
-    /// What follows the line, still to be committed.
-    pub(crate) continuation: Continuation,
-    /// What the last user function did.
-    pub(crate) ran: Ran,
-    pub(crate) excerpt: bytes::Bytes,
-    /// The calls of the line, if there were several.
-    pub(crate) line: Vec<Inside>,
-    pub(crate) bases: Bases,
+/// The step whose row gets the outcome of a function, and the call that this step begins with. A call that is not `pure` is a
+/// line of one.
+pub(super) fn line_of(run: FunctionRun<'_>) -> (&Step, &Call) {
+    run.features.line.unwrap_or((run.step, run.call))
 }
 
-/// The position in a line. A call that is not `pure` is a line of one.
-pub(crate) struct Line<'a> {
-    /// The place of the current call.
-    pub(crate) at: Cow<'a, Step>,
-    /// The current call.
-    pub(crate) call: Cow<'a, Call>,
-    /// The frames around it, with the variables that were loaded for earlier calls.
-    pub(crate) frames: Cow<'a, [Frame]>,
-    /// The calls that have returned.
-    returned: Vec<Inside>,
-}
+/// Runs the glue on the result of a line's first call, and then the further calls of the line.
+pub(super) async fn run_rest_of_line(
+    first: FunctionRun<'_>,
+    mut result: CallResult,
+) -> Result<CallResult, Fault> {
+    let runtime = first.execution.runtime;
+    let mut at = first.step.clone();
+    let mut returned = Vec::new();
 
-impl<'a> Line<'a> {
-    pub(crate) fn begin(step: &'a Step, first: &'a Call) -> Self {
-        let frames = Cow::Borrowed(&step.frames[..]);
-        Line { at: Cow::Borrowed(step), call: Cow::Borrowed(first), frames, returned: Vec::new() }
-    }
-
-    /// The place of the current call, unless that is the first one.
-    pub(crate) fn inner_call(&self) -> Option<&Step> {
-        (!self.returned.is_empty()).then_some(&self.at)
-    }
-
-    /// Runs the glue on the outcome of the current call. Moves to the next call of the line, or returns the end
-    /// of the line.
-    pub(crate) fn advance(
-        &mut self,
-        runtime: &Runtime,
-        outcome: Outcome,
-        loaded: Loaded,
-    ) -> Result<Option<CompletedLine>, Fault> {
-        let at = self.at.to_mut();
+    loop {
+        let CallResult::Returned(outcome, loaded) = result else { return Ok(result) };
         at.ran = Ran { times: outcome.times, is_err: outcome.is_err };
-        if self.returned.len() < MAX_RECORDED {
-            self.returned.push(recorded(at));
+        if returned.len() < MAX_RECORDED {
+            returned.push(recorded(&at));
         }
-        self.frames = Cow::Owned(loaded.frames.clone());
-        let excerpt = runtime.excerpt(runtime.node(at.node)?, &*outcome.value);
-        match glue::after_call(runtime, at, Input::One(outcome.value), loaded)? {
-            Continuation::Call(next) if runtime.node(at.node)?.line.contains(&next.node) => {
-                (at.node, at.iterations) = (next.node, next.turns.clone());
-                self.call = Cow::Owned(next);
-                Ok(None)
+
+        // The next call keeps the variables that were fetched for this one.
+        let frames = loaded.frames.clone();
+        let node = runtime.node(at.node)?;
+        let excerpt = runtime.excerpt(node, &*outcome.value);
+
+        let call = match glue::after_call(runtime, &mut at, Input::One(outcome.value), loaded)? {
+            Continuation::Call(call) if node.line.contains(&call.node) => call,
+            next => {
+                // The stamp alone describes a single call.
+                let line = if returned.len() > 1 { returned } else { Vec::new() };
+                let step = Step {
+                    node: first.step.node,
+                    iterations: first.step.iterations.clone(),
+                    line,
+                    excerpt,
+                    ..at
+                };
+                return Ok(CallResult::Computed(Box::new(step), next));
             }
-            continuation => {
-                // The stamp describes a single call.
-                let line =
-                    if self.returned.len() > 1 { std::mem::take(&mut self.returned) } else { Vec::new() };
-                let bases = std::mem::take(&mut at.bases);
-                Ok(Some(CompletedLine { continuation, ran: at.ran, line, excerpt, bases }))
-            }
-        }
+        };
+
+        at.node = call.node;
+        at.iterations = call.turns.clone();
+        let (node, function) = runtime.callee(call.node)?;
+        let features = FunctionState { line: Some((first.step, first.call)) };
+        result = FunctionRun { step: &at, call: &call, frames: &frames, node, function, features, ..first }
+            .execute()
+            .await?;
     }
 }
 

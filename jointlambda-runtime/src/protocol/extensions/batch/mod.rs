@@ -1,4 +1,4 @@
-//! Flushes a batch: runs the function on its members, and decides the outcome of each member separately.
+//! Flushes a batch: runs the function on its members, and commits the outcome of each member separately.
 
 pub(crate) mod gather;
 pub(crate) mod placement;
@@ -11,6 +11,7 @@ use futures_util::{
     future::{self, BoxFuture},
     stream,
 };
+use tokio::time::Instant;
 
 use self::gather::{Seal, Slot, batch_key};
 use super::{call_info::id_of, cleanups, late, race::losers, warm};
@@ -22,12 +23,13 @@ use crate::{
     error::{Fault, chain},
     lang::{
         current::About,
-        machine::{Input, Outcome},
+        machine::{Input, Outcome, Start},
+        private::wrong_count,
     },
     protocol::{
         commit::{self, Commit, Committer},
         dead_letter, dispatch, end,
-        execute::Executor,
+        execute::attempt,
         failover::Sender,
         glue::{self, Loaded},
         outcome,
@@ -61,7 +63,7 @@ pub(crate) struct Batches<'r> {
 }
 
 impl<'r> Batches<'r> {
-    pub(crate) fn of(runtime: &'r Runtime) -> Self {
+    pub(crate) fn new(runtime: &'r Runtime) -> Self {
         Batches { runtime, sender: Sender::new(runtime) }
     }
 
@@ -129,7 +131,7 @@ impl<'r> Batches<'r> {
                 .collect();
             let about = About::of_batch(ids).with(def, &actor.external_work);
             let (ran, loaded, _) = future::join3(
-                Executor::of(runtime).batch(batch.function, &args, remaining, &about),
+                run_function(runtime, batch.function, &args, remaining, &about),
                 future::join_all(open.iter().map(|(member, _)| self.load_for(member))),
                 future::join_all(warmed),
             )
@@ -145,7 +147,7 @@ impl<'r> Batches<'r> {
             let all = members.zip(outcomes).zip(loaded).map(|((member, outcome), loaded)| async move {
                 let actor = member.step.actor.clone();
                 let committed = match outcome {
-                    Some(outcome) => self.settle(member, outcome, loaded).await,
+                    Some(outcome) => self.commit(member, outcome, loaded).await,
                     None => sender.send_alone(&member.step, &member.call).await,
                 };
                 end::tidy_after_event(runtime, &actor, committed).await
@@ -250,7 +252,7 @@ impl<'r> Batches<'r> {
         if !std::ptr::eq(def, gathering) {
             return Err(Fault::Poison(format!("a member is for `{}`", def.name)));
         }
-        // The batch's event decides these outcomes, so that its next delivery continues from them.
+        // The batch's event commits these outcomes, so that its next delivery continues from them.
         let (event, ends) = (actor.event, actor.ends);
         let mut actor = Actor::copy(&envelope, actor.attempt);
         (actor.event, actor.ends) = (event, ends);
@@ -282,15 +284,15 @@ impl<'r> Batches<'r> {
         glue::load(self.runtime, &step.actor.of, node.resume, &step.frames, call.vars.clone()).await
     }
 
-    /// Decides a member, and continues from there. If its own code is at fault, the call is sent again alone.
-    async fn settle(
+    /// Commits the outcome of a member, and continues from there. If its own code is at fault, the call is sent again alone.
+    async fn commit(
         self,
         member: Member,
         outcome: Outcome,
         loaded: Result<Loaded, Fault>,
     ) -> Result<(), Fault> {
         let Member { mut step, call, .. } = member;
-        let decided = match loaded {
+        let commit = match loaded {
             Ok(loaded) => {
                 let ran = Ran { times: outcome.times, is_err: outcome.is_err };
                 Committer::new(self.runtime)
@@ -299,11 +301,41 @@ impl<'r> Batches<'r> {
             }
             Err(fault) => Err(fault),
         };
-        match decided.map(Commit::into_outcome) {
+        match commit.map(Commit::into_outcome) {
             Ok(Some(committed)) => Ok(dispatch::dispatch(self.runtime, step, committed).await?),
             Ok(None) => Ok(()),
             Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&step, &call).await,
             Err(fault) => Err(fault),
         }
     }
+}
+
+/// Runs a batch function on the arguments of several calls. Returns one outcome for each call.
+pub(super) fn run_function<'a>(
+    runtime: &'a Runtime,
+    index: FunctionIndex,
+    args: &'a [Bytes],
+    remaining: Duration,
+    about: &'a About,
+) -> BoxFuture<'a, Result<Vec<Outcome>, Fault>> {
+    Box::pin(async move {
+        let (function, _) = runtime.batch_function(index)?;
+        let Start::Batch(start) = runtime.code.functions[usize::from(index)] else {
+            return Err(Fault::Poison(format!("`{}` runs on one call", function.name)));
+        };
+        attempt::pace(runtime, function).await;
+
+        let limit = Duration::from_millis(function.attempts_ms()).min(remaining);
+        let began = Instant::now();
+        let has_err = |all: &Vec<Outcome>| all.iter().any(|outcome| outcome.is_err);
+        let outcomes =
+            attempt::run_with_limit(function, limit, about, 1, None, || start(args), has_err).await;
+        attempt::count(runtime, function, began, outcomes.as_ref().map(has_err));
+
+        let outcomes = outcomes?;
+        if outcomes.len() != args.len() {
+            return Err(Fault::Poison(wrong_count(function.name, args.len(), outcomes.len())));
+        }
+        Ok(outcomes)
+    })
 }

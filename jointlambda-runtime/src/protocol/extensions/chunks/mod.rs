@@ -5,7 +5,7 @@
 pub(crate) mod arrive;
 pub(crate) mod send;
 
-use std::{iter, sync::Arc, time::Duration};
+use std::{iter, mem, sync::Arc, time::Duration};
 
 use futures_util::{
     FutureExt,
@@ -13,14 +13,15 @@ use futures_util::{
 };
 
 use crate::{
-    backend::Delivery,
-    error::{Fault, GivenUp, chain},
+    error::{Fault, GivenUp, StoreError, chain},
     protocol::{
-        call::{Order, Read, Receiver},
+        call::{Execution, Read},
+        commit::Commit,
         dead_letter, dispatch,
+        failover::Sender,
         outcome::{self, Committed},
     },
-    runtime::actor::Actor,
+    runtime::{Runtime, actor::Actor},
     store::step::Step,
     wire::envelope::{Call, Ending, Envelope, Frame},
 };
@@ -35,132 +36,127 @@ const RESERVED: Duration = Duration::from_secs(1);
 /// The end of a branch, with its frames.
 type End = (Vec<Frame>, Ending);
 
-impl<'r> Receiver<'r> {
-    /// Runs the calls of an envelope.
-    pub(crate) fn chunk(
-        self,
-        actor: &'r Actor,
-        envelope: &'r Envelope,
-        order: Order,
-        delivery: Delivery,
-    ) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let reserved = (delivery.remaining / 10).min(RESERVED);
-            let delivery = Delivery { remaining: delivery.remaining - reserved, ..delivery };
-            let members = members(actor, envelope);
-            let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
-            // One read serves all calls whose outcomes are in one row.
-            let read = async { outcome::read_many(self.runtime, &steps).await.map(Arc::new) }.shared();
-            let runs: Vec<_> = iter::zip(0_usize.., members)
-                .map(|(number, (step, call))| {
-                    let read = read.clone();
-                    let committed = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
-                    self.member(step, call, order, delivery, committed.boxed())
-                })
-                .collect();
-            let (mut ended, mut done) = (Vec::new(), Ok(()));
-            for one in join_all(runs).await {
-                match one {
-                    Ok(end) => ended.extend(end),
-                    Err(fault) => done = done.and(Err(fault)),
-                }
-            }
-            done.and(send::end_together(self.runtime, actor, ended).await.map_err(Fault::from))
-        })
-    }
+/// Handles the event of a chunk: runs its calls.
+pub(crate) fn handle<'a>(
+    mut execution: Execution<'a>,
+    actor: &'a Actor,
+    envelope: &'a Envelope,
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        let runtime = execution.runtime;
+        execution.delivery.remaining -= (execution.delivery.remaining / 10).min(RESERVED);
 
-    /// Runs one of several calls. Returns the end of its branch, if that is its outcome. If the call itself
-    /// causes a failure, it is sent again alone, so that it does not affect the others.
-    async fn member(
-        self,
-        mut step: Step,
-        call: Call,
-        order: Order,
-        delivery: Delivery,
-        read: Read<'_>,
-    ) -> Result<Option<End>, Fault> {
-        if self.runtime.callee(call.node)?.1.at_most_once {
-            // Only a newer version of the program declares `at_most_once`, and the event is older.
-            self.sender.send_alone(&step, &call).await?;
-            return Ok(None);
+        let members = members(actor, envelope);
+        let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
+
+        // One read serves all calls whose outcomes are in one row.
+        let read = async { outcome::read_many(runtime, &steps).await.map(Arc::new) }.shared();
+        let runs: Vec<_> = iter::zip(0_usize.., members)
+            .map(|(number, (step, call))| {
+                let read = read.clone();
+                let committed = async move { Ok::<_, Fault>(read.await?.get(number).cloned().flatten()) };
+                run_member(execution, step, call, committed.boxed())
+            })
+            .collect();
+
+        let mut ended = Vec::new();
+        let mut result = Ok(());
+        for one in join_all(runs).await {
+            result = result.and(one.map(|end| ended.extend(end)));
         }
-        let committed = match self.outcome(&mut step, &call, order, delivery, read).await {
-            Ok(committed) => committed,
-            Err(fault) if !fault.is_of_the_code() => return Err(fault),
-            Err(fault) if fault.is_transient() => {
-                tracing::warn!(target: LOG_TARGET, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
-                self.sender.send_alone(&step, &call).await?;
-                return Ok(None);
-            }
-            // Another delivery cannot help.
-            Err(fault) => {
-                let attempts = fault.attempts().unwrap_or(delivery.attempt);
-                let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
-                self.fail(step, &call, given_up).await?;
-                return Ok(None);
-            }
-        };
-        match committed {
-            None => {}
-            Some(Committed::Ended(arrived)) if self.ends_branch(&step, &arrived)? => {
-                return Ok(Some((step.frames, arrived)));
-            }
-            Some(committed) => dispatch::dispatch(self.runtime, step, committed).await?,
+        result.and(send::end_together(runtime, actor, ended).await.map_err(Fault::from))
+    })
+}
+
+/// Runs one of several calls. Returns the end of its branch, if that is its outcome. If the call itself causes a fault, it is
+/// sent again alone, so that it does not affect the others.
+async fn run_member(
+    execution: Execution<'_>,
+    mut step: Step,
+    call: Call,
+    read: Read<'_>,
+) -> Result<Option<End>, Fault> {
+    let runtime = execution.runtime;
+
+    // Only a newer version of the binary declares `at_most_once`, and the event is older.
+    if runtime.callee(call.node)?.1.at_most_once {
+        return Sender::new(runtime).send_alone(&step, &call).await.map(|()| None);
+    }
+
+    match run_and_commit(execution, &mut step, &call, read).await {
+        Ok(Some(Committed::Ended(ending))) if ends_branch(runtime, &step, &ending)? => {
+            return Ok(Some((step.frames, ending)));
         }
-        Ok(None)
+        Ok(Some(committed)) => dispatch::dispatch(runtime, step, committed).await?,
+        Ok(None) => {}
+        Err(fault) if !fault.is_of_the_code() => return Err(fault),
+        Err(fault) if fault.is_transient() => {
+            tracing::warn!(target: LOG_TARGET, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
+            Sender::new(runtime).send_alone(&step, &call).await?;
+        }
+        // Another delivery cannot help.
+        Err(fault) => {
+            let attempts = fault.attempts().unwrap_or(execution.delivery.attempt);
+            let given_up = GivenUp { cause: fault.cause(), why: chain(&fault), attempts };
+            dead_letter::fail_step(runtime, step, &call, given_up).await?;
+        }
     }
+    Ok(None)
+}
 
-    /// Runs a call unless it is committed, and decides its outcome. Returns the outcome from which this execution
-    /// continues.
-    async fn outcome(
-        self,
-        step: &mut Step,
-        call: &Call,
-        order: Order,
-        delivery: Delivery,
-        read: Read<'_>,
-    ) -> Result<Option<Committed>, Fault> {
-        let found = self.run_unless_settled(step, call, order, delivery, read).await?;
-        // No call of a chunk continues in its process, so there is nothing to follow.
-        Ok(self.decide(step, found).await?.into_outcome())
+/// Runs a call unless it is committed, and commits its outcome. Returns the outcome that this execution has to dispatch.
+async fn run_and_commit(
+    execution: Execution<'_>,
+    step: &mut Step,
+    call: &Call,
+    read: Read<'_>,
+) -> Result<Option<Committed>, Fault> {
+    let result = execution.run_unless_committed(step, call, read).await?;
+
+    // No call of a chunk continues in its process, or is repeated there.
+    match execution.commit(step, result).await? {
+        Commit::Conflict => Err(StoreError::Throttled.into()),
+        commit => Ok(commit.into_outcome()),
     }
+}
 
-    /// Whether this outcome of a step is the value of its branch.
-    fn ends_branch(self, step: &Step, arrived: &Ending) -> Result<bool, Fault> {
-        Ok(arrived.ended.value().is_some() && self.runtime.node(step.node)?.tail)
-    }
+/// Whether this outcome of a step is the value of its branch.
+fn ends_branch(runtime: &Runtime, step: &Step, ending: &Ending) -> Result<bool, Fault> {
+    Ok(ending.ended.value().is_some() && runtime.node(step.node)?.tail)
+}
 
-    /// Handles an event that the platform has given up on: each call continues as an event of its own.
-    pub(crate) fn disband(
-        self,
-        actor: &'r Actor,
-        envelope: &'r Envelope,
-        attempts: u32,
-    ) -> BoxFuture<'r, Result<(), Fault>> {
-        Box::pin(async move {
-            let members = members(actor, envelope);
-            let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
-            let all = outcome::read_many(self.runtime, &steps).await?;
-            let (mut done, mut has_arrived) = (Ok(()), false);
-            for ((step, call), committed) in members.into_iter().zip(all) {
-                let Some(committed) = committed else {
-                    done = done.and(self.sender.send_alone(&step, &call).await);
-                    continue;
-                };
-                // Each arrival of the event would fire a full fan-in, and one is enough.
-                if let Committed::Ended(arrived) = &committed
-                    && arrived.stamp.event == actor.event
-                    && self.ends_branch(&step, arrived)?
-                    && std::mem::replace(&mut has_arrived, true)
-                {
-                    continue;
-                }
-                done =
-                    done.and(dead_letter::dispatch_abandoned(self.runtime, step, committed, attempts).await);
+/// Handles a chunk that was dead-lettered: each call continues as an event of its own.
+pub(crate) fn disband<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    envelope: &'a Envelope,
+    attempts: u32,
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        let members = members(actor, envelope);
+        let steps: Vec<Step> = members.iter().map(|(step, _)| step.clone()).collect();
+        let outcomes = outcome::read_many(runtime, &steps).await?;
+
+        let mut result = Ok(());
+        let mut has_arrived = false;
+        for ((step, call), committed) in members.into_iter().zip(outcomes) {
+            let Some(committed) = committed else {
+                result = result.and(Sender::new(runtime).send_alone(&step, &call).await);
+                continue;
+            };
+
+            // Each arrival of the event would continue from a due fan-in, and one is enough.
+            if let Committed::Ended(ending) = &committed
+                && ending.stamp.event == actor.event
+                && ends_branch(runtime, &step, ending)?
+                && mem::replace(&mut has_arrived, true)
+            {
+                continue;
             }
-            done
-        })
-    }
+            result = result.and(dead_letter::dispatch_abandoned(runtime, step, committed, attempts).await);
+        }
+        result
+    })
 }
 
 /// The calls of an envelope, with their steps.

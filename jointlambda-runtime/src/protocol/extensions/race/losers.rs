@@ -17,6 +17,7 @@ use crate::{
     error::{Fault, chain},
     id::{Digest, Incarnation, RowKey},
     protocol::{
+        call::{Execution, Read, ReadTime},
         extensions::{delivery::sweepers::SweeperOf, fail_fast, race},
         fan_in::{self, arrivals_in},
         outcome::{self, Committed},
@@ -56,6 +57,29 @@ pub(crate) enum Guard {
     All,
 }
 
+impl Guard {
+    pub(in crate::protocol) fn of(execution: Execution<'_>) -> Self {
+        let may_be_late = execution.read_time == ReadTime::AfterResend || execution.delivery.attempt > 1;
+        if may_be_late { Guard::All } else { Guard::LaterSteps }
+    }
+}
+
+/// Awaits the read of a call's outcome, and reads at the same time whether the call has lost a race.
+pub(in crate::protocol) async fn read_beside(
+    execution: Execution<'_>,
+    call: &Step,
+    read: Read<'_>,
+) -> Result<Option<Committed>, Fault> {
+    let runtime = execution.runtime;
+
+    match futures_util::join!(read, read_if_lost(runtime, call, Guard::of(execution))) {
+        (Ok(None), Ok(lost)) => Ok(lost),
+        // The first call of a branch does not depend on the table of the race.
+        (Ok(None), Err(fault)) if is_guarded(runtime, call, Guard::LaterSteps) => Err(fault),
+        (read, _) => read,
+    }
+}
+
 /// Whether a call must read join rows before it begins.
 pub(crate) fn is_guarded(runtime: &Runtime, call: &Step, guard: Guard) -> bool {
     guards(runtime, call, guard).next().is_some()
@@ -73,11 +97,7 @@ fn guards(runtime: &Runtime, call: &Step, guard: Guard) -> impl Iterator<Item = 
 }
 
 /// What counts in the place of an open call's outcome: [`Committed::Gone`] if its branch has lost.
-pub(crate) async fn read_if_lost(
-    runtime: &Runtime,
-    call: &Step,
-    guard: Guard,
-) -> Result<Option<Committed>, Fault> {
+async fn read_if_lost(runtime: &Runtime, call: &Step, guard: Guard) -> Result<Option<Committed>, Fault> {
     let depths = guards(runtime, call, guard).collect();
     Ok(has_lost(runtime, &call.actor.of, &call.frames, depths).await?.then_some(Committed::Gone))
 }

@@ -11,6 +11,7 @@
 //! | when to send it | the same, or none | waits |
 //! | when to send it again | when it was sent | is in flight |
 
+pub(crate) mod attempts;
 pub(crate) mod moved;
 
 use std::time::Duration;
@@ -18,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use self::attempts::{Again, Attempts};
 use super::{
     delivery::{delayed, kept::KeptCall, queued},
     limits::Limits,
@@ -31,7 +33,6 @@ use crate::{
     lang::machine::Outcome,
     protocol::{
         end,
-        execute::{Again, Attempts},
         failover::{Outgoing, SendMode, Sender},
         outcome,
     },
@@ -77,7 +78,7 @@ impl Phase {
 ///
 /// # Errors
 /// The call has failed for good, or this delivery has failed and the platform makes another one.
-pub(crate) fn schedule_retry<'a>(
+fn schedule_retry<'a>(
     runtime: &'a Runtime,
     step: &'a Step,
     at: &'a Step,
@@ -104,27 +105,19 @@ pub(crate) fn schedule_retry<'a>(
     })
 }
 
-pub(crate) fn encode_err(runtime: &Runtime, call: &Step, outcome: &Outcome) -> Option<Bytes> {
+fn encode_err(runtime: &Runtime, call: &Step, outcome: &Outcome) -> Option<Bytes> {
     (runtime.err_codec(call.node)?.encode)(&*outcome.value).ok()
 }
 
 /// Keeps the `Err` of an attempt. It is the outcome if no later attempt returns.
-pub(crate) async fn keep_err(
-    runtime: &Runtime,
-    call: &Step,
-    attempt: u32,
-    err: Option<Bytes>,
-) -> Result<(), Fault> {
+async fn keep_err(runtime: &Runtime, call: &Step, attempt: u32, err: Option<Bytes>) -> Result<(), Fault> {
     let Some(err) = err.filter(|err| err.len() <= ROW_INLINE_MAX) else { return Ok(()) };
     let rows = runtime.rows(runtime.callee(call.node)?.1.on)?;
     rows.create(&call.row().err_of(attempt), &call.actor.term, codec::pack_row(&err)).await.map(drop)
 }
 
 /// Reads what earlier deliveries have recorded about the attempts of a call.
-pub(crate) fn earlier_attempts<'a>(
-    runtime: &'a Runtime,
-    call: &'a Step,
-) -> BoxFuture<'a, Result<Attempts, Fault>> {
+fn earlier_attempts<'a>(runtime: &'a Runtime, call: &'a Step) -> BoxFuture<'a, Result<Attempts, Fault>> {
     Box::pin(async move {
         let Some(codec) = runtime.err_codec(call.node) else { return Ok(Attempts::default()) };
         let (rows, key) = (runtime.rows(runtime.callee(call.node)?.1.on)?, call.row());
