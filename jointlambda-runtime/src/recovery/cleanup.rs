@@ -16,7 +16,10 @@ use crate::{
     lang::cleanup::{AbortReason, Aborted, CleanupSite},
     protocol::{
         end,
-        extensions::delivery::{delayed, queued},
+        extensions::{
+            children,
+            delivery::{delayed, queued},
+        },
         start,
     },
     runtime::{Runtime, actor::Actor},
@@ -174,7 +177,7 @@ impl<'r> CleanupStarter<'r> {
             (Actor::client_or_sweep(id, term), Note { aborted: Some(aborted.into()), ..Note::default() });
         // If its event is lost, the first check of the new run sends its calls.
         let since = run.ended_at().unwrap_or(actor.term.started_at);
-        start::create_as_guest(
+        children::create_as_guest(
             (&guest, &site.run),
             &actor,
             (&key, input),

@@ -15,8 +15,8 @@ use crate::{
     id::{RunId, check_key},
     lang::child::{ChildOutcome, LAUNCH, Launch, MAX_DEPTH, key_is_taken, too_deep},
     protocol::{
-        extensions::{delivery::sweepers::SweeperOf, late, max_calls::repetitions},
-        start::{self, Begin},
+        extensions::{children, delivery::sweepers::SweeperOf, late, max_calls::repetitions},
+        start::Begin,
     },
     runtime::{Runtime, actor::Actor},
     store::{
@@ -261,7 +261,7 @@ impl<'r> Gate<'r> {
         };
         let actor = Actor::client_or_sweep(run, term);
         rows.inherit_tags(&actor, inherited).await?;
-        start::create_as_guest(
+        children::create_as_guest(
             (&guest, site),
             &actor,
             (key, input),

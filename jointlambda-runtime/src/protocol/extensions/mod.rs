@@ -23,6 +23,7 @@ pub(crate) mod interrupt;
 pub(crate) mod late;
 pub(crate) mod limits;
 pub(crate) mod max_calls;
+pub(crate) mod messages;
 pub(crate) mod outbox;
 pub(crate) mod pure;
 pub(crate) mod pure_fan_in;
@@ -50,10 +51,11 @@ use futures_util::{
 use tokio::time::Instant;
 
 use crate::{
-    backend::{Arrival, Arrived, Row, Sent},
+    backend::{Arrival, Arrived, Measured, Row, Sent},
     backoff,
     definition::{CloudIndex, FunctionDef, FunctionIndex, NodeDef, NodeKind},
     error::{Cause, Failed, Fault, GivenUp, StoreError},
+    id::RunId,
     lang::{current::About, machine::Outcome, transaction::Open},
     protocol::{
         call::{CallResult, Execution, Read},
@@ -65,24 +67,116 @@ use crate::{
             self, Attempted, FunctionRun,
             attempt::{Attempt, Plan},
         },
-        extensions::limits::Permit,
+        extensions::{delivery::sweepers::SweeperOf, limits::Permit},
         failover::{Outgoing, SendMode, Sender},
         fan_in::Branch,
         glue::Loaded,
         outcome::{Committed, Successor},
+        start::{Begin, Extras, RunSpec},
     },
     runtime::{Runtime, actor::Actor, process::Process},
     store::{
         payload::Base,
         runs::{OnEnd, Run},
-        series::Hold,
+        series::{Hold, Member},
         step::{DueFanIn, Home, Step},
     },
     time::Timestamp,
-    wire::envelope::{Call, Continuation, Ended, Ending, Frame},
+    wire::{
+        envelope::{Call, Continuation, Ended, Ending, Frame, Term},
+        note::Note,
+        record::{Relations, RunRecord},
+    },
 };
 
 // The start of a run: `start.rs`.
+
+/// A client is about to start a run. An error refuses that.
+pub(super) async fn before_start(runtime: &Runtime, run: &RunId, term: &Term) -> Result<(), Fault> {
+    // While a workflow moves to other tables, a key must not start a run in both.
+    if runtime.fence_old_tables(run, term.started_at).await?
+        && runtime.find_in_old_tables(run).await?.is_some()
+    {
+        let why = "a database of `moved_from` has just started this key".to_owned();
+        return Err(StoreError::Unavailable(why).into());
+    }
+    Ok(())
+}
+
+/// The first glue of a client's run is about to run.
+pub(super) fn before_first_glue(actor: &Actor, extras: &Extras<'_>) {
+    actor.tags.add(extras.tags.iter().cloned());
+}
+
+/// The first glue of a client's run has returned, and nothing is stored yet.
+pub(super) fn after_first_glue(runtime: &Runtime, actor: &Actor, first: &Continuation, extras: &Extras<'_>) {
+    if extras.rehearses {
+        rehearsal::rehearse(runtime, actor, first.clone());
+    }
+}
+
+/// Nothing can refuse a client's start any more, and its run row is next.
+pub(super) async fn before_creation(
+    runtime: &Runtime,
+    actor: &Actor,
+    extras: &Extras<'_>,
+) -> Result<(), Fault> {
+    messages::store_first(runtime, actor, extras).await
+}
+
+/// What the row of a new run records about other runs and versions.
+pub(super) fn relations_of(runtime: &Runtime, spec: &RunSpec<'_>) -> Relations {
+    Relations {
+        parent: spec.parent.cloned().map(Box::new),
+        topics: messages::topic_records(runtime, spec.topics_before),
+        lock: runtime.locked(spec.links),
+    }
+}
+
+/// Creates the row of a run, unless it exists. Returns the existing run, and whether the table has sent the first events.
+pub(super) async fn create_run_row(
+    runtime: &Runtime,
+    actor: &Actor,
+    spec: &RunSpec<'_>,
+    record: &RunRecord,
+    first: &Continuation,
+) -> Result<(Option<Run>, Sent), Fault> {
+    let rows = runtime.home_rows();
+    let events = outbox::events_with_run_row(runtime, actor, spec, record.objects, first);
+
+    let may_hold = runtime.code.links.holds_series && Member::of(spec.key).is_some();
+    let cleanup = runtime.cleanup_of_new_run(spec.note.cleanup.as_deref()).filter(|_| spec.has_cleanup);
+    let note = Note { cleanup, may_hold, ..spec.note.clone() };
+
+    // These indexes are written before the row, so that no list can miss a run that exists.
+    rows.index_successor(actor, note.first_started_at).await?;
+    rows.store_tags(actor).await?;
+
+    let input = spec.encoded.cloned().unwrap_or_default();
+    rows.create_run(&actor.run, (record, &input, note), &events, spec.transaction).await
+}
+
+/// The row of a run is new. `Break` means that its creator does not dispatch the first continuation.
+pub(super) async fn after_creation(
+    runtime: &Runtime,
+    actor: &Actor,
+    spec: &RunSpec<'_>,
+    sent: Sent,
+) -> ControlFlow<()> {
+    runtime.record(
+        spec.transaction.map_or(Measured::RunStarted, |_| Measured::RunUncommitted(runtime.deployment)),
+    );
+
+    match sent {
+        Sent::No if !runtime.is_guest && !runtime.is_passive => return Continue(()),
+        // The creator of a child lacks the child's functions, so it leaves the dispatch to the child's sweeper.
+        Sent::No if runtime.is_guest && spec.as_guest == Begin::Now => {
+            SweeperOf::own(runtime).attend(actor).await
+        }
+        Sent::No | Sent::Yes => {}
+    }
+    Break(())
+}
 
 // A call: `call.rs`.
 

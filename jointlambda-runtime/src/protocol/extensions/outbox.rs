@@ -5,7 +5,10 @@ use super::delivery::workers;
 use crate::{
     backend::{Invocation, SWEEPER},
     definition::CloudIndex,
-    protocol::failover::Sender,
+    protocol::{
+        failover::Sender,
+        start::{Begin, RunSpec},
+    },
     runtime::{Runtime, actor::Actor, process::Process},
     wire::envelope::{CloudSet, Continuation, Envelope, Frame, Task},
 };
@@ -15,9 +18,9 @@ const MOST: usize = 256;
 /// How many bytes these events can have together.
 const MOST_BYTES: usize = 1024 * 1024;
 
-/// The events to send with a row in the table of `home`. Empty if that table cannot send events, if this process goes on
+/// The events to send with a row in the table of `home`. Empty if that table cannot send events, if this process continues
 /// with the call itself, or if the next step needs more than events for that cloud.
-pub(crate) fn events_with_row(
+pub(super) fn events_with_row(
     runtime: &Runtime,
     home: CloudIndex,
     process: Option<Process>,
@@ -27,10 +30,26 @@ pub(crate) fn events_with_row(
     events(runtime, home, process, around, continuation).unwrap_or_default()
 }
 
-/// The event that makes a sweeper dispatch the first continuation of a run.
-pub(crate) fn beginning(runtime: &Runtime, actor: &Actor) -> Invocation {
-    let envelope = Sender::new(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
-    sealed(runtime, SWEEPER, &envelope)
+/// The events to send with the row of a new run.
+pub(super) fn events_with_run_row(
+    runtime: &Runtime,
+    actor: &Actor,
+    spec: &RunSpec<'_>,
+    objects: CloudSet,
+    first: &Continuation,
+) -> Vec<Invocation> {
+    if runtime.is_guest && spec.as_guest == Begin::Later {
+        return Vec::new();
+    }
+    let mut events = events_with_row(runtime, runtime.definition.home, None, (actor, &[], objects), first);
+
+    // A caller's transaction and a guest cannot dispatch themselves, so they have the sweeper do it.
+    let needs_sweeper = spec.transaction.is_some() || runtime.is_guest && runtime.home_rows().sends_events();
+    if events.is_empty() && needs_sweeper {
+        let envelope = Sender::new(runtime).envelope(actor, Vec::new(), CloudSet::NONE, Task::Attend);
+        events.push(sealed(runtime, SWEEPER, &envelope));
+    }
+    events
 }
 
 fn sealed(runtime: &Runtime, function: &'static str, envelope: &Envelope) -> Invocation {
