@@ -7,8 +7,9 @@ use tokio::time::Instant;
 use super::{
     SweepResult,
     export::{self, Turn},
-    needs::{self, Duty, NextCheck},
+    needs::{self, Duty},
     takeover::{self, Visited},
+    timing::{self, NextScan, Progress},
 };
 use crate::{
     backend::Row,
@@ -31,14 +32,10 @@ use crate::{
         timers::{Timer, Timers},
         topics,
     },
-    time::{DAY_MS, Timestamp},
+    time::Timestamp,
     waits::orphans,
     wire::envelope::{CloudSet, Ended, Failure},
 };
-
-const RETRY_AFTER_GAP_MS: u64 = 10 * 60_000;
-/// A timer that is overdue by so many of the shortest pauses was seen by no sweep.
-const GAP_PAUSES: u64 = 5;
 
 /// What a runtime has of a run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,7 +91,7 @@ impl<'r> Keeper<'r> {
             if is_ending && self.run.note.may_hold && !self.is_of_own_workflow().await? {
                 return match self.yields() {
                     true => Ok(()),
-                    false => self.pass_on(self.now + self.runtime.pause(DAY_MS)).await,
+                    false => self.set_timer(Progress::OfOtherWorkflow).await.map(drop),
                 };
             }
 
@@ -103,7 +100,7 @@ impl<'r> Keeper<'r> {
                     duties = &[Duty::Stop];
                 }
                 // This comes first, so that a run that fails every time does not keep others from their turn.
-                self.postpone().await?;
+                self.set_timer(Progress::Begun).await?;
             }
 
             for duty in duties {
@@ -141,7 +138,7 @@ impl<'r> Keeper<'r> {
             }
             (Duty::Stop, Tables) if earlier::stop(runtime, run, until).await? => {}
             // The next sweep stops the rest.
-            (Duty::Stop, Tables) if is_past(until) => self.rows().check_at(run, self.now).await?,
+            (Duty::Stop, Tables) if is_past(until) => _ = self.set_timer(Progress::PartlyStopped).await?,
             (Duty::Stop, Tables | Row) => Stranded::of(runtime).cancel(run).await?,
 
             (Duty::StartCleanup, Code | Tables | Row) => self.start_cleanup().await?,
@@ -170,13 +167,7 @@ impl<'r> Keeper<'r> {
         self.access == Access::Row && self.overdue_ms() < Some(2 * self.runtime.pause(0))
     }
 
-    /// Postpones a run for which this keeper can do nothing. After a time without sweeps, no other keeper has had its turn yet.
-    async fn pass_on(self, later: Timestamp) -> Result<(), Fault> {
-        let follows_gap = self.overdue_ms() > Some(GAP_PAUSES * self.runtime.pause(0));
-        self.rows().check_at(self.run, if follows_gap { self.now } else { later }).await
-    }
-
-    fn overdue_ms(self) -> Option<u64> {
+    pub(super) fn overdue_ms(self) -> Option<u64> {
         self.run.check_at.and_then(|at| self.now.checked_sub(at))
     }
 
@@ -221,38 +212,21 @@ impl<'r> Keeper<'r> {
             tracing::warn!(run = %run.actor.run, fault = chain(fault), "failed to check a part of a run");
         }
 
-        // The next time of an old call may be a day away. So the first check after a time without workers does not count
-        // while a call is open: the one that `postpone` has set sends it once more if it is still lost.
-        let is_first = self.follows_gap() && run.check_at.is_some_and(|at| self.is_hours_after(at));
-        if is_first && (resumed.done.is_err() || resumed.waits.is_busy) {
-            return Ok(());
-        }
-
-        // A check that has sent something is recorded. Otherwise the next one would send the same calls again.
-        if resumed.is_whole || resumed.sent > 0 {
-            return self.schedule(&resumed).await;
-        }
-
-        // The calls that this check would have sent stay due. A cancellation has set an earlier time meanwhile.
-        if self.rows().state_of(&run.actor).await?.is_cancelled() {
-            return Ok(());
-        }
-        let has_failed = self.follows_gap() && resumed.done.is_err();
-        self.rows().check_at(run, if has_failed { self.next_try() } else { self.by_age() }).await
+        self.set_timer(Progress::Walked { found: &resumed, at: self.rows().now() }).await.map(drop)
     }
 
     async fn move_if_busy(self) -> Result<(), Fault> {
         let Visited::Idle(waits) = takeover::check(self.runtime, self.run).await?.logged(self.run) else {
             return Ok(());
         };
-        self.schedule(&Resumed { sent: 0, is_whole: true, done: Ok(()), parts: waits.asked.len(), waits })
-            .await
+
+        let found = &Resumed { sent: 0, is_whole: true, done: Ok(()), parts: waits.asked.len(), waits };
+        self.set_timer(Progress::Walked { found, at: self.rows().now() }).await.map(drop)
     }
 
     async fn start_cleanup(self) -> Result<(), Fault> {
-        let Keeper { runtime, run, now, .. } = self;
-        let pause = runtime.pause(now.saturating_sub(run.ended_at().unwrap_or(now)));
-        self.rows().record_check(run, now, now.saturating_add(pause)).await?;
+        let Keeper { runtime, run, .. } = self;
+        self.set_timer(Progress::StartingCleanup).await?;
         end::finish_ended(runtime, run).await?;
 
         match CleanupStarter::of(runtime, run) {
@@ -266,21 +240,14 @@ impl<'r> Keeper<'r> {
     /// exported. Returns this sweep's turn to do that.
     async fn retire(self) -> Result<Option<Turn>, Fault> {
         let Keeper { runtime, run, now, .. } = self;
-        let key = RowKey::run(&run.actor.run);
-        let started_at = run.record.term.started_at;
-        let (timer, next) = match self.exports {
-            true => (Timer::Export { started_at }, now.saturating_add(runtime.pause(0))),
-            false => (Timer::RunCheck { started_at }, self.by_age()),
-        };
-        Timers::of_deployment(self.rows(), run.record.deployment).set(&key, timer, next, now).await?;
+        let next = self.set_timer(Progress::Retiring).await?;
 
         if let Err(fault) = end::finish_ended(runtime, run).await {
-            // Its objects have to be deleted, also while the collector is down.
-            self.check_next(next).await?;
+            self.set_timer(Progress::NotRetired).await?;
             return Err(fault);
         }
-        if self.exports {
-            return Ok(Some(Turn { key, next }));
+        if let NextScan::Export(next) = next {
+            return Ok(Some(Turn { key: RowKey::run(&run.actor.run), next }));
         }
 
         // Its own version may come back, and export it. Only that keeps a run without a parent or a cleanup in the run index.
@@ -293,29 +260,35 @@ impl<'r> Keeper<'r> {
         Ok(None)
     }
 
-    /// Sets the next check by the run's age. Calls are sent again by the time of the last check, so only one counts that can send.
-    async fn postpone(self) -> Result<(), Fault> {
-        match self.access {
-            // If this check fails, the calls must stay due. Their next time may be a day away.
-            Access::Code if self.follows_gap() => self.rows().check_at(self.run, self.next_try()).await,
-            Access::Code => self.rows().record_check(self.run, self.now, self.by_age()).await,
-            Access::Tables => self.rows().check_at(self.run, self.by_age()).await,
-            Access::Row => self.pass_on(self.by_age()).await,
-        }
-    }
+    /// Writes the time of the run's next scan, and returns the decision.
+    async fn set_timer(self, progress: Progress<'_>) -> Result<NextScan, Fault> {
+        let Keeper { run, now, .. } = self;
+        let rows = self.rows();
+        let started_at = run.record.term.started_at;
+        let set_for_ended = async |timer, at| {
+            Timers::of_deployment(rows, run.record.deployment)
+                .set(&RowKey::run(&run.actor.run), timer, at, now)
+                .await
+        };
 
-    /// Sets the next check if the run's age alone does not give the right time.
-    async fn schedule(self, found: &Resumed) -> Result<(), Fault> {
-        match needs::next_check(self.runtime, self.run, self.now, found) {
-            // This records the check. A later time could delay one that a client has just asked for.
-            NextCheck::ByAge if self.follows_gap() => self.check_next(self.rows().soon()).await,
-            NextCheck::ByAge => Ok(()),
-            NextCheck::Sooner(at) => self.check_next(at).await,
-            NextCheck::Idle { at, soon } => {
-                self.check_next(at).await?;
-                if self.has_changed(&found.waits).await? { self.check_next(soon).await } else { Ok(()) }
+        let next = timing::next_scan(self, progress);
+        match next {
+            NextScan::Unchanged => {}
+            NextScan::AtUnlessCancelled(_) if rows.state_of(&run.actor).await?.is_cancelled() => {}
+            NextScan::At(at) | NextScan::AtUnlessCancelled(at) => rows.check_at(run, at).await?,
+            NextScan::Recorded(at) => rows.record_check(run, now, at).await?,
+            NextScan::Idle { at, if_changed } => {
+                rows.record_check(run, now, at).await?;
+                if let Progress::Walked { found, .. } = progress
+                    && self.has_changed(&found.waits).await?
+                {
+                    rows.record_check(run, now, if_changed).await?;
+                }
             }
+            NextScan::Retire(at) => set_for_ended(Timer::RunCheck { started_at }, at).await?,
+            NextScan::Export(at) => set_for_ended(Timer::Export { started_at }, at).await?,
         }
+        Ok(next)
     }
 
     /// Whether a client has sent the run something, or begun to cancel it, since this check. Such a client may have
@@ -330,32 +303,6 @@ impl<'r> Keeper<'r> {
         let filled = |row: Option<Row>| row.map_or(0, |row| row.slots.len());
         let has_outcome = waits.asked.iter().zip(rows).any(|((_, before), row)| filled(row) != *before);
         Ok(is_cancelled || has_message || has_outcome)
-    }
-
-    /// Records this check, and sets the next one to `at`, or to the deadline if that is earlier.
-    async fn check_next(self, at: Timestamp) -> Result<(), Fault> {
-        let at = self.runtime.check_at(&self.run.record.term, self.now, at);
-        self.rows().record_check(self.run, self.now, at).await
-    }
-
-    /// Whether its own version has not checked the run for hours, because it was idle or had no workers.
-    fn follows_gap(self) -> bool {
-        let last = self.run.checked_at.unwrap_or(self.run.record.term.started_at);
-        self.access == Access::Code && self.is_hours_after(last)
-    }
-
-    /// Whether more time has passed than between any two checks of a busy run.
-    fn is_hours_after(self, time: Timestamp) -> bool {
-        self.now.saturating_sub(time) > 2 * self.runtime.pause(DAY_MS)
-    }
-
-    /// When such a check is repeated.
-    fn next_try(self) -> Timestamp {
-        self.by_age().min(self.now.saturating_add(RETRY_AFTER_GAP_MS))
-    }
-
-    fn by_age(self) -> Timestamp {
-        self.runtime.next_check(&self.run.record.term, self.now)
     }
 
     fn rows(self) -> Rows<'r> {

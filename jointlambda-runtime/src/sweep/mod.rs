@@ -10,6 +10,7 @@ mod needs;
 mod other_versions;
 mod removals;
 mod takeover;
+mod timing;
 mod waits;
 
 use std::time::Duration;

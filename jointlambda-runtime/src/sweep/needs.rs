@@ -1,8 +1,6 @@
-//! What a run needs, and when to check it again. The answers are the same for every version, and take no request.
+//! What a sweep has to do for a run. The answers are the same for every version, and take no request.
 
 use crate::{
-    recovery::recoverer::Resumed,
-    runtime::Runtime,
     store::{
         runs::{Run, RunState},
         series::Member,
@@ -27,14 +25,26 @@ pub(super) enum Duty {
     Retire,
 }
 
-/// When a run is checked next.
-pub(super) enum NextCheck {
-    /// After a pause that grows with its age.
-    ByAge,
-    /// It has lately continued from a wait, so the pauses grow from there.
-    Sooner(Timestamp),
-    /// It only waits. If something has come for it during the check, the next one is `soon`.
-    Idle { at: Timestamp, soon: Timestamp },
+/// Why a run is visited before its timer is due.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Occasion {
+    /// This process has found its workers gone. A run that was in a call may have no due timer for an hour.
+    Release,
+    /// Its timer is due soon. Each signal or message sets such a timer.
+    Timer,
+}
+
+impl Duty {
+    /// Whether a sweep of another version does the duty on this occasion, without waiting for the run's timer.
+    pub(super) fn is_due_on(self, occasion: Occasion) -> bool {
+        match self {
+            Duty::Advance => true,
+            Duty::KeepSeries | Duty::Stop | Duty::StartCleanup | Duty::Retire => {
+                occasion == Occasion::Release
+            }
+            Duty::Expire => false,
+        }
+    }
 }
 
 /// The duties for a run, in their order.
@@ -53,32 +63,4 @@ pub(super) fn duties(run: &Run, now: Timestamp, is_past_deadline: bool) -> &'sta
         RunState::Ended(_) | RunState::Redriven(..) | RunState::Moved(..) => &[Duty::Retire],
         RunState::Gone => &[],
     }
-}
-
-/// The next check of an open run, after one at `now` that has found this.
-pub(super) fn next_check(runtime: &Runtime, run: &Run, now: Timestamp, found: &Resumed) -> NextCheck {
-    let soon = now.saturating_add(runtime.soon_ms(found.parts as u64));
-    let is_idle = found.is_whole && found.sent == 0 && !found.waits.is_busy;
-
-    match (found.waits.until, found.waits.woken) {
-        (Some(until), _) if is_idle => {
-            // The wait has its own timer, which comes first.
-            let at = until.saturating_add(runtime.pause(0)).min(now.saturating_add(DAY_MS)).max(soon);
-            NextCheck::Idle { at, soon }
-        }
-        (_, Some(woken)) => {
-            let at = now.saturating_add(runtime.pause(now.saturating_sub(woken))).max(soon);
-            if at < runtime.next_check(&run.record.term, now) {
-                NextCheck::Sooner(at)
-            } else {
-                NextCheck::ByAge
-            }
-        }
-        (_, None) => NextCheck::ByAge,
-    }
-}
-
-/// Whether the last check has found a run idle for a day, and nobody has asked for an earlier one since.
-pub(super) fn is_left_idle(run: &Run) -> bool {
-    run.checked_at.is_some_and(|at| run.check_at == Some(at.saturating_add(DAY_MS)))
 }

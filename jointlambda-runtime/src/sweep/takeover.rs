@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::{
     AT_ONCE, SweepResult,
     keeper::Keeper,
-    needs::{self, Duty},
+    needs::{self, Duty, Occasion},
+    timing,
 };
 use crate::{
     backend::{Band, Row},
@@ -60,15 +61,6 @@ enum InLockFile {
     Unknown,
 }
 
-/// Why a run is visited before its timer is due.
-#[derive(Clone, Copy, PartialEq)]
-enum Occasion {
-    /// This process has found its workers gone. A run that was in a call may have no due timer for an hour.
-    Release,
-    /// Its timer is due soon. Each signal or message sets such a timer.
-    Timer,
-}
-
 /// Moves an open run if a worker of its own version would have something to do.
 pub(super) fn move_if_busy<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<Visited, Fault>> {
     Box::pin(visit_open(runtime, run, Occasion::Timer))
@@ -76,7 +68,7 @@ pub(super) fn move_if_busy<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<
 
 /// The same at the daily check of a run, which also finds out whether an idle one could move.
 pub(super) fn check<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Result<Visited, Fault>> {
-    let occasion = if needs::is_left_idle(run) { Occasion::Release } else { Occasion::Timer };
+    let occasion = if timing::is_left_idle(run) { Occasion::Release } else { Occasion::Timer };
     Box::pin(visit_open(runtime, run, occasion))
 }
 
@@ -221,7 +213,7 @@ impl<'r> Takeover<'r> {
         };
         let run = self.runtime.home_rows().resolve(Run::of(id, &row)?).await?;
         if run.record.deployment != self.deployment
-            || occasion == Occasion::Timer && needs::is_left_idle(&run)
+            || occasion == Occasion::Timer && timing::is_left_idle(&run)
         {
             return Ok(InLockFile::Known);
         }
@@ -233,15 +225,12 @@ impl<'r> Takeover<'r> {
         }
 
         let keeper = Keeper::new(self.runtime, &run, Some(self.until));
-        for &duty in needs::duties(&run, keeper.now, keeper.now >= run.record.term.deadline) {
-            match (duty, occasion) {
+        let duties = needs::duties(&run, keeper.now, keeper.now >= run.record.term.deadline);
+        for &duty in duties.iter().filter(|duty| duty.is_due_on(occasion)) {
+            match duty {
                 // A refusal is logged when the run's timer is due.
-                (Duty::Advance, _) => _ = Box::pin(visit_open(self.runtime, &run, occasion)).await?,
-                (Duty::KeepSeries | Duty::Stop | Duty::StartCleanup | Duty::Retire, Occasion::Release) => {
-                    Box::pin(keeper.perform(duty, &mut SweepResult::default())).await?;
-                }
-                (Duty::KeepSeries | Duty::Stop | Duty::StartCleanup | Duty::Retire, Occasion::Timer)
-                | (Duty::Expire, _) => {}
+                Duty::Advance => _ = Box::pin(visit_open(self.runtime, &run, occasion)).await?,
+                duty => Box::pin(keeper.perform(duty, &mut SweepResult::default())).await?,
             }
         }
         Ok(InLockFile::Known)
