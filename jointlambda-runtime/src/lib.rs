@@ -1,4 +1,5 @@
-//! The protocol of jointlambda: how functions commit outcomes and start what follows.
+//! The protocol of jointlambda: how functions commit outcomes and start what follows. To read it, begin with
+//! `protocol/mod.rs`.
 //!
 //! This crate touches no network and no disk: clouds are behind the traits of [`backend`]. Users depend on
 //! the crate `jointlambda`, which re-exports what they need.

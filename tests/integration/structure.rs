@@ -8,7 +8,8 @@ use std::{
     process::Command,
 };
 
-use syn::{Item, UseTree, visit::Visit};
+use proc_macro2::{TokenStream, TokenTree};
+use syn::{Item, UseTree, Visibility, visit::Visit};
 
 pub(crate) fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -243,6 +244,122 @@ fn check_layers(source: &Path) {
                 file.display()
             );
         }
+    }
+}
+
+const PROTOCOL: &str = "jointlambda-runtime/src/protocol";
+
+/// The tokens of a file's code, without its comments, its literals and the tests at its end.
+fn tokens_of(file: &Path) -> Vec<String> {
+    fn flatten(tokens: TokenStream, into: &mut Vec<String>) {
+        for token in tokens {
+            match token {
+                TokenTree::Group(group) => flatten(group.stream(), into),
+                TokenTree::Literal(_) => {}
+                other => into.push(other.to_string()),
+            }
+        }
+    }
+
+    let source = fs::read_to_string(file).unwrap();
+    let mut tokens = Vec::new();
+    flatten(source.split("#[cfg(test)]").next().unwrap().parse().unwrap(), &mut tokens);
+    tokens
+}
+
+fn items_of(file: &Path) -> Vec<Item> {
+    syn::parse_file(&fs::read_to_string(file).unwrap()).unwrap().items
+}
+
+/// The files of the plain protocol, and those of its extensions.
+fn protocol_files() -> (Vec<PathBuf>, Vec<PathBuf>) {
+    let folder = workspace().join(PROTOCOL);
+    let mut all = Vec::new();
+    files(&folder, &mut all);
+    all.into_iter().partition(|file| !file.starts_with(folder.join("extensions")))
+}
+
+/// The names of the optional features. Each has a module behind the door.
+fn features() -> BTreeSet<String> {
+    let door = items_of(&workspace().join(PROTOCOL).join("extensions/mod.rs"));
+    let names: BTreeSet<_> = door
+        .iter()
+        .filter_map(|item| if let Item::Mod(module) = item { Some(module.ident.to_string()) } else { None })
+        .collect();
+
+    assert!(["batch", "retry", "waits"].iter().all(|name| names.contains(*name)), "{names:?}");
+    names
+}
+
+#[test]
+fn the_plain_protocol_names_no_optional_feature() {
+    let features = features();
+    let folder = workspace().join(PROTOCOL);
+
+    for file in protocol_files().0 {
+        // A file further down may describe a feature's data, such as the transaction of a start, but has no path to it.
+        let is_plain = file.parent() == Some(&folder);
+        let tokens = tokens_of(&file);
+
+        for (at, token) in tokens.iter().enumerate().filter(|(_, token)| features.contains(*token)) {
+            let is_path = tokens[at + 1..].starts_with(&[":".into(), ":".into()])
+                || tokens[..at].ends_with(&[":".into(), ":".into()]);
+            assert!(
+                !is_plain && !is_path,
+                "{} names `{token}`: call a function of extensions/mod.rs instead",
+                file.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn no_feature_has_a_way_around_the_door() {
+    let (plain, extensions) = protocol_files();
+    let plain_types: BTreeSet<_> = plain
+        .iter()
+        .flat_map(|file| items_of(file))
+        .filter_map(|item| match item {
+            Item::Struct(item) => Some(item.ident),
+            Item::Enum(item) => Some(item.ident),
+            _ => None,
+        })
+        .collect();
+
+    for file in extensions {
+        for item in items_of(&file) {
+            match item {
+                // The protocol could call such a method without naming its feature.
+                Item::Impl(block) if block.trait_.is_none() => {
+                    let syn::Type::Path(of) = &*block.self_ty else { continue };
+                    let name = &of.path.segments.last().unwrap().ident;
+                    assert!(!plain_types.contains(name), "{} adds methods to `{name}`", file.display());
+                }
+                Item::Use(import) if file.ends_with("extensions/mod.rs") => {
+                    assert!(
+                        matches!(import.vis, Visibility::Inherited),
+                        "the door must not re-export a feature"
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+#[test]
+fn an_optional_feature_has_one_place() {
+    let features = features();
+    let (plain, extensions) = protocol_files();
+    let behind_door = workspace().join(PROTOCOL).join("extensions");
+
+    // A file that is named after a feature is that feature's module. The layers below the protocol only have its data.
+    let mut handler = Vec::new();
+    files(&workspace().join("jointlambda-runtime/src/handler"), &mut handler);
+    for file in [plain, extensions, handler].concat() {
+        let name = file.file_stem().unwrap().to_str().unwrap();
+        let is_elsewhere = features.contains(name) && file.parent() != Some(&behind_door);
+        assert!(!is_elsewhere, "{} belongs in extensions/{name}", file.display());
     }
 }
 

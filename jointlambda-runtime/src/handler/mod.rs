@@ -73,7 +73,7 @@ impl Handler for Runtime {
         if self.is_forged(&envelope.term).await {
             return Ok(());
         }
-        let actor = Actor::copy(&envelope, given_up.attempts);
+        let actor = Actor::of_event(&envelope, given_up.attempts);
         let done = match &envelope.task {
             Task::Batch(batch) => return Batches::new(self).disband(&actor, *batch, given_up.attempts).await,
             _ if self.is_past(&envelope.term).await => return Ok(()),
@@ -108,7 +108,7 @@ impl Runtime {
         if self.is_forged(&envelope.term).await {
             return Ok(());
         }
-        let actor = Actor::copy(&envelope, delivery.attempt).with_time(delivery.remaining);
+        let actor = Actor::of_event(&envelope, delivery.attempt).with_time(delivery.remaining);
         let read_time = ReadTime::of_event(self, &envelope, route);
         let permit = Permit::of(self, &actor, &envelope);
         let execution =

@@ -42,7 +42,7 @@ pub(super) fn fail_run<'a>(
         }
 
         let failure = Failure::new(function, Vec::new(), given_up.why, given_up.attempts);
-        let actor = Actor::copy(&envelope, given_up.attempts);
+        let actor = Actor::of_event(&envelope, given_up.attempts);
         end::end_now(runtime, &actor, Ended::Failed(failure), CloudSet::NONE).await
     })
 }
@@ -50,7 +50,7 @@ pub(super) fn fail_run<'a>(
 /// Returns whether the work that a damaged envelope asks for is done: its step is committed, or its run is over and now
 /// [tidied](end::tidy_if_over). The content of the envelope is unchecked, so the step's home is unknown, and this asks every table.
 async fn tidy_if_done(runtime: &Runtime, envelope: &Envelope) -> Result<bool, Fault> {
-    let actor = Actor::copy(envelope, 1);
+    let actor = Actor::of_event(envelope, 1);
     if end::tidy_if_over(runtime, &actor, CloudSet::NONE).await? {
         return Ok(true);
     }

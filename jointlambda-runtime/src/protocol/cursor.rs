@@ -1,14 +1,12 @@
-//! How to get from one part of a run to the next: what a continuation begins with, and what follows a committed
-//! outcome.
+//! How to get from one part of a run to the next: what a continuation begins with, and what follows a committed outcome.
 //!
-//! Everything that goes through a run is a [`Visitor`]: executions that dispatch, sweeps, cancellations, reports
-//! and redrives. A [`Head`] is one kind of thing that a workflow can wait for, and each visitor defines what
-//! it does there.
+//! A dispatch, a sweep, a cancellation, a report and a redrive all go through a run in the same way. Each of them is a
+//! [`Visitor`], which only says what it does at a call, at a fan-out and at an end. Nothing in this file makes a request.
 
 use std::{iter, sync::Arc};
 
 use super::{
-    extensions::race,
+    extensions,
     outcome::{Committed, Successor},
 };
 use crate::{
@@ -100,7 +98,7 @@ pub(crate) trait Visitor: Sync {
         visit: &mut Visit<Self::Mark, Self::Found>,
     ) -> impl Future<Output = Result<(), Self::Fault>> + Send;
 
-    /// Visits an answer from outside, which comes by itself.
+    /// Visits a wait for a signal, which comes by itself.
     fn answer(
         &self,
         _at: At,
@@ -109,7 +107,7 @@ pub(crate) trait Visitor: Sync {
         async { Ok(()) }
     }
 
-    /// Visits the first step of a continuation.
+    /// Visits what a continuation begins with.
     fn visit(
         &self,
         at: At,
@@ -128,7 +126,7 @@ pub(crate) trait Visitor: Sync {
     }
 }
 
-/// The first step of a continuation.
+/// What a continuation begins with.
 pub(crate) enum Head {
     /// A call of a function.
     Call(Call),
@@ -136,7 +134,7 @@ pub(crate) enum Head {
     FanOut(FanOut),
     /// The branch, or the run, ends.
     End(Ended),
-    /// The branch ends with an answer from outside.
+    /// The branch ends with a signal from outside.
     Answer,
 }
 
@@ -218,22 +216,22 @@ pub(crate) enum Follows {
 }
 
 impl Follows {
-    /// What follows when `committed` was committed in `frames`. A failure ends the innermost branch that may
+    /// What follows an outcome that was committed in `frames`. A failure ends the innermost branch that may
     /// fail, however deep in it the step is.
     pub(crate) fn after(mut frames: Vec<Frame>, committed: Committed) -> Self {
         match committed {
             Committed::Next(next) => Follows::Next(frames, next),
             Committed::Gone | Committed::Ended(Ending { ended: Ended::Cancelled, .. }) => Follows::Nothing,
-            Committed::Ended(arrived @ Ending { ended: Ended::Failed(_), .. }) => {
-                match race::innermost(&frames) {
+            Committed::Ended(ending @ Ending { ended: Ended::Failed(_), .. }) => {
+                match extensions::branch_that_takes_failure(&frames) {
                     Some(branch) => {
                         frames.truncate(branch + 1);
-                        Follows::Arrival(frames, arrived)
+                        Follows::Arrival(frames, ending)
                     }
-                    None => Follows::Failure(arrived),
+                    None => Follows::Failure(ending),
                 }
             }
-            Committed::Ended(arrived) => Follows::Arrival(frames, arrived),
+            Committed::Ended(ending) => Follows::Arrival(frames, ending),
         }
     }
 }

@@ -49,8 +49,8 @@ pub(crate) struct Actor {
 }
 
 impl Actor {
-    /// A copy of an event.
-    pub(crate) fn copy(envelope: &Envelope, attempt: u32) -> Self {
+    /// An execution of an event.
+    pub(crate) fn of_event(envelope: &Envelope, attempt: u32) -> Self {
         Actor {
             event: envelope.event,
             attempt,

@@ -8,34 +8,34 @@
 //! feature must pay no request and no allocation for it. `tests/integration/structure.rs` checks that the protocol uses no
 //! other door.
 
-pub(crate) mod at_most;
+mod at_most;
 pub(crate) mod at_most_once;
 pub(crate) mod batch;
-pub(crate) mod call_info;
-pub(crate) mod catch;
+mod call_info;
+mod catch;
 pub(crate) mod children;
 pub(crate) mod chunks;
-pub(crate) mod cleanups;
+mod cleanups;
 pub(crate) mod delivery;
 pub(crate) mod fail_fast;
 pub(crate) mod fusion;
-pub(crate) mod interrupt;
+mod interrupt;
 pub(crate) mod late;
 pub(crate) mod limits;
 pub(crate) mod max_calls;
-pub(crate) mod messages;
-pub(crate) mod outbox;
-pub(crate) mod pure;
+mod messages;
+mod outbox;
+mod pure;
 pub(crate) mod pure_fan_in;
 pub(crate) mod race;
 pub(crate) mod rehearsal;
-pub(crate) mod related_runs;
+mod related_runs;
 pub(crate) mod relay;
 pub(crate) mod retry;
-pub(crate) mod transaction;
+mod transaction;
 pub(crate) mod waits;
-pub(crate) mod warm;
-pub(crate) mod within;
+mod warm;
+mod within;
 
 use std::{
     mem,
@@ -556,7 +556,7 @@ pub(super) async fn create_row(
     })
 }
 
-// The dispatch: `dispatch.rs`.
+// The dispatch: `dispatch.rs` and `cursor.rs`.
 
 /// The tasks that the features add to a dispatch. Each is a wait, with its position.
 #[derive(Default)]
@@ -668,6 +668,11 @@ pub(super) async fn after_fan_in(
     committed: &Committed,
 ) -> ControlFlow<()> {
     if waits::hand_on_if_long(dispatcher, rounds, step, committed).await { Break(()) } else { Continue(()) }
+}
+
+/// A step has failed. Returns the depth of the branch that ends with the failure, or `None` if the failure ends the run.
+pub(super) fn branch_that_takes_failure(frames: &[Frame]) -> Option<usize> {
+    race::innermost(frames)
 }
 
 // An invocation: `failover.rs`.

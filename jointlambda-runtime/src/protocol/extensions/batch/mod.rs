@@ -254,7 +254,7 @@ impl<'r> Batches<'r> {
         }
         // The batch's event commits these outcomes, so that its next delivery continues from them.
         let (event, ends) = (actor.event, actor.ends);
-        let mut actor = Actor::copy(&envelope, actor.attempt);
+        let mut actor = Actor::of_event(&envelope, actor.attempt);
         (actor.event, actor.ends) = (event, ends);
         Ok(Member { step: Step::of_call(&actor, &envelope, call), node, call: call.clone() })
     }

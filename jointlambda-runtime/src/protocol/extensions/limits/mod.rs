@@ -9,7 +9,7 @@ mod permit;
 mod request;
 mod rules;
 mod step;
-mod waits;
+mod why;
 
 use futures_util::future::BoxFuture;
 

@@ -103,7 +103,7 @@ impl<'r> Pages<'r> {
     pub(super) async fn join(self, entry: &Entry, state: &KeyState) -> Result<u32, Fault> {
         let (runtime, rows, Entry { holder, invitation, priority, .. }) =
             (self.runtime, self.runtime.home_rows(), entry);
-        let (actor, kept) = (Actor::copy(invitation, 1), holder.call.queued());
+        let (actor, kept) = (Actor::of_event(invitation, 1), holder.call.queued());
         let body = KeptCall::body(runtime, &actor, invitation.clone()).await?;
         if let Some(place) = Place::last_in(rows.create(&kept, &actor.term, body).await?)
             && place.key == holder.key
