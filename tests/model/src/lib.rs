@@ -21,18 +21,18 @@
 //! | in the model | in the code |
 //! |---|---|
 //! | `Deliver`, `Reply`, `Crash`, given-up events | `backend::Handler`, the platform's queue |
-//! | `ReadFound`, `Compute` | `protocol/call.rs`: the two sides of `run_unless_settled`; `Compute` is the user function and the glue |
-//! | `Commit` | `protocol/commit.rs`: `commit`; for a fan-in, its use in `protocol/fan_in.rs`: `fan_in` |
-//! | `Node::line` | `extensions/pure.rs`, and the loop in `protocol/call.rs`. A crash between two calls of a line has the same effect as one before the first |
-//! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `protocol/commit.rs`: `should_continue`; `protocol/end.rs`: `is_over` |
-//! | `Fail`, `ReadBack` | `protocol/dead_letter.rs`: `fail`; `protocol/fan_in.rs`: `commit_end`, its write and its read |
-//! | `commit::home`, `settled`, `create` | `store/step.rs`: `home`; `protocol/commit.rs`: `settled`; `Table::create` |
-//! | `Todo::Arrive`, `join::fill`, `end` | `protocol/fan_in.rs`: `arrive`; `protocol/end.rs`: `end`; `Table::arrive` |
-//! | `join::fan_in` | `protocol/fan_in.rs`: `arrived`, `fan_in` |
-//! | `join::is_due`, `that_count`, `Todo::Settle` | `extensions/race/mod.rs`: `is_due`, `that_count`; `protocol/fan_in.rs`: `fan_in`, for a fan-in without a value |
+//! | `ReadFound`, `Compute` | `protocol/call.rs`: the two sides of `run_unless_committed`; `Compute` is the user function and the glue |
+//! | `Commit` | `protocol/commit.rs`: `commit`; for a fan-in, its use in `protocol/fan_in.rs`: `commit_due` |
+//! | `Node::line` | `extensions/pure.rs`. A crash between two calls of a line has the same effect as one before the first |
+//! | `Stamp`, an event's number, `goes_on` | `wire/stamp.rs`: `Stamp`, `EventId`; `protocol/commit.rs`: `adopt`; `protocol/end.rs`: `tidy_if_over` |
+//! | `Fail`, `ReadBack` | `protocol/dead_letter.rs`: `fail_step`; `protocol/commit.rs`: `commit_end`, its write and its read |
+//! | `commit::home`, `settled`, `create` | `store/step.rs`: `home`; `protocol/outcome.rs`: `read`; `Table::create` |
+//! | `Todo::Arrive`, `join::fill`, `end` | `protocol/fan_in.rs`: `arrive`; `protocol/end.rs`: `end_run`; `Table::arrive` |
+//! | `join::fan_in` | `protocol/fan_in.rs`: `read_arrivals`, `commit_due` |
+//! | `join::is_due`, `that_count`, `Todo::Settle` | `extensions/race/mod.rs`: `is_due`, `that_count`; `protocol/fan_in.rs`: `commit_due`, for a fan-in without a value |
 //! | `Todo::Send` | `protocol/failover.rs`: `invoke`, one placement per step |
-//! | `go_on_here`, `Todo::Follow` | `extensions/fusion.rs`: `onward`; `follow`, one read per step |
-//! | `dispatch::go_on`, `spread` | `protocol/dispatch.rs`: `go_on`, `split` |
+//! | `go_on_here`, `Todo::Follow` | `extensions/fusion.rs`: `run_next_calls`; `follow`, one read per step |
+//! | `dispatch::go_on`, `spread` | `protocol/dispatch.rs`: `dispatch`, `split` |
 //! | `Sweep`, `Todo::Walk`, `Todo::WalkBranches` | `sweep/keeper.rs`: `check`; `recovery/walk.rs`: `call`, `fan_out`, one read per step |
 //! | `CreateRun`, `Role::Resume` | `protocol/start.rs`: `start`; `client/runs/resume.rs`: `send_again` |
 //! | `Cancel`, `Mark`, `Role::Stop`, `Todo::Cancel` | `client/operations/cancel.rs`: `cancel`; `recovery/recoverer.rs`: `stop`; `recovery/walk.rs`: `cancel`; `recovery/walk/fork.rs`: `fire` |

@@ -282,7 +282,7 @@ impl<'s> Places<'s, '_> {
         clouds
     }
 
-    /// Where the parts of a wide fan-out are started: `protocol/dispatch.rs`.
+    /// Where the parts of a wide fan-out are started: `extensions/relay.rs`.
     fn relays(&self, node: usize) -> Clouds<'s> {
         if !self.has(Cause::Size) || self.definition.first_of(node.into()).is_some() {
             return Clouds::new();
