@@ -2,11 +2,12 @@
 //!
 //! The commit alone keeps a duplicate event from having a second outcome. But a duplicate should not run a long function in
 //! vain either. So the execution also reads the step's home row, and drops the function if the step is already committed.
-//! That read only saves work: no outcome depends on it.
+//! That read decides no outcome. It has two more uses: a new process learns the table's time from it, and a call that is too late
+//! to run finds what an earlier delivery has committed.
 
 use std::{ops::ControlFlow::Break, pin::pin, time::Duration};
 
-use futures_util::future::{BoxFuture, Either, select};
+use futures_util::future::{BoxFuture, Either, ready, select};
 use jointlambda_providers::bounds::READ_AFTER_MS;
 use tokio::time::timeout;
 
@@ -27,7 +28,8 @@ use crate::{
     wire::envelope::{Call, Continuation, Envelope},
 };
 
-/// After a step of this length, its process may have been frozen, and another process may have made the next step.
+/// A worker that has taken this long for a step may have been paused meanwhile, so that another worker got its event and has
+/// already run the next step. This only decides whether the worker reads the next home row.
 const STALLED_AFTER: Duration = Duration::from_millis(250);
 
 /// One delivery of an event, as it runs.
@@ -103,7 +105,12 @@ impl<'r> Execution<'r> {
             let run = pin!(extensions::around_function(runtime, step, execute::run_step(self, step, call)));
 
             if !self.read_time.is_before_function() && !extensions::needs_read_first(self, step, function) {
-                return self.run_beside_read(step, run, read).await;
+                let knows_time = runtime.earliest().is_some();
+                return if knows_time {
+                    self.run_beside_read(run, read).await
+                } else {
+                    self.run_beside_first_read(step, run, read).await
+                };
             }
 
             match extensions::with_first_read(self, step, read).await? {
@@ -117,17 +124,11 @@ impl<'r> Execution<'r> {
     /// Runs the function and the read at the same time. This is the usual case, in which the read delays nothing.
     async fn run_beside_read(
         self,
-        step: &Step,
         mut run: impl Future<Output = Result<CallResult, Fault>> + Unpin,
         read: Read<'_>,
     ) -> Result<CallResult, Fault> {
-        let is_past_deadline = async || self.runtime.is_past(&step.actor.term).await;
-
-        // Deadlines count by the clocks of the tables. A new process learns that time from the first response of a table.
-        let knows_time = self.runtime.earliest().is_some();
-
         // A quick function needs no read on its first delivery: its commit will tell just as soon.
-        if knows_time && self.delivery.attempt == 1 {
+        if self.delivery.attempt == 1 {
             let quick = match self.read_time {
                 ReadTime::Never => Some((&mut run).await),
                 _ => timeout(Duration::from_millis(READ_AFTER_MS), &mut run).await.ok(),
@@ -138,23 +139,30 @@ impl<'r> Execution<'r> {
         }
 
         match select(read, run).await {
-            // The read has ended first.
             Either::Left((Ok(Some(committed)), _)) => Ok(CallResult::AlreadyCommitted(committed)),
-            Either::Left((Ok(None), _)) if !knows_time && is_past_deadline().await => Ok(CallResult::TooLate),
-            Either::Left((Err(fault), _)) if !knows_time => Err(fault),
             // There is no row, or the table has not responded. The commit will decide.
             Either::Left((_, run)) => run.await,
+            Either::Right((result, read)) => read_if_too_late(result, read).await,
+        }
+    }
 
-            // The function has ended first.
-            Either::Right((result, read)) if knows_time || matches!(result, Ok(CallResult::TooLate)) => {
-                read_if_too_late(result, read).await
-            }
-            // Without the time, the deadline is still unchecked. So the result waits for the read.
-            Either::Right((result, read)) => match read.await? {
-                Some(committed) => Ok(CallResult::AlreadyCommitted(committed)),
-                None if is_past_deadline().await => Ok(CallResult::TooLate),
-                None => result,
-            },
+    /// The same in a new process. Deadlines count by the clock of a table, and no table has responded to this process yet. So the
+    /// read has to succeed, and the run's deadline is checked after it.
+    async fn run_beside_first_read(
+        self,
+        step: &Step,
+        run: impl Future<Output = Result<CallResult, Fault>> + Unpin,
+        read: Read<'_>,
+    ) -> Result<CallResult, Fault> {
+        let (committed, result) = match select(read, run).await {
+            Either::Left((committed, run)) => (committed?, Either::Left(run)),
+            Either::Right((result, read)) => (read.await?, Either::Right(ready(result))),
+        };
+
+        match committed {
+            Some(committed) => Ok(CallResult::AlreadyCommitted(committed)),
+            None if self.runtime.is_past(&step.actor.term).await => Ok(CallResult::TooLate),
+            None => result.await,
         }
     }
 
@@ -220,7 +228,7 @@ pub(crate) enum ReadTime {
 impl ReadTime {
     /// The time for the calls of an event.
     pub(crate) fn of_event(runtime: &Runtime, envelope: &Envelope, route: Route) -> Self {
-        let may_have_waited = route == Route::Queue && runtime.here().functions.has_backlog();
+        let may_have_waited = route == Route::Queue && is_worker(runtime);
 
         if envelope.again {
             ReadTime::AfterResend
@@ -234,14 +242,15 @@ impl ReadTime {
     /// The time for a call that directly follows a step which took so long. Only a worker of a database can do without the read,
     /// because a cloud may repeat any event.
     pub(super) fn after_step(runtime: &Runtime, took: Duration) -> Self {
-        if runtime.here().functions.has_backlog() && took < STALLED_AFTER {
-            ReadTime::Never
-        } else {
-            ReadTime::BesideFunction
-        }
+        if is_worker(runtime) && took < STALLED_AFTER { ReadTime::Never } else { ReadTime::BesideFunction }
     }
 
     fn is_before_function(self) -> bool {
         matches!(self, ReadTime::AfterBacklog | ReadTime::AfterResend)
     }
+}
+
+/// Whether this process is a worker that takes its events from the queue of a database, and not a function on a cloud.
+fn is_worker(runtime: &Runtime) -> bool {
+    runtime.here().functions.has_backlog()
 }

@@ -20,7 +20,7 @@ use super::{
     outcome::{self, Committed, Successor},
 };
 use crate::{
-    backend::Row,
+    backend::{Row, Sent},
     codec,
     definition::NodeDef,
     error::Fault,
@@ -39,7 +39,8 @@ use crate::{
 
 /// What an execution does after it has tried to commit a step.
 pub(crate) enum Commit {
-    /// The execution dispatches this outcome, which is the one that counts.
+    /// The execution dispatches this outcome, which is the one that counts. Only the end that a tail call brings is not stored
+    /// yet: the dispatch writes that end into a slot, where the first write wins.
     Dispatch(Committed, CreatedBy),
     /// The execution stops, because another event has committed the step and dispatches it, or because the run is over.
     Superseded,
@@ -61,20 +62,11 @@ impl Commit {
 /// Who has created the row that an execution dispatches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CreatedBy {
-    /// The table has told this execution that its row is new. The table tells that to no other execution.
+    /// The table has told this execution that its row is new, which it tells no other execution. Or the step is a tail call, which
+    /// has no row.
     ThisExecution,
     /// Another execution of the same event, or this one by a request whose response was lost.
     AnotherExecution,
-}
-
-/// The table's answer to the conditional write of a home row.
-pub(super) enum RowWrite {
-    Created,
-    /// The table is also a queue, and has stored the events of the next calls with the row.
-    CreatedAndSent,
-    /// Another execution was first, and this is its row.
-    Exists(Row),
-    RunIsCancelled,
 }
 
 /// Commits the outcomes of steps.
@@ -97,7 +89,7 @@ impl<'r> Committer<'r> {
         ran: Ran,
         loaded: Loaded,
     ) -> Result<Commit, Fault> {
-        // Without the winner's row, a very late execution would win a second time.
+        // Rows expire some time after the run's deadline. An execution that is even later would find no winner, and win again.
         if self.runtime.may_have_expired(&step.actor.term).await {
             return Ok(Commit::Skipped);
         }
@@ -152,14 +144,25 @@ impl<'r> Committer<'r> {
 
             let (successor, body) = encode_row(runtime, step, &home, next).await?;
 
-            // This conditional write is the only one that decides the step's outcome.
-            match extensions::create_row(self, step, &home, body, &successor).await? {
-                RowWrite::Created => {
+            // This conditional write decides the step's outcome. It creates the row, or returns the row that exists.
+            let (existing, sent) = match extensions::other_write(self, step, &home, &body, &successor) {
+                None => {
+                    runtime.rows(home.cloud)?.commit(&home.key, &step.actor.term, body.clone(), &[]).await?
+                }
+                Some(write) => write.await?,
+            };
+
+            match (existing, sent) {
+                (None, Sent::No) => {
                     Ok(Commit::Dispatch(Committed::Next(successor), CreatedBy::ThisExecution))
                 }
-                RowWrite::Exists(row) => Box::pin(adopt_row(runtime, step, successor.objects, row)).await,
-                RowWrite::CreatedAndSent => Ok(Commit::HandedOff),
-                RowWrite::RunIsCancelled => Ok(Commit::Superseded),
+                (Some(row @ Row { body: Some(_), .. }), _) => {
+                    Box::pin(adopt_row(runtime, step, successor.objects, row)).await
+                }
+
+                // These two come from a database. It has queued the next events with the row, or the run is cancelled.
+                (None, Sent::Yes) => Ok(Commit::HandedOff),
+                (Some(_), _) => Ok(Commit::Superseded),
             }
         })
     }
@@ -167,9 +170,16 @@ impl<'r> Committer<'r> {
 
 /// Accepts the outcome that another execution has committed, and decides whether this execution dispatches it too.
 ///
-/// The winner may have crashed between its commit and its dispatch. Its platform then delivers the winner's event again. So an
-/// execution of that same event must dispatch, and the stamp of the outcome says which event that is. An execution of any other
-/// event stops here, or each duplicate would start all successors once more.
+/// The winner may have crashed between its commit and its dispatch. Its platform then delivers the winner's event again, and the
+/// stamp of the outcome says which event that is.
+///
+/// | Who finds the outcome | Dispatches it | Because |
+/// |---|---|---|
+/// | an execution of the event in the stamp | yes, unless the run is over | it may be the only one left to do so |
+/// | an execution of another event, also one that a sweep has sent | no | each duplicate would start all successors once more |
+/// | a sweep or a client itself | yes | it stands in for an event that is lost |
+/// | anybody, if the outcome is a failure | yes, unless the run is over | a failure has to reach its run or its race |
+/// | anybody, if the step is cancelled | no | the cancellation ends the run |
 pub(crate) fn adopt<'a>(
     runtime: &'a Runtime,
     step: &'a Step,
@@ -182,19 +192,17 @@ pub(crate) fn adopt<'a>(
         let has_failed = matches!(committed, Committed::Ended(Ending { ended: Ended::Failed(_), .. }));
         let was_cancelled = matches!(committed, Committed::Ended(Ending { ended: Ended::Cancelled, .. }));
 
-        // Nothing is dispatched in a run that is over. The run row is also read if this event may have stored objects after
-        // the run's end, because nobody else would delete those.
+        // The run row says whether the run is over. It is also read for an event that stops anyway, if that event may have stored
+        // objects after the run's end, because nobody else would delete those.
         let reads_run = is_own_event || has_failed || was_cancelled || !step.objects.is_empty();
         let is_over = reads_run && end::tidy_if_over(runtime, actor, step.objects).await?;
 
         let dispatches = if was_cancelled {
             false
         } else if has_failed {
-            // Any execution may pass a failure on, because that starts no function.
             !is_over
         } else {
-            // A sweep and a client stand in for lost events, so they dispatch whatever they find.
-            actor.continues_any_outcome || is_own_event && !is_over
+            actor.continues_any_outcome || (is_own_event && !is_over)
         };
         Ok(if dispatches {
             Commit::Dispatch(committed, CreatedBy::AnotherExecution)
@@ -210,7 +218,7 @@ async fn adopt_row(runtime: &Runtime, step: &Step, objects: CloudSet, row: Row) 
     adopt(runtime, &Step { objects, ..step.clone() }, committed).await
 }
 
-/// Commits that a step has failed or is cancelled, unless the step has an outcome. Returns the outcome that counts.
+/// Commits that a step has failed or is cancelled, with the same conditional write as any outcome. Returns the outcome that counts.
 pub(crate) fn commit_end<'a>(
     runtime: &'a Runtime,
     step: &'a Step,
@@ -255,6 +263,7 @@ fn ending_of_tail_call(runtime: &Runtime, step: &Step, next: Continuation) -> Re
         }
     };
 
+    // `line` lists the functions for reports, if a feature has run several as this one step.
     Ok(Ending { ended, objects: step.objects, stamp: stamp_of(runtime, step), line: step.line.clone() })
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct At {
     pub(crate) frames: Vec<Frame>,
     /// The clouds that hold objects of the run, as far as is known here.
     pub(crate) objects: CloudSet,
-    /// When the step at this position was committed. All visitors see the same time.
+    /// When the continuation that leads here was committed. All visitors see the same time.
     pub(crate) since: Timestamp,
     /// For the first step of an arm of a `select!`: the waits that arms begin with, each with the index of its arm.
     pub(crate) arms: Option<Arc<[Frame]>>,
@@ -50,7 +50,7 @@ pub(crate) struct Position<M = ()> {
 pub(crate) struct Visit<M, F> {
     /// What the visitor knows about the position.
     pub(crate) mark: M,
-    /// When the step at the position was committed.
+    /// When the continuation that leads to the position was committed.
     pub(crate) since: Timestamp,
     /// The positions to visit next.
     pub(crate) positions: Vec<Position<M>>,
@@ -98,7 +98,7 @@ pub(crate) trait Visitor: Sync {
         visit: &mut Visit<Self::Mark, Self::Found>,
     ) -> impl Future<Output = Result<(), Self::Fault>> + Send;
 
-    /// Visits a wait for a signal, which comes by itself.
+    /// Visits a wait for something from outside, such as a signal, a message or a child. That comes by itself.
     fn answer(
         &self,
         _at: At,
@@ -134,7 +134,7 @@ pub(crate) enum Head {
     FanOut(FanOut),
     /// The branch, or the run, ends.
     End(Ended),
-    /// The branch ends with a signal from outside.
+    /// The branch ends with what comes from outside.
     Answer,
 }
 

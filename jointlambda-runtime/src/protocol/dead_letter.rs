@@ -1,8 +1,11 @@
 //! The call of an event that its platform delivers no more.
 //!
-//! After the last delivery, the platform hands the event to the sweeper, with the cause of its last fault. If the function or
-//! the call was at fault, the step fails. If a store or a cloud was at fault, the step stays open, and a sweep sends it again.
-//! So an outage never fails a run before the run's deadline.
+//! After the last delivery, the platform hands the event to the sweeper, with the cause of its last fault:
+//!
+//! - The *function* has panicked or timed out. The step fails.
+//! - The *call* cannot work, for example because its value cannot be serialised, or the glue after it panics. The step fails.
+//! - The *surroundings*, such as a store or a cloud, are down. The step stays open, and a sweep sends it again. So an outage never
+//!   fails a run before the run's deadline.
 
 use std::ops::ControlFlow::{Break, Continue};
 

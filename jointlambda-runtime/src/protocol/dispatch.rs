@@ -1,8 +1,8 @@
 //! The dispatch: carries out a committed continuation, by invoking the next functions or by arriving at a fan-in.
 //!
-//! The dispatch decides nothing new, so any number of executions may dispatch the same continuation. A call that is sent twice
-//! is still committed once, and a slot that is filled twice keeps its first value. This is why a crash in the middle of a
-//! dispatch does no harm: the next delivery of the event dispatches all of it again.
+//! Any number of executions may dispatch the same continuation. A call that is sent twice is still committed once. An arrival, the
+//! commit of a due fan-in and the end of a run each have a conditional write of their own, in which the first write wins. This is
+//! why a crash in the middle of a dispatch does no harm: the next delivery of the event dispatches all of it again.
 
 mod or_fail;
 
@@ -109,7 +109,7 @@ impl<'a> Dispatcher<'a> {
         let mut tasks = Tasks::default();
         self.add_outcome(frames, committed, &mut tasks).await?;
 
-        // Most outcomes lead to one call or to one arrival. These two need none of the large futures of `finish`.
+        // There is at most one task now. Usually it is a call or an arrival, and those need none of the large futures of `finish`.
         if let Some(call) = tasks.positions.pop_if(|next| matches!(next.continuation, Continuation::Call(_)))
         {
             return self.send_all(self.split(call, tasks).await?.outgoing).await;

@@ -146,7 +146,9 @@ impl FunctionRun<'_> {
             Start::Batch(_) => return extensions::run_other_function(self, index, args, about).await,
         };
 
-        let end = self.end.min(Instant::now() + Duration::from_millis(self.function.attempts_ms()));
+        // Even if the execution's time is over, `end` is not in the past, so that the attempt's timeout can still be recorded.
+        let now = Instant::now();
+        let end = self.end.clamp(now, now + Duration::from_millis(self.function.attempts_ms()));
         let mut features = AttemptState::new(self, history, end)?;
 
         // Unless a feature asks for another attempt, this loop runs once.

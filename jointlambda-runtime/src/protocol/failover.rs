@@ -1,12 +1,15 @@
 //! Invokes a function, and fails over to its other clouds.
 //!
-//! A function is deployed to its own cloud and to each of its `failover` clouds. The sender tries them in that order, until one
-//! accepts the event. A failover moves only the execution. The step's home row stays in the table of the function's own cloud,
-//! wherever the function runs.
+//! A function is deployed to its own cloud and to each of its `failover` clouds. The sender tries them until one accepts the
+//! event, by default in that order. A failover moves only the execution: the step's home row stays in the same table, wherever the
+//! function runs.
 //!
 //! That makes a failover safe. A cloud that did not respond may have accepted the event all the same, and then the function runs
-//! on two clouds. Both executions try to create the same home row, and only the first one counts. It also means that a failover
-//! does not help if the table with the home row is down: the step then stays open until that table is back.
+//! on two clouds. Both executions try to create the same home row, and only the first one counts. Each request has an event id of
+//! its own, so only that winner dispatches.
+//!
+//! It also means that a failover does not help if the table with the home row is down. The step then stays open until that table
+//! is back.
 
 use std::time::Duration;
 
@@ -101,9 +104,9 @@ impl<'r> Sender<'r> {
                 let mut denied = 0;
 
                 for index in self.order_clouds(&placements, outgoing.mode).await {
-                    // Each request is an event of its own. If two clouds run the call, only the event that commits it
-                    // dispatches what follows.
-                    if last_cause.is_some() {
+                    // Each further request gets a new event id. The signature does not cover that id.
+                    let is_further_request = last_cause.is_some();
+                    if is_further_request {
                         wire = Envelope::renamed(&wire, EventId::sent_at(runtime.now()));
                     }
 

@@ -5,6 +5,11 @@
 //! after another. So if the last two branches arrive at once, exactly one of them is told that it has filled the last slot.
 //! The fan-in is then *due*, and that execution runs the glue after it, like the glue after any other step.
 //!
+//! That execution may crash before it has dispatched, so the redelivery of any branch that finds the row full continues, too.
+//! Several executions may therefore continue from one fan-in, and that is safe in one of two ways. Either the fan-in is committed
+//! in a home row like any step, and one write wins. Or its glue only passes the branches' values on, so that every execution
+//! computes the same continuation from the full row. Such a fan-in saves its commit, and the step after it is committed once.
+//!
 //! A large fan-in has a tree of join rows, so that no row becomes large or hot. The branches arrive in the leaves, and the
 //! arrival that fills a row goes on to arrive in the row above it.
 
@@ -22,7 +27,7 @@ use super::{
     outcome::{Committed, Successor},
 };
 use crate::{
-    backend::{Arrival, Arrived, Row, rule::Verdict},
+    backend::{Arrival, Arrived, Row},
     codec,
     error::{Fault, StoreError},
     id::{Incarnation, RowKey},
@@ -165,7 +170,7 @@ impl<'a> Branch<'a> {
     ///
     /// The execution that fills the last slot continues. But it may crash before it has dispatched, and then its event is
     /// delivered again. That delivery finds its slot filled, and cannot tell whether it was the last. So it continues too, if the
-    /// row is full and the slot has its event's stamp. This is safe, because what follows a fan-in is committed only once.
+    /// row is full and the slot has its event's stamp.
     async fn continue_if_full(
         &self,
         place: &Place,
@@ -183,7 +188,8 @@ impl<'a> Branch<'a> {
             return Ok(None);
         }
 
-        if arrival.rule().step(answer.counters(), false, answer.fresh) == Verdict::Waits {
+        // The answer has the count of filled slots, as it was right after this write.
+        if !arrival.rule().is_due(answer.counters()) {
             return Ok(None);
         }
 
@@ -194,11 +200,16 @@ impl<'a> Branch<'a> {
         }
         let row = row.unwrap_or_default();
 
-        // Above the leaves, a slot stands for a full row and has no stamp, so any event may continue.
-        let stops = is_repeated
-            && (place.level == 0 && is_filled_by_another_event(&row, arrival, actor)?
-                || end::tidy_if_over(runtime, actor, self.objects).await?);
-        Ok((!stops).then_some(row))
+        // A duplicate event has found its slot filled by another event, and that event continues. Only leaves have stamps.
+        if is_repeated && place.level == 0 && is_filled_by_another_event(&row, arrival, actor)? {
+            return Ok(None);
+        }
+
+        // A redelivery may come long after the fan-in has continued, and even after the end of the run.
+        if is_repeated && end::tidy_if_over(runtime, actor, self.objects).await? {
+            return Ok(None);
+        }
+        Ok(Some(row))
     }
 
     /// Lets a full row arrive in the rows above it. Returns whether this has filled the top row.
@@ -251,8 +262,8 @@ pub(crate) fn commit_due(
         let mut step = Step { bases, ..due.join };
         extensions::check_continuation(runtime, &step.frames, &next)?;
 
-        // Glue that only passes the branches' values on gives every execution the same continuation. The full join row has
-        // decided it already, so it needs no row of its own. The next step is still committed only once.
+        // If the glue has only passed values on, the full join row has decided the continuation already. It gets the stamp of
+        // the latest arrival, which is the same for every execution.
         if extensions::needs_no_commit(runtime, node, &next) {
             commit::store_large_values(runtime, &mut step, &mut next).await?;
             let successor = Successor { continuation: next, objects: step.objects, stamp: due.last };

@@ -1,7 +1,8 @@
 //! Decides when a run is scanned next. [`next_scan`] makes every such decision of the keeper, and takes no request.
 //!
 //! A run row has two times: that of its next scan, and that of its last *recorded* scan. A scan sends a lost call again only if
-//! the call has become due since the last recorded scan. So a scan may be recorded only if it has sent all that was due.
+//! the call has become due since the last recorded scan. So recording a scan that has not sent a due call delays that call
+//! until its next repetition. That is harmless while repetitions are minutes apart, but not after a gap, when they may be a day apart.
 
 use super::keeper::{Access, Keeper};
 use crate::{

@@ -59,7 +59,7 @@ use crate::{
     lang::{current::About, machine::Outcome, transaction::Open},
     protocol::{
         call::{CallResult, Execution, Read},
-        commit::{Commit, Committer, RowWrite},
+        commit::{Commit, Committer},
         cursor::{At, FanOut, Visit},
         dispatch::{Dispatcher, FaultAt, Tasks},
         end::EndedBy,
@@ -518,7 +518,7 @@ pub(super) fn before_storing_values(
 
 /// The next write decides the outcome of a step. `Break` prevents that write.
 pub(super) async fn before_commit(runtime: &Runtime, step: &Step) -> Result<ControlFlow<Commit>, Fault> {
-    // This comes first, so that nothing is written for a cancelled run.
+    // This comes first, so that a cancelled run gets neither tags nor the row.
     if late::has_missed_cancellation(runtime, &step.actor).await? {
         return Ok(Break(Commit::Superseded));
     }
@@ -528,31 +528,28 @@ pub(super) async fn before_commit(runtime: &Runtime, step: &Step) -> Result<Cont
     Ok(Continue(()))
 }
 
-/// Creates the home row of a step, unless it exists. A database can do more in the same write.
-pub(super) async fn create_row(
-    committer: Committer<'_>,
-    step: &Step,
-    home: &Home,
-    body: Bytes,
+/// The write that creates the home row of a step, if a database can do more in it. It replaces the plain write.
+pub(super) fn other_write<'a>(
+    committer: Committer<'a>,
+    step: &'a Step,
+    home: &'a Home,
+    body: &'a Bytes,
     next: &Successor,
-) -> Result<RowWrite, Fault> {
+) -> Option<impl Future<Output = Result<(Option<Row>, Sent), Fault>> + use<'a>> {
     let Committer { runtime, features } = committer;
-    let rows = runtime.rows(home.cloud)?;
-
     let around = (&step.actor, &*step.frames, next.objects);
     let events = outbox::events_with_row(runtime, home.cloud, features.process, around, &next.continuation);
 
-    // The transaction of a function takes the row, but no events.
-    let answer = match &features.transaction {
-        Some(open) => (rows.commit_in(&**open, &home.key, &step.actor, body).await?, Sent::No),
-        None => rows.commit(&home.key, &step.actor.term, body, &events).await?,
-    };
+    (features.transaction.is_some() || !events.is_empty()).then_some(async move {
+        let rows = runtime.rows(home.cloud)?;
 
-    Ok(match answer {
-        (None, Sent::No) => RowWrite::Created,
-        (None, Sent::Yes) => RowWrite::CreatedAndSent,
-        (Some(Row { body: None, .. }), _) => RowWrite::RunIsCancelled,
-        (Some(row), _) => RowWrite::Exists(row),
+        // The transaction of a function takes the row, but no events.
+        match &features.transaction {
+            Some(open) => {
+                Ok((rows.commit_in(&**open, &home.key, &step.actor, body.clone()).await?, Sent::No))
+            }
+            None => rows.commit(&home.key, &step.actor.term, body.clone(), &events).await,
+        }
     })
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn rows(first: Option<u32>) -> impl Iterator<Item = u32> {
 }
 
 /// Sets the row where each call of a continuation looks first, if it gathers in batches. Only the execution that
-/// commits the continuation may do this. If a continuation is not committed, all its executions must agree, so
+/// commits the continuation may do this. If a continuation is not committed, all its copies must agree, so
 /// they set nothing.
 pub(crate) fn place_in_batches(
     runtime: &Runtime,

@@ -23,7 +23,7 @@ const MOST_UNCOUNTED: usize = 256;
 /// How many pages of each inbox one swap applies.
 const PAGES_READ: u32 = 2;
 
-/// Where a request was posted. From then on only that execution is applied.
+/// Where a request was posted. From then on only that copy is applied.
 #[derive(Clone, Copy)]
 pub(super) struct Post {
     inbox: u8,

@@ -33,7 +33,7 @@ pub(super) struct KeyState {
     pub(super) epoch: u64,
     /// What the last caller has declared.
     declared: LimitNumbers,
-    /// An execution of the operator's rules, and when they were read.
+    /// A copy of the operator's rules, and when they were read.
     pub(super) set: LimitNumbers,
     pub(super) is_paused: bool,
     pub(super) rules_read_at: Timestamp,

@@ -25,7 +25,7 @@ use crate::{
     wire::envelope::{LimitKey, LimitTask, Task},
 };
 
-/// How long a key trusts its execution of the rules.
+/// How long a key trusts its copy of the rules.
 const RULES_KEPT_MS: u64 = 10_000;
 /// How often a step reads the cell at most.
 const TRIES: u32 = 200;
@@ -50,7 +50,7 @@ struct KeyStep<'a> {
     post: Option<Post>,
 }
 
-/// What a step has committed about the waiters.
+/// What a step has decided about the waiters.
 #[derive(Default)]
 struct Turn {
     invited: Vec<Waiter>,

@@ -141,7 +141,7 @@ pub(crate) fn due_fan_in(
     frame: &Frame,
     arrived: &[Option<Ending>],
 ) -> DueFanIn {
-    // Nothing is stored for a signal that has not come.
+    // Nothing is stored for an outcome from outside that has not come.
     let objects = match frame.fan_in.wait() {
         Some(_) => arrived.iter().flatten().fold(step.objects, |all, one| all | one.objects),
         None => runtime.objects_of(arrived),

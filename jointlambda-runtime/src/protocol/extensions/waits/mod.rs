@@ -1,4 +1,4 @@
-//! Fan-ins that wait for a time or for signals. The execution that dispatches such a fan-in creates its row, and a
+//! Fan-ins that wait for a time, or for something from outside, such as a signal or a child. The execution that dispatches such a fan-in creates its row, and a
 //! sweep or a client continues from there. Only a short wait for a time needs no row.
 
 pub(crate) mod write;
@@ -135,7 +135,7 @@ async fn open(dispatcher: Dispatcher<'_>, at: At, fan_out: FanOut) -> Result<Tas
         )
         .await;
     }
-    // Signals come by themselves.
+    // What comes from outside needs no start.
     let is_to_start = |(branch, arrived): &(Position, Option<Ending>)| {
         arrived.is_none() && !matches!(branch.continuation, Continuation::Answer)
     };
