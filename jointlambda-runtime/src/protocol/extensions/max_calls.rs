@@ -5,7 +5,7 @@
 //! around it. It checks the product before it commits. So a run fails at the first place that may exceed the
 //! bound.
 //!
-//! No execution knows how wide the fan-outs of earlier iterations were. If they get narrower from iteration to turn, each
+//! No execution knows how wide the fan-outs of earlier iterations were. If they get narrower from iteration to iteration, each
 //! product can be within the bound while the total exceeds it.
 
 use std::convert::Infallible;
