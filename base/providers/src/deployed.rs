@@ -24,6 +24,32 @@ pub struct Placement {
     /// functions of other workflows there.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub policies: BTreeMap<String, Policy>,
+    /// Where runs store their rows and objects. The settings have this as `state`, outside of the placement.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "StateAt::is_placed"))]
+    pub state: StateAt,
+}
+
+/// Where runs store their rows and objects. This decides whether a run outlives the loss of a cloud.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "snake_case")
+)]
+#[non_exhaustive]
+pub enum StateAt {
+    /// On the cloud where each function or fan-in is placed. A commit is quick, but a run needs all of these clouds.
+    #[default]
+    Placed,
+    /// On the home cloud. A function that runs elsewhere commits across the clouds, and a run needs no other cloud's stores.
+    Home,
+}
+
+impl StateAt {
+    /// Whether this is the default.
+    pub fn is_placed(&self) -> bool {
+        *self == StateAt::Placed
+    }
 }
 
 /// Values that replace the `timeout` and the keys of `retry(…)` of a function.
@@ -60,6 +86,7 @@ impl Placement {
             && self.fan_ins.is_empty()
             && self.memory.is_empty()
             && self.policies.is_empty()
+            && self.state.is_placed()
     }
 }
 

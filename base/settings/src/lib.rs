@@ -16,6 +16,7 @@ mod placement;
 mod policy;
 pub mod quorum;
 mod resolve;
+mod state;
 mod workflow;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -23,7 +24,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use jointlambda_providers::deployed::{Placement, SETTINGS_FILE as FILE};
+pub use jointlambda_providers::deployed::{Placement, SETTINGS_FILE as FILE, StateAt};
 use jointlambda_providers::{Provider, Storage, span};
 
 pub use self::{
@@ -79,6 +80,9 @@ pub struct File {
     /// Its spare, if that is no cloud.
     #[serde(default)]
     pub stores: BTreeMap<String, quorum::StoreSection>,
+    /// Where runs store their rows and objects.
+    #[serde(default)]
+    pub state: StateAt,
     /// Tables that held the run rows of earlier deployments.
     #[serde(default)]
     pub moved_from: Vec<HomeTable>,
@@ -416,6 +420,7 @@ impl File {
         }
         let file: Self = toml::from_str(text).map_err(wrong)?;
         file.check_placements()?;
+        file.check_state()?;
         file.check_state_bucket()?;
         check_collector(file.telemetry.sweeper.as_deref())?;
         file.moved_from.iter().try_for_each(HomeTable::check)?;

@@ -35,7 +35,7 @@ impl File {
     /// All that a deployment changes in the definition of a workflow.
     pub fn placement_with_policies(&self) -> Placement {
         let policies = self.functions.iter().map(|(name, section)| (name.clone(), section.into()));
-        Placement { policies: policies.collect(), ..self.placement.clone() }
+        Placement { policies: policies.collect(), state: self.state, ..self.placement.clone() }
     }
 
     /// Checks that each `[functions.NAME]` is for a function of one of these workflows.

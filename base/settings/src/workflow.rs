@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use crate::{File, Mistake, Placement, PolicySection, Span};
+use crate::{File, Mistake, Placement, PolicySection, Span, StateAt};
 
 /// `[workflows.NAME]`: settings of one workflow, in the place of those at the top of the file.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -15,6 +15,8 @@ pub struct WorkflowSection {
     pub deadline: Option<Span>,
     /// Where its functions and fan-ins are.
     pub placement: Option<Placement>,
+    /// Where its runs store their rows and objects.
+    pub state: Option<StateAt>,
     /// The timeouts and retries of its functions. Each key replaces the same key at the top of the file.
     #[serde(default)]
     pub functions: BTreeMap<String, PolicySection>,

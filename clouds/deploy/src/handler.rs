@@ -196,9 +196,9 @@ impl Function {
         })
     }
 
-    /// Connects to the table of this cloud, before the first event. A failure shows when an event needs the table.
+    /// Connects to the table in which this function commits, before the first event. A failure shows when an event needs the table.
     pub async fn connect(&self) {
-        let _ = tokio::time::timeout(FIRST_CONNECTION, self.runtime.here().table.ask_time()).await;
+        let _ = tokio::time::timeout(FIRST_CONNECTION, self.runtime.usual_store().table.ask_time()).await;
     }
 
     /// The handler of HTTP requests, if this function is at the public address. Such a function gets no

@@ -154,8 +154,16 @@ fn placed_as(
     definition: &'static Definition,
     place: &str,
 ) -> Result<&'static Definition, SettingsError> {
-    let hint = "correct it, or remove it and run the workflow's `plan --apply` again";
-    let wrong = |error: Misplaced| Mistake::new(format!("`placement` in {place}: {error}"), hint);
+    let wrong = |error: Misplaced| match error {
+        Misplaced::Transaction { .. } => Mistake::new(
+            format!("`state` in {place}: {error}"),
+            "put the function on the home cloud, or write `state = \"placed\"`",
+        ),
+        _ => Mistake::new(
+            format!("`placement` in {place}: {error}"),
+            "correct it, or remove it and run the workflow's `plan --apply` again",
+        ),
+    };
     let placed = definition.placed(placement).map_err(wrong)?;
 
     let policy_of = |name: &str| placement.policies.get(name.trim_start_matches("r#")).copied();

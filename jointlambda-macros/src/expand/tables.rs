@@ -51,6 +51,7 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
             hash: #hash,
             params: &[#(#params),*],
             home: __private::CloudIndex(#home),
+            state: __private::StateAt::Placed,
             clouds: &[#(#clouds),*],
             functions: #functions,
             nodes: #nodes,
@@ -112,6 +113,7 @@ fn function(function: &Function, line: Option<Needs>) -> String {
         declares_memory,
         isolate,
         image,
+        transaction,
         ..
     } = function.placement;
     let placement = &function.placement;
@@ -131,7 +133,8 @@ fn function(function: &Function, line: Option<Needs>) -> String {
             memory_mb: {memory_mb}, declares_memory: {declares_memory},
             timeout_ms: {timeout_ms}, cpu_milli: {cpu_milli}, gpu_gb: {gpu_gb},
             retry: {retry}, dedupe_before: {dedupe_before}, at_most_once: {at_most_once}, pure: {pure},
-            isolate: {isolate}, image: {image}, is_limited: {is_limited}, line: {line}, batch: {batch},
+            isolate: {isolate}, image: {image}, is_limited: {is_limited}, has_transaction: {transaction},
+            line: {line}, batch: {batch},
         }}"
     )
 }

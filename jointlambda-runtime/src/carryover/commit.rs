@@ -215,7 +215,7 @@ impl<'r> Carrier<'r> {
         let new = Actor::client_or_sweep(run, Term { started_at, ..plan.term.clone() });
         let created = self.create(plan, &new, left).await?;
 
-        end::delete_moved_objects(self.runtime, old, created.has_failed_branch).await?;
+        end::delete_moved_objects(self.runtime, &plan.old, created.has_failed_branch).await?;
         Ok(created.existing)
     }
 
@@ -272,7 +272,7 @@ impl<'r> Carrier<'r> {
             Limits::of(self.runtime).withdraw(old).await;
         }
         if is_in_last_call || end::end_moved(reader, old).await? {
-            end::delete_moved_objects(reader, old, created.has_failed_branch).await?;
+            end::delete_moved_objects(reader, run, created.has_failed_branch).await?;
             end::retire_moved(reader, old).await?;
         }
         Ok(created.existing)

@@ -5,7 +5,9 @@ use tokio::time::Instant;
 
 use super::Obstacle;
 use crate::{
-    definition::{CloudIndex, Definition, FunctionDef, NodeDef, NodeKind, Outline, StateIndex, WaitKind},
+    definition::{
+        CloudIndex, Definition, FunctionDef, NodeDef, NodeKind, Outline, StateAt, StateIndex, WaitKind,
+    },
     error::Fault,
     lang::{
         answers::AnswerType,
@@ -189,9 +191,15 @@ fn definition(current: &Definition, version: &Version, locked: &Locked) -> Defin
             source_line: 0,
         });
     }
+
+    // The run says where each of its rows is, and that may differ from today's settings in either direction.
+    let is_at_home = functions.iter().all(|function| function.on == current.home)
+        && nodes.iter().all(|node| !matches!(node.kind, NodeKind::Join { home, .. } if home != current.home));
+
     let outline = outline(&version.sites, &[]);
     Definition {
         hash: locked.definition,
+        state: if is_at_home { current.state } else { StateAt::Placed },
         functions: functions.leak(),
         nodes: nodes.leak(),
         first: &[],

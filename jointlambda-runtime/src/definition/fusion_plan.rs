@@ -278,6 +278,7 @@ mod tests {
             isolate: false,
             image: false,
             is_limited: false,
+            has_transaction: false,
             line: None,
             batch: None,
         }

@@ -19,6 +19,7 @@ use std::{collections::BTreeSet, ops::Bound};
 
 use serde::{Serialize, Serializer};
 
+pub use jointlambda_providers::deployed::StateAt;
 use jointlambda_providers::{Cloud, Needs, Prices, Provider};
 
 pub use crate::definition::index::{CloudIndex, CloudSet, FunctionIndex, NodeIndex, StateIndex, VarIndex};
@@ -49,6 +50,9 @@ pub struct Definition {
     pub params: &'static [&'static str],
     /// The cloud whose table holds the run rows.
     pub home: CloudIndex,
+    /// Where runs store all other rows, and their objects. Only a [placement] changes this.
+    #[serde(skip_serializing_if = "StateAt::is_placed")]
+    pub state: StateAt,
     /// The clouds, in the order in which they are declared.
     pub clouds: &'static [CloudDef],
     /// The functions, in the order in which they are declared.
@@ -96,7 +100,7 @@ pub struct FunctionDef {
     pub name: &'static str,
     /// The first line of its doc comment, or an empty text.
     pub doc: &'static str,
-    /// The cloud where it runs, and whose table holds its rows.
+    /// The cloud where it runs. For the cloud of its rows, ask [`Definition::store_of`].
     pub on: CloudIndex,
     /// The clouds where it runs if the first one cannot take an invocation, in order.
     pub failover: &'static [CloudIndex],
@@ -130,6 +134,9 @@ pub struct FunctionDef {
     /// Whether it has a limit across runs.
     #[serde(skip)]
     pub is_limited: bool,
+    /// Whether it commits its outcome in a transaction of its own cloud's database.
+    #[serde(skip)]
+    pub has_transaction: bool,
     /// What a line of `pure` calls needs that begins with a call of this function.
     pub line: Option<LineDef>,
     /// How its calls gather, if it is a batch function.
@@ -514,8 +521,23 @@ impl Definition {
     /// The cloud whose table holds the rows of `node`'s instances.
     pub fn home_of(&self, node: &NodeDef) -> CloudIndex {
         match node.kind {
-            NodeKind::Call { function, .. } => self.functions[usize::from(function)].on,
+            NodeKind::Call { function, .. } => self.store_of(&self.functions[usize::from(function)]),
             NodeKind::Join { home, .. } => home,
+        }
+    }
+
+    /// The cloud whose table and bucket hold what the calls of a function store: their outcomes, attempts, batches and large
+    /// arguments. It is the same wherever a call runs, which is what makes a failover safe.
+    pub fn store_of(&self, function: &FunctionDef) -> CloudIndex {
+        if self.state.is_placed() { function.on } else { self.home }
+    }
+
+    /// The clouds on which a run may have rows or objects.
+    pub fn stores(&self) -> CloudSet {
+        if self.state.is_placed() {
+            (0..self.clouds.len()).map(CloudIndex::from).collect()
+        } else {
+            CloudSet::of(self.home)
         }
     }
 }
@@ -530,6 +552,7 @@ impl Definition {
         hash: 0,
         params: &[],
         home: CloudIndex(0),
+        state: StateAt::Placed,
         clouds: &[],
         functions: &[],
         nodes: &[],

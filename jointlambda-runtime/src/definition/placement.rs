@@ -1,5 +1,5 @@
 //! Applies the plan of a deployment: moves functions and the rows of fan-ins to other clouds than the workflow
-//! says, and gives functions other memory sizes.
+//! says, gives functions other memory sizes, and moves all state to the home cloud if the settings ask for that.
 
 use jointlambda_providers::deployed::Placement;
 use sha2::{Digest, Sha256};
@@ -39,6 +39,16 @@ pub enum Misplaced {
         /// The limit of the cloud.
         why: String,
     },
+    /// The state is on the home cloud, and a function elsewhere has a transaction.
+    #[error("`{function}` commits in a transaction on `{cloud}`, so its rows cannot be on the home `{home}`")]
+    Transaction {
+        /// The name of the function.
+        function: String,
+        /// The cloud of the function.
+        cloud: String,
+        /// The home cloud.
+        home: String,
+    },
 }
 
 impl Definition {
@@ -48,7 +58,8 @@ impl Definition {
     /// one for each deployment, not for each run.
     ///
     /// # Errors
-    /// A name does not exist, may not be placed on its cloud, or cannot have its memory there.
+    /// A name does not exist, may not be placed on its cloud, or cannot have its memory there. Or the state is on the
+    /// home cloud, and a function has a transaction on another cloud.
     pub fn placed(&'static self, placement: &Placement) -> Result<&'static Definition, Misplaced> {
         let cloud = |name: &String| {
             let found = self.clouds.iter().position(|cloud| cloud.name == name);
@@ -109,8 +120,20 @@ impl Definition {
                 return Err(Misplaced::Memory { function: name.clone(), memory_mb, why });
             }
         }
+
+        let state = if placement.state.is_placed() { self.state } else { placement.state };
+        if !state.is_placed() && self.move_state_home(&functions, &mut nodes)? {
+            is_moved = true;
+            moved.update("the state is at home;");
+        }
+
         if !is_moved {
-            return Ok(self);
+            // Every row stays where it is, so the runs of both definitions are the same.
+            return Ok(if state == self.state {
+                self
+            } else {
+                Box::leak(Box::new(Definition { state, ..*self }))
+            });
         }
         keep_lines_in_place(&functions, &mut nodes);
         give_memory_to_lines(&mut functions, &nodes);
@@ -118,10 +141,36 @@ impl Definition {
         let (first, _) = whole.split_first_chunk().expect("a digest has more bytes than a hash");
         Ok(Box::leak(Box::new(Definition {
             hash: u64::from_be_bytes(*first),
+            state,
             functions: Vec::leak(functions),
             nodes: Vec::leak(nodes),
             ..*self
         })))
+    }
+
+    /// Moves the rows of all fan-ins to the home cloud; those of calls follow [`Definition::store_of`]. Returns whether any
+    /// row was on another cloud before.
+    fn move_state_home(&self, functions: &[FunctionDef], nodes: &mut [NodeDef]) -> Result<bool, Misplaced> {
+        let name_of = |cloud: CloudIndex| self.clouds[usize::from(cloud)].name.to_owned();
+        let mut has_moved = false;
+
+        for function in functions.iter().filter(|function| function.on != self.home) {
+            if function.has_transaction {
+                return Err(Misplaced::Transaction {
+                    function: function.name.to_owned(),
+                    cloud: name_of(function.on),
+                    home: name_of(self.home),
+                });
+            }
+            has_moved = true;
+        }
+
+        for node in nodes {
+            if let NodeKind::Join { home, .. } = &mut node.kind {
+                has_moved |= std::mem::replace(home, self.home) != self.home;
+            }
+        }
+        Ok(has_moved)
     }
 
     /// Why a cloud cannot run a function: its provider does not offer the memory, vCPUs, GPU or time. `None`

@@ -64,7 +64,8 @@ async fn tidy_if_done(runtime: &Runtime, envelope: &Envelope) -> Result<bool, Fa
         homes.push((leaf, Some(slot)));
     }
 
-    for cloud in 0..runtime.clouds.len() {
+    let stores = runtime.definition.stores();
+    for cloud in (0..runtime.clouds.len()).filter(|&cloud| stores.contains(cloud.into())) {
         for (key, slot) in &homes {
             let row = runtime.rows(cloud.into())?.get(key).await?;
             let is_committed = row.is_some_and(|row| match slot {

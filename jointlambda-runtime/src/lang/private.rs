@@ -37,7 +37,7 @@ pub use crate::{
     codec::shape::Shapes,
     definition::{
         BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, LineDef, NodeDef, NodeIndex,
-        NodeKind, Outline, RetryDef, StateIndex, WaitKind,
+        NodeKind, Outline, RetryDef, StateAt, StateIndex, WaitKind,
         policy::{Policy, pause_ms},
         values::{NodeValues, ValueDef, Values},
     },

@@ -117,7 +117,7 @@ impl FunctionRun<'_> {
     /// Makes the attempts of this execution. If they end with a fault, this records the fault for the run's report.
     pub(super) async fn make_attempts(self, args: &Bytes, mut history: History) -> Result<Attempted, Fault> {
         let about = extensions::before_attempts(self, args, &mut history).await?;
-        let rows = self.execution.runtime.rows(self.function.on)?;
+        let rows = self.execution.runtime.rows_of(self.function)?;
 
         let attempted = self.attempt_until_done(args, &about, history).await;
 

@@ -9,7 +9,7 @@
 //! its own, so only that winner dispatches.
 //!
 //! It also means that a failover does not help if the table with the home row is down. The step then stays open until that table
-//! is back.
+//! is back. With `state = "home"`, all home rows are in the table of the home cloud, so any other cloud may be lost as a whole.
 
 use std::time::Duration;
 

@@ -10,6 +10,7 @@ use futures_util::{TryStreamExt as _, future::BoxFuture};
 
 use super::redrive::{self, Branches};
 use crate::{
+    definition::CloudSet,
     error::{Fault, StoreError},
     id::RowKey,
     protocol::{cursor::At, outcome::Committed},
@@ -81,7 +82,8 @@ pub(crate) async fn extend(runtime: &Runtime, runs: &[Run], until: Timestamp) ->
         runtime.home_rows().extend(&Vec::from_iter(ids), until).await?;
     }
 
-    for cloud in runtime.clouds_with_home_last() {
+    let stores = runs.iter().fold(CloudSet::NONE, |all, run| all | runtime.stores_of(run.record.deployment));
+    for cloud in runtime.clouds_with_home_last(stores) {
         runtime.rows(cloud)?.extend(&prefixes, until).await?;
     }
     Ok(())

@@ -132,11 +132,13 @@ impl Runtime {
         }
     }
 
-    /// Asks every table that has not answered yet for its time. Unreachable tables are skipped.
+    /// Asks every table that runs use, and that has not answered yet, for its time. Unreachable tables are skipped.
     pub(crate) fn ask_all_times(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let unheard = self.clouds.iter().filter(|cloud| cloud.table.known_time().is_none());
-            join_all(unheard.map(|cloud| cloud.table.ask_time())).await;
+            let stores = self.definition.stores();
+            let used = self.clouds.iter().enumerate().filter(|&(index, _)| stores.contains(index.into()));
+            let unheard = used.filter(|(_, cloud)| cloud.table.known_time().is_none());
+            join_all(unheard.map(|(_, cloud)| cloud.table.ask_time())).await;
         })
     }
 

@@ -221,6 +221,13 @@ impl Runtime {
         &self.clouds[usize::from(self.here)]
     }
 
+    /// The cloud in whose table the functions that run here commit, unless they have failed over.
+    #[doc(hidden)]
+    pub fn usual_store(&self) -> &Backend {
+        let is_used = self.definition.stores().contains(self.here);
+        &self.clouds[usize::from(if is_used { self.here } else { self.definition.home })]
+    }
+
     /// Passes a measurement to the metrics of the cloud where this code runs.
     pub(crate) fn record(&self, measured: Measured) {
         self.here().functions.record(self.definition.name, measured);
@@ -306,10 +313,15 @@ impl Runtime {
         canonical_cloud(&self.clouds, cloud)
     }
 
-    /// Each cloud once. The home cloud has the run rows, which lead to all others, so it comes last.
-    pub(crate) fn clouds_with_home_last(&self) -> Vec<CloudIndex> {
+    /// The clouds on which a run of some deployment may have rows or objects. Another version may have used any cloud.
+    pub(crate) fn stores_of(&self, deployment: DeploymentId) -> CloudSet {
+        if deployment == self.deployment { self.definition.stores() } else { CloudSet::ALL }
+    }
+
+    /// Each of some clouds once. The home cloud has the run rows, which lead to all others, so it comes last.
+    pub(crate) fn clouds_with_home_last(&self, of: CloudSet) -> Vec<CloudIndex> {
         let home = self.canonical_cloud(self.definition.home);
-        let clouds = (0..self.clouds.len()).map(CloudIndex::from);
+        let clouds = (0..self.clouds.len()).map(CloudIndex::from).filter(|&cloud| of.contains(cloud));
         clouds.filter(|&cloud| self.canonical_cloud(cloud) == cloud && cloud != home).chain([home]).collect()
     }
 
@@ -326,9 +338,9 @@ impl Runtime {
     }
 
     /// The clouds that may hold objects of these branches. A branch that is still under way may store objects
-    /// on any cloud.
+    /// in any store.
     pub(crate) fn objects_of(&self, arrived: &[Option<Ending>]) -> CloudSet {
-        let anywhere: CloudSet = (0..self.clouds.len()).map(CloudIndex::from).collect();
+        let anywhere = self.definition.stores();
         let of = |one: &Option<Ending>| one.as_ref().map_or(anywhere, |arrived| arrived.objects);
         arrived.iter().fold(CloudSet::NONE, |all, one| all | of(one))
     }

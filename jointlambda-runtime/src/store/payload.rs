@@ -327,7 +327,8 @@ impl<'r> Values<'r> {
                 let limit = limit.saturating_sub(ENVELOPE_OVERHEAD + around + shared);
                 let vars =
                     call.vars.iter_mut().filter(|(index, _)| *index < BEGUN_AT).map(|(_, value)| value);
-                take_largest(iter::once(&mut call.args).chain(vars), limit, 0, function.on, &mut large);
+                let store = self.runtime.definition.store_of(function);
+                take_largest(iter::once(&mut call.args).chain(vars), limit, 0, store, &mut large);
             }
             PartMut::FanOut { vars, first_calls } => {
                 let vars = vars.iter_mut().map(|(_, value)| value);
@@ -348,7 +349,7 @@ impl<'r> Values<'r> {
         large
     }
 
-    /// The cloud where most of these calls run. If several have the same number, the first of them. Without calls, as at a
+    /// The cloud where most of these calls have their rows. If several have the same number, the first of them. Without calls, as at a
     /// wait, it is the home cloud: the run depends on that one anyway.
     fn majority(self, calls: &[NodeIndex]) -> CloudIndex {
         let mut votes = vec![0_usize; self.runtime.definition.clouds.len()];

@@ -10,13 +10,12 @@ use crate::{
         Table, Unserved,
     },
     backoff,
-    definition::CloudIndex,
+    definition::{CloudIndex, FunctionDef},
     error::Fault,
     id::{DeploymentId, RowKey, RunId},
     lang::transaction::Open,
     random,
-    runtime::actor::Actor,
-    runtime::{Runtime, clocks::replaced_before},
+    runtime::{Runtime, actor::Actor, clocks::replaced_before},
     time::Timestamp,
     wire::envelope::Term,
 };
@@ -35,6 +34,11 @@ impl Runtime {
     /// The rows of a cloud.
     pub(crate) fn rows(&self, on: CloudIndex) -> Result<Rows<'_>, Fault> {
         Ok(Rows::of(self, &*self.cloud(on)?.table))
+    }
+
+    /// The rows of the calls of a function.
+    pub(crate) fn rows_of(&self, function: &FunctionDef) -> Result<Rows<'_>, Fault> {
+        self.rows(self.definition.store_of(function))
     }
 
     /// The rows of the home cloud, where run rows and timers are.

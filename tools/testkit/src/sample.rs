@@ -1,10 +1,7 @@
 //! A workflow with every construct, and with names that each output format must escape.
 
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{
-    BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind,
-    Outline, RetryDef, StateIndex, WaitKind,
-};
+use jointlambda_runtime::definition::{BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex, WaitKind};
 
 const RETRY: RetryDef = RetryDef::NONE;
 
@@ -27,6 +24,7 @@ const fn function(name: &'static str, on: u16, doc: &'static str) -> FunctionDef
         isolate: false,
         image: false,
         is_limited: false,
+        has_transaction: false,
         line: None,
         batch: None,
     }
@@ -178,6 +176,7 @@ pub static ALL: Definition = Definition {
     public_callbacks: true,
     deadline_ms: None,
     longest_wait_ms: 0,
+    state: StateAt::Placed,
     lock: None,
 };
 
@@ -200,6 +199,7 @@ pub static NOTHING: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    state: StateAt::Placed,
     lock: None,
 };
 
@@ -235,5 +235,6 @@ pub static LINE: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    state: StateAt::Placed,
     lock: None,
 };

@@ -8,9 +8,10 @@ use futures_util::{
 };
 
 use super::damaged::Damaged;
-use crate::client::{CleanupReport, CleanupState, Client, Core, MAX_REDRIVES, ParentRun, PurgeError, Status};
 use crate::{
     backoff::CONCURRENCY,
+    client::{CleanupReport, CleanupState, Client, Core, MAX_REDRIVES, ParentRun, PurgeError, Status},
+    definition::CloudSet,
     error::Fault,
     id::RunId,
     recovery::{erase::erase, traced},
@@ -93,7 +94,8 @@ impl Core {
         let actors = Vec::from_iter(runs.iter().map(|(_, actor)| actor.clone()));
         self.rows().discard_remains(&actors).await?;
 
-        let clouds = self.runtime.clouds_with_home_last();
+        // Earlier versions of these runs may have used any cloud, whatever the settings say today.
+        let clouds = self.runtime.clouds_with_home_last(CloudSet::ALL);
         for (workflow, actor) in runs.iter().rev() {
             erase(&self.runtime, workflow, actor, &clouds).await?;
         }

@@ -72,10 +72,11 @@ pub(crate) async fn retire_moved(runtime: &Runtime, actor: &Actor) -> Result<(),
 /// because a later redrive needs the arguments of that branch's call.
 pub(crate) async fn delete_moved_objects(
     runtime: &Runtime,
-    old: &Actor,
+    old: &Run,
     has_failed_branch: bool,
 ) -> Result<(), Fault> {
-    delete_work(runtime, old, if has_failed_branch { CloudSet::NONE } else { CloudSet::ALL }).await
+    let stores = if has_failed_branch { CloudSet::NONE } else { runtime.stores_of(old.record.deployment) };
+    delete_work(runtime, &old.actor, stores).await
 }
 
 fn ending_of_move(runtime: &Runtime, actor: &Actor) -> Ending {

@@ -63,7 +63,8 @@ async fn begin(
     let until = at.saturating_add(longest_ms).saturating_add(APART_MS);
     let ours = Begun { by: random::rng().u64(..), at, until };
 
-    let (cloud, key) = call.carried(BEGUN_AT).unwrap_or_else(|| (function.on, step.row().begun()));
+    let (cloud, key) =
+        call.carried(BEGUN_AT).unwrap_or_else(|| (runtime.definition.store_of(function), step.row().begun()));
     let there = runtime.rows(cloud)?.create(&key, &step.actor.term, codec::pack_row(&ours)).await?;
     let Some(row) = there else { return Ok(()) };
 

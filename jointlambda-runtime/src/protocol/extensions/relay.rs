@@ -157,8 +157,9 @@ async fn store_part(
     // The other half of the envelope is for the frames.
     let mut branches = Value::Inline(part.clone());
     if branches.wire_len() > runtime.envelope_limit(function) / 2 {
-        branches = Values::of(runtime).store(actor, part, function.on, StoredIn::Object).await?;
-        objects |= CloudSet::of(function.on);
+        let store = runtime.definition.store_of(function);
+        branches = Values::of(runtime).store(actor, part, store, StoredIn::Object).await?;
+        objects |= CloudSet::of(store);
     }
 
     let envelope =

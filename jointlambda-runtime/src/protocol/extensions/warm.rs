@@ -17,6 +17,9 @@ pub(crate) fn warm_next_clouds<'a>(
     Box::pin(async move {
         let definition = runtime.definition;
         let joins = frames.iter().rev().filter_map(|frame| definition.node(frame.join));
+        let cloud_of = |node: &NodeDef| {
+            definition.function_of(node).map_or(definition.home_of(node), |function| function.on)
+        };
 
         let mut clouds = Vec::new();
         for ends in iter::once(node).chain(joins) {
@@ -26,7 +29,7 @@ pub(crate) fn warm_next_clouds<'a>(
             let nexts = iter::once(ends).chain(inside).flat_map(|node| node.next);
             let nexts = nexts.filter(|&next| !line.contains(next)).filter_map(|&next| definition.node(next));
 
-            clouds.extend(nexts.map(|next| runtime.canonical_cloud(definition.home_of(next))));
+            clouds.extend(nexts.map(|next| runtime.canonical_cloud(cloud_of(next))));
             if !ends.tail {
                 break;
             }

@@ -149,7 +149,7 @@ impl Report<'_> {
         let (Some(_), Some(last)) = (self.details, steps.len().checked_sub(1)) else { return Ok(()) };
         let (runtime, of) = (self.runtime, &self.actor.of);
         let (_, function) = runtime.callee(call.node)?;
-        let rows = runtime.rows(function.on)?;
+        let rows = runtime.rows_of(function)?;
         for (at, step) in steps.iter_mut().enumerate() {
             let wants_values = self.wants_values(step);
             let is_limited = runtime.limit_at(call.node).is_some();
@@ -253,6 +253,7 @@ impl Report<'_> {
         let runtime = self.runtime;
         let run = &self.actor.run;
 
+        // The queue of a function is in the database of its own cloud, wherever its rows are.
         let catalog = runtime.rows(function.on)?.catalog();
         let Some(catalog) = catalog.filter(|_| runtime.prerequisite_of(function.name).is_some()) else {
             return Ok(false);

@@ -208,7 +208,8 @@ impl<'a> Walker<'a> {
         let id = call_id(self.runtime.definition, self.actor, call.node, &path(&at.frames, &call.turns));
         let instance = Step::new(self.actor, at.frames, call.node, call.turns.clone(), at.objects);
         call.carry(CALL_ID, &id);
-        call.carry(BEGUN_AT, &(self.runtime.callee(call.node)?.1.on, instance.row().begun()));
+        let store = self.runtime.definition.store_of(self.runtime.callee(call.node)?.1);
+        call.carry(BEGUN_AT, &(store, instance.row().begun()));
         open.work.push(instance);
         Ok(Continuation::Call(call))
     }

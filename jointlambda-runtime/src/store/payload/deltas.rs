@@ -211,7 +211,7 @@ impl<'r> Values<'r> {
             let (vars, args, cloud) = match part {
                 PartMut::Call(call) => {
                     let Ok((_, function)) = self.runtime.callee(call.node) else { return };
-                    (&mut call.vars, Some(&mut call.args), Some(function.on))
+                    (&mut call.vars, Some(&mut call.args), Some(self.runtime.definition.store_of(function)))
                 }
                 PartMut::FanOut { vars, first_calls } => {
                     (vars, None, (!first_calls.is_empty()).then(|| self.majority(&first_calls)))

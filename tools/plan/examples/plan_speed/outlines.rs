@@ -4,10 +4,7 @@
 use fastrand::Rng;
 use jointlambda_plan::{Figure, Inputs, Latency, Took};
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{
-    CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
-    RetryDef, StateIndex,
-};
+use jointlambda_runtime::definition::{CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex};
 
 /// The size of a random workflow.
 #[derive(Clone, Copy)]
@@ -54,6 +51,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         isolate: false,
         image: false,
         is_limited: false,
+        has_transaction: false,
         line: None,
         batch: None,
     });
@@ -81,6 +79,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        state: StateAt::Placed,
         lock: None,
     }
 }

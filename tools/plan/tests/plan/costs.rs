@@ -1,13 +1,8 @@
 //! What calls cost beside one another: in a line, in one process, in chunks, and on machines of your own.
 
-use jointlambda_plan::{
-    CHARGES, Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Seat, Took, allowed,
-};
+use jointlambda_plan::{CHARGES, Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Seat, Took, allowed};
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{
-    CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
-    RetryDef, StateIndex,
-};
+use jointlambda_runtime::definition::{CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex};
 
 const BOTH: &[CloudIndex] = &[CloudIndex(0), CloudIndex(1)];
 const TWO: &[CloudDef] =
@@ -37,6 +32,7 @@ const fn function(name: &'static str, memory_mb: u32) -> FunctionDef {
         isolate: false,
         image: false,
         is_limited: false,
+        has_transaction: false,
         line: None,
         batch: None,
     }
@@ -73,6 +69,7 @@ const fn workflow(
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        state: StateAt::Placed,
         lock: None,
     }
 }

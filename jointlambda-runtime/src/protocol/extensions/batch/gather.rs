@@ -85,7 +85,7 @@ pub(crate) fn gather<'r>(
         let unknown = || Fault::Poison(format!("`{}` is of another workflow", outgoing.function.name));
         let function = FunctionIndex::from(index.ok_or_else(unknown)?);
         let (def, gathers) = runtime.batch_function(function)?;
-        let table = runtime.rows(def.on)?;
+        let table = runtime.rows_of(def)?;
         let (slot, member) = store_slot(sender, outgoing, def, gathers).await?;
         let value = codec::pack_row(&member);
         let Task::Call(Call { gathers: first, .. }) = outgoing.envelope.task else {
@@ -162,7 +162,7 @@ async fn find_row_with_room(
         let some: Vec<u32> = rows.iter().copied().take(ROWS_PER_READ).collect();
         let keys: Vec<_> =
             some.iter().map(|&index| batch_key(sender.runtime, &Batch { index, ..batch })).collect();
-        let read = sender.runtime.rows(def.on)?.get_many(&keys).await?;
+        let read = sender.runtime.rows_of(def)?.get_many(&keys).await?;
         match read.iter().position(fits) {
             Some(at) => {
                 rows.drain(..=at);
@@ -204,10 +204,11 @@ async fn store_slot(
     let wire = envelope.encode();
     let proof = sender.runtime.options.keys.proof(&as_member(def.name), &wire);
     let bytes = wire.len() + proof.len();
-    let slot = if fits_batch(sender.runtime.prices(def.on), bytes, gathers.size as usize) {
+    let store = sender.runtime.definition.store_of(def);
+    let slot = if fits_batch(sender.runtime.prices(store), bytes, gathers.size as usize) {
         Slot { objects, of: None, envelope: Value::Inline(wire), proof }
     } else {
-        let envelope = Values::of(sender.runtime).store(&actor, wire, def.on, StoredIn::Row).await?;
+        let envelope = Values::of(sender.runtime).store(&actor, wire, store, StoredIn::Row).await?;
         Slot { objects, of: Some(actor.of), envelope, proof }
     };
     Ok((Digest::of(name.as_str().as_bytes()).short(), slot))

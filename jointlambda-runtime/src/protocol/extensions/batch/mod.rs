@@ -70,7 +70,7 @@ impl<'r> Batches<'r> {
     /// How long a batch still waits for more members.
     pub(crate) fn due_in(self, batch: Batch) -> Result<Duration, Fault> {
         let (def, gathers) = self.runtime.batch_function(batch.function)?;
-        let now = self.runtime.rows(def.on)?.now();
+        let now = self.runtime.rows_of(def)?.now();
         Ok(Duration::from_millis(batch.due.saturating_sub(now).min(gathers.wait_ms)))
     }
 
@@ -187,7 +187,7 @@ impl<'r> Batches<'r> {
     /// Closes a row, and returns it, unless it was closed for another event.
     async fn seal(self, actor: &Actor, batch: Batch) -> Result<Option<Row>, Fault> {
         let (def, gathers) = self.runtime.batch_function(batch.function)?;
-        let (rows, key) = (self.runtime.rows(def.on)?, batch_key(self.runtime, &batch));
+        let (rows, key) = (self.runtime.rows_of(def)?, batch_key(self.runtime, &batch));
         let Some(row) = rows.get(&key).await? else { return Ok(None) };
         let is_ours = |row: &Row| {
             let body = row.body.as_deref().unwrap_or_default();

@@ -109,6 +109,7 @@ pub(crate) fn as_function(on: CloudIndex) -> &'static FunctionDef {
         isolate: true,
         image: false,
         is_limited: false,
+        has_transaction: false,
         line: None,
         batch: None,
     })

@@ -117,7 +117,7 @@ impl<'a> Retries<'a> {
         earlier: Attempts,
         end: Instant,
     ) -> Result<Self, Fault> {
-        let counter = AttemptCounter::of(run.execution.runtime.rows(run.function.on)?, run.step);
+        let counter = AttemptCounter::of(run.execution.runtime.rows_of(run.function)?, run.step);
         Ok(Retries { run, end, made_before: earlier.made, attempts: earlier, counter })
     }
 

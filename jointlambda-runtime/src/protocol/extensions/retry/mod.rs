@@ -112,7 +112,7 @@ fn encode_err(runtime: &Runtime, call: &Step, outcome: &Outcome) -> Option<Bytes
 /// Keeps the `Err` of an attempt. It is the outcome if no later attempt returns.
 async fn keep_err(runtime: &Runtime, call: &Step, attempt: u32, err: Option<Bytes>) -> Result<(), Fault> {
     let Some(err) = err.filter(|err| err.len() <= ROW_INLINE_MAX) else { return Ok(()) };
-    let rows = runtime.rows(runtime.callee(call.node)?.1.on)?;
+    let rows = runtime.rows_of(runtime.callee(call.node)?.1)?;
     rows.create(&call.row().err_of(attempt), &call.actor.term, codec::pack_row(&err)).await.map(drop)
 }
 
@@ -120,7 +120,7 @@ async fn keep_err(runtime: &Runtime, call: &Step, attempt: u32, err: Option<Byte
 fn earlier_attempts<'a>(runtime: &'a Runtime, call: &'a Step) -> BoxFuture<'a, Result<Attempts, Fault>> {
     Box::pin(async move {
         let Some(codec) = runtime.err_codec(call.node) else { return Ok(Attempts::default()) };
-        let (rows, key) = (runtime.rows(runtime.callee(call.node)?.1.on)?, call.row());
+        let (rows, key) = (runtime.rows_of(runtime.callee(call.node)?.1)?, call.row());
         let made = rows.get(&key.attempts()).await?.map_or(0, |row| row.slots.len() as u32);
         if made == 0 {
             return Ok(Attempts::default());

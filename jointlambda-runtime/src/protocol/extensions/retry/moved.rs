@@ -20,8 +20,8 @@ use crate::{
 
 /// Copies what a call has tried. `reader` has the definition of the old run, in which the call is fenced.
 pub(crate) async fn copy(reader: &Runtime, old: &Step, runtime: &Runtime, new: &Step) -> Result<(), Fault> {
-    let from = reader.rows(reader.callee(old.node)?.1.on)?;
-    let to = runtime.rows(runtime.callee(new.node)?.1.on)?;
+    let from = reader.rows_of(reader.callee(old.node)?.1)?;
+    let to = runtime.rows_of(runtime.callee(new.node)?.1)?;
     let made = from.copy_attempts(old, to, new).await?;
 
     if let Some(codec) = runtime.err_codec(new.node).filter(|_| made > 0) {
