@@ -31,11 +31,7 @@ pub struct Placement {
 
 /// Where runs store their rows and objects. This decides whether a run outlives the loss of a cloud.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(
-    feature = "serde",
-    derive(serde::Serialize, serde::Deserialize),
-    serde(rename_all = "snake_case")
-)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 #[non_exhaustive]
 pub enum StateAt {
     /// On the cloud where each function or fan-in is placed. A commit is quick, but a run needs all of these clouds.

@@ -529,7 +529,12 @@ impl Definition {
     /// The cloud whose table and bucket hold what the calls of a function store: their outcomes, attempts, batches and large
     /// arguments. It is the same wherever a call runs, which is what makes a failover safe.
     pub fn store_of(&self, function: &FunctionDef) -> CloudIndex {
-        if self.state.is_placed() { function.on } else { self.home }
+        self.store_if_on(function.on)
+    }
+
+    /// The same for a function that a plan would place on `cloud`.
+    pub fn store_if_on(&self, cloud: CloudIndex) -> CloudIndex {
+        if self.state.is_placed() { cloud } else { self.home }
     }
 
     /// The clouds on which a run may have rows or objects.

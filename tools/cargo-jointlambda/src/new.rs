@@ -24,6 +24,10 @@ const CONCURRENCY: &str = "\
 # How many calls a worker runs at once. This suits functions that mostly wait: lower it if yours compute, or need much memory.
 concurrency = 512
 ";
+const STATE_AT_HOME: &str = "\
+# Runs keep all their state on the home cloud, so they continue while another cloud is lost as a whole.
+state = \"home\"
+";
 
 /// Names that a crate cannot have here: Rust's own, and those of the dependencies.
 const TAKEN: &str = "abstract alloc anyhow as async await become box break build const continue core crate deps do dyn else \
@@ -213,6 +217,9 @@ fn settings_of(name: &str, providers: &[Provider]) -> Result<String, Trouble> {
     let mut text = settings::header() + "deltas = true\n";
     if has_workers {
         text.push_str(CONCURRENCY);
+    }
+    if providers.len() > 1 {
+        text.push_str(STATE_AT_HOME);
     }
 
     let clouds: Vec<_> = providers.iter().map(|&provider| (cloud_of(provider), provider)).collect();

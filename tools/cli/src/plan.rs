@@ -141,7 +141,11 @@ struct PlanFacts<'t> {
 
 /// Finds plans, and reports them.
 pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let own = cli.definition();
+    // A plan chooses among the clouds that the source allows. Of the placement in the settings, only the state stays.
+    let settings = args.settings(cli)?;
+    let state = Placement { state: settings.state, ..Placement::default() };
+    let own = cli.definition().placed(&state).map_err(|error| Trouble::of(&error))?;
+
     let text = args.input.as_ref().map(|argument| input::read(argument, io::stdin().lock())).transpose()?;
     let input = || (cli.parse)(text.as_deref().unwrap_or_default(), cli.workflow.parameters());
     let given = args.given.as_ref().map(|given| Given::read(&input::read(given, io::stdin().lock())?));
@@ -155,7 +159,6 @@ pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     }
     inputs.learn(own, &args.deployment(cli)?.unwrap_or_default().placement, &reports);
 
-    let settings = args.settings(cli)?;
     for (cloud, input) in own.clouds.iter().zip(&mut inputs.clouds) {
         if let Some(gpu_type) =
             settings.clouds.get(cloud.name).and_then(|section| section.gpu_type.as_deref())
@@ -186,8 +189,13 @@ pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
     let (front, present) = (planner.front(), planner.present());
     let simulated = match (args.quantile, args.deadline) {
         (Some(quantile), Some(deadline)) => {
-            let simulation =
-                Simulation { workflow: cli.workflow, inputs: &inputs, latencies: &latencies, input: &input };
+            let simulation = Simulation {
+                workflow: cli.workflow,
+                definition: own,
+                inputs: &inputs,
+                latencies: &latencies,
+                input: &input,
+            };
             let found = simulation.cheapest(&front, quantile, deadline.as_secs_f64() * 1e3)?;
             Some((quantile, found))
         }
@@ -284,13 +292,16 @@ impl PlanArgs {
         Ok(None)
     }
 
-    /// The settings of the deployment that the plan is for, if any are named.
+    /// The settings of the deployment that the plan is for. If none are named, the package's own say where the state is.
     fn settings(&self, cli: &Cli) -> Result<File, Trouble> {
         if let Some(settings) = self.deployment(cli)? {
             return Ok(settings);
         }
-        let text = self.apply.as_deref().map(read).transpose()?;
-        settings_of(cli, &text.unwrap_or_default()).map_err(|error| Trouble::of(&error))
+
+        match self.apply.as_deref().filter(|file| *file != Path::new("-")) {
+            Some(file) => settings_of(cli, &read(file)?).map_err(|error| Trouble::of(&error)),
+            None => Ok(File { state: crate::settings_file::of_workflow(cli)?.state, ..File::default() }),
+        }
     }
 
     fn allowed(&self, definition: &Definition) -> Result<Vec<Vec<CloudIndex>>, Trouble> {

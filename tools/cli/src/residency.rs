@@ -64,8 +64,8 @@ fn read(path: &Path, workflow: AnyWorkflow) -> Result<Settings, Trouble> {
     for AnyWorkflow { definition, .. } in workflow.family() {
         let clouds: Vec<_> = definition.clouds.iter().map(|cloud| cloud.name).collect();
         let own = for_workflow(&text, definition.name, &clouds).and_then(|own| File::read(&own));
-        placed
-            .push(definition.placed(&own.map_err(mistaken)?.placement).map_err(|error| Trouble::of(&error))?);
+        let placement = own.map_err(mistaken)?.placement_with_policies();
+        placed.push(definition.placed(&placement).map_err(|error| Trouble::of(&error))?);
     }
     let File { clouds, quorum, deltas, .. } = File::read(&text).map_err(mistaken)?;
     Ok(Settings {

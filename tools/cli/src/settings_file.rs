@@ -1,11 +1,13 @@
 //! Finds the settings file of a command, and the signing secret of the deployment that the file describes.
 
 use std::{
-    env,
+    env, fs,
     path::{Path, PathBuf},
 };
 
-use jointlambda_settings::deploy::file_name;
+use jointlambda_settings::{File, deploy::file_name};
+
+use crate::{Cli, exit::Trouble};
 
 /// The variable with the path of the settings, if no flag names them.
 const SETTINGS: &str = "JOINTLAMBDA_SETTINGS";
@@ -28,6 +30,15 @@ pub(crate) fn of_package(stage: Option<&str>) -> Option<PathBuf> {
     let around = here.ancestors().find(|folder| folder.join("Cargo.toml").exists()).map(Path::to_owned);
     let packages = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).into_iter().chain(around);
     packages.map(|package| package.join(&name)).find(|path| path.exists())
+}
+
+/// What the package's settings say about a workflow, for a command that names no deployment. Without a file, the defaults.
+pub(crate) fn of_workflow(cli: &Cli) -> Result<File, Trouble> {
+    let Some(path) = named(None, None).or_else(|| of_package(None)) else { return Ok(File::default()) };
+
+    let text = fs::read_to_string(&path)
+        .map_err(|error| Trouble::new(format!("failed to read {}: {error}", path.display())))?;
+    crate::plan::settings_of(cli, &text).map_err(|error| Trouble::of_settings(&error, &path))
 }
 
 /// Parses the value of `--stage`, which becomes part of a file's name.

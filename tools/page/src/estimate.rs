@@ -65,14 +65,15 @@ pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>, settings: &Bi
     for Execution { function, cloud, has_event, has_returned, took_ms, writes } in
         executions(definition, calls)
     {
-        let used = &mut used[cloud];
-        used.writes += f64::from(writes);
-
+        let store = &mut used[usize::from(definition.store_of(function))];
+        store.writes += f64::from(writes);
         if has_event {
             let is_short = has_returned && took_ms <= READ_AFTER_MS;
-            used.invocations += 1.0;
-            used.reads += f64::from(!is_short || function.dedupe_before || function.at_most_once);
+            store.reads += f64::from(!is_short || function.dedupe_before || function.at_most_once);
         }
+
+        let used = &mut used[cloud];
+        used.invocations += f64::from(has_event);
 
         if has_returned {
             let needs = Needs { memory_mb: function.delivery_mb(), ..function.needs() };

@@ -8,6 +8,7 @@ mod hops;
 
 use std::collections::BTreeMap;
 
+use hops::Hop;
 use jointlambda_runtime::definition::{CloudIndex, Definition, FunctionDef, NodeDef, NodeIndex};
 
 use crate::{
@@ -16,9 +17,8 @@ use crate::{
     inputs::Inputs,
     place::{Place, Seat},
     problem::{Factor, Point, Problem, Term, Variable},
-    steps::{self, Batch, Row, longest, reads, start_late},
+    steps::{self, Batch, Row, longest, start_late},
 };
-use hops::Hop;
 
 /// A seat, and the places where it may be.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ impl Model {
             let node = &definition.nodes[usize::from(fork.node)];
             let (home, is_wait) = (definition.home_of(node), definition.wait_of(fork.node).is_some());
             let mut clouds = vec![home];
-            if !is_wait {
+            if !is_wait && definition.state.is_placed() {
                 clouds.extend(ends_on(definition, &flow, index, allowed));
                 clouds.sort_unstable();
                 clouds.dedup();
@@ -200,7 +200,7 @@ impl<'d> Builder<'d> {
             let (place, at) = (places[0], usize::from(places[0].cloud));
             let (cloud, took) = (&inputs.clouds[at], inputs.took(variable.0.into(), place));
             let (commits_ms, commits) = row.as_ref().map_or((0.0, 0.0), |row| row.at(place));
-            let looks = if row.is_some() { reads(cloud, 0.0) * took.reading(function) } else { 0.0 };
+            let looks = row.as_ref().map_or(0.0, |row| row.read_at(place) * took.reading(function));
             let mean_ms = took.mean_ms.usable();
             let last = start_late(copies / together, took.deviation_ms, cloud.latency_from[at].invoke_ms);
             // The slowest of many calls takes longer than an average one. If a branch has several calls, they
@@ -259,7 +259,7 @@ impl<'d> Builder<'d> {
             let calls = self.copies_of(next) / self.copies_of(node).max(f64::MIN_POSITIVE);
             input.bytes.usable() / calls.max(1.0) > longest(inputs, called, usize::from(called.on))
         });
-        Row { inputs, function, sizes: input.sizes(), is_apart }
+        Row { definition: self.definition, inputs, function, sizes: input.sizes(), is_apart }
     }
 
     /// Adds a factor. `of` gets the places of the variables, and returns milliseconds and US dollars.

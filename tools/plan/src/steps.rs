@@ -3,7 +3,7 @@
 
 use jointlambda_providers::{Prices, bounds::SLOTS};
 use jointlambda_runtime::{
-    definition::FunctionDef,
+    definition::{Definition, FunctionDef},
     layout::{fits_slot, row_bound, slots_in_row},
 };
 
@@ -147,7 +147,7 @@ impl Caller<'_> {
         (ms, usd + self.request(at, ms, bytes))
     }
 
-    /// Committing the continuation of a call, in a row on the call's own cloud. `is_apart` says whether the
+    /// Committing the continuation of a call, in a row on the cloud `at`. `is_apart` says whether the
     /// values are stored separately.
     pub(crate) fn commits(&self, at: usize, bytes: f64, is_apart: bool) -> Cost {
         let (cloud, Latency { table_ms, object_ms, .. }) = (self.cloud(at), self.latency(at));
@@ -161,16 +161,19 @@ impl Caller<'_> {
             ),
             false => (table_ms, writes(cloud, own + bytes)),
         };
-        (ms, usd + self.request(at, ms, 0.0))
+        (ms, usd + self.request(at, ms, own + if is_apart { NAME_BYTES } else { bytes }))
     }
 
-    /// Invoking a function, until it begins.
+    /// Invoking a function on the cloud `to`, until it begins. Its batches and its large arguments are on the cloud `store`.
     pub(crate) fn invokes(
         &self,
         to: usize,
+        store: usize,
         Started { function, bytes, events, awaited, batch }: Started<'_>,
     ) -> Cost {
-        let (cloud, Latency { invoke_ms, queue_ms, object_ms, .. }) = (self.cloud(to), self.latency(to));
+        let (cloud, Latency { invoke_ms, queue_ms, .. }) = (self.cloud(to), self.latency(to));
+        let stored_on = self.cloud(store);
+
         let mut ms = invoke_ms / 2.0 + queue_ms + starts_ms(awaited, invoke_ms, queue_ms);
         // Several invocations run at the same time.
         let waits_ms = invoke_ms / events.clamp(1.0, AT_ONCE);
@@ -178,13 +181,22 @@ impl Caller<'_> {
         if let Some(Batch { calls, full, .. }) = batch {
             usd *= (1.0 + full) / calls;
             // A batched call is written to a row, which is read before the batch runs.
-            usd += writes(cloud, 0.0) * (1.0 + 1.0 / calls) + reads(cloud, 0.0) * 2.0 / calls;
+            usd += writes(stored_on, 0.0) * (1.0 + 1.0 / calls) + reads(stored_on, 0.0) * 2.0 / calls;
         }
         let is_apart = bytes > longest(self.inputs, function, to);
         if is_apart {
+            let object_ms = self.latency(store).object_ms;
             ms += object_ms;
-            usd += object(&cloud.prices) + self.request(to, object_ms, bytes);
+            usd += object(&stored_on.prices) + self.request(store, object_ms, bytes);
         }
+        if is_apart && store != to {
+            // The function fetches its arguments from another cloud.
+            let callee = Caller { on: Some(to), function: Some(FunctionDef { ..*function }), ..*self };
+            let object_ms = callee.latency(store).object_ms;
+            ms += object_ms;
+            usd += callee.request(store, object_ms, 0.0) + callee.answer(store, bytes);
+        }
+
         let sent = ENVELOPE_BYTES + if is_apart { NAME_BYTES } else { bytes };
         (ms, usd + self.request(to, waits_ms, sent))
     }
@@ -222,7 +234,8 @@ impl Caller<'_> {
     }
 
     /// Ending the run. The run has ended once its row is written, so only writes before that take time.
-    pub(crate) fn ends(&self, home: usize, bytes: f64, reading: f64) -> Cost {
+    pub(crate) fn ends(&self, definition: &Definition, bytes: f64, reading: f64) -> Cost {
+        let home = usize::from(definition.home);
         let (cloud, Latency { table_ms, object_ms, .. }) = (self.cloud(home), self.latency(home));
         let row = KEY_BYTES + RUN_BYTES + in_row(cloud, self.inputs.bytes.usable());
         let looks = self.looks(home, row) * reading;
@@ -240,16 +253,19 @@ impl Caller<'_> {
             + write_units(cloud, 1.0)
             + reads(cloud, row + result)
             + self.request(home, stores_ms + table_ms, KEY_BYTES + SLOT_BYTES + bytes);
-        (stores_ms, usd + self.deletes_objects(home))
+        (stores_ms, usd + self.deletes_objects(definition))
     }
 
     /// The cost of waiting while the objects of a run are deleted, on one cloud after another. Those of its calls are
-    /// taken to be on the caller's cloud, because this step would otherwise depend on all places.
-    fn deletes_objects(&self, home: usize) -> f64 {
+    /// taken to be in the caller's store, because this step would otherwise depend on all places.
+    fn deletes_objects(&self, definition: &Definition) -> f64 {
+        let home = usize::from(definition.home);
+        let store = self.on.map(|on| store_for(definition, on));
+
         let has_objects = |at: &usize| {
             let is_object = |bytes| is_large(self.cloud(*at), bytes);
             *at == home && is_object(self.inputs.bytes.usable())
-                || self.on == Some(*at) && self.inputs.nodes.iter().any(|node| is_object(node.bytes.usable()))
+                || store == Some(*at) && self.inputs.nodes.iter().any(|node| is_object(node.bytes.usable()))
         };
         (0..self.inputs.clouds.len())
             .filter(has_objects)
@@ -274,6 +290,7 @@ impl Caller<'_> {
 
 /// The row of a call: what follows the call is committed there.
 pub(crate) struct Row<'i> {
+    pub(crate) definition: &'i Definition,
     pub(crate) inputs: &'i Inputs,
     pub(crate) function: &'i FunctionDef,
     /// The sizes that stand for all that the call passes on.
@@ -287,7 +304,8 @@ impl Row<'_> {
     pub(crate) fn at(&self, place: Place) -> Cost {
         let (cloud, function) = (usize::from(place.cloud), place.resize(self.function));
         let caller = Caller { inputs: self.inputs, on: Some(cloud), function: Some(function) };
-        let each = self.sizes.iter().map(|&bytes| caller.commits(cloud, bytes, self.is_apart));
+        let store = store_for(self.definition, cloud);
+        let each = self.sizes.iter().map(|&bytes| caller.commits(store, bytes, self.is_apart));
         let sum = each.fold((0.0, 0.0), |sum, (ms, usd)| (sum.0 + ms, sum.1 + usd));
         (sum.0 / self.sizes.len() as f64, sum.1 / self.sizes.len() as f64)
     }
@@ -296,8 +314,18 @@ impl Row<'_> {
     /// also reads its row.
     pub(crate) fn at_end_of_line(&self, place: Place, reading: f64) -> Cost {
         let (ms, usd) = self.at(place);
-        (ms, usd + reads(&self.inputs.clouds[usize::from(place.cloud)], 0.0) * reading)
+        (ms, usd + self.read_at(place) * reading)
     }
+
+    /// The cost of the read by which a call at this place learns that it has no row yet.
+    pub(crate) fn read_at(&self, place: Place) -> f64 {
+        reads(&self.inputs.clouds[store_for(self.definition, place.cloud.into())], 0.0)
+    }
+}
+
+/// The cloud that has the rows and objects of a function, if a plan puts the function on the cloud `on`.
+pub(crate) fn store_for(definition: &Definition, on: usize) -> usize {
+    definition.store_if_on(on.into()).into()
 }
 
 /// The largest arguments that fit into an envelope for a function, in bytes. The function may have to run on

@@ -1,7 +1,10 @@
 //! A workflow with every construct, and with names that each output format must escape.
 
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex, WaitKind};
+use jointlambda_runtime::definition::{
+    BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind,
+    Outline, RetryDef, StateAt, StateIndex, WaitKind,
+};
 
 const RETRY: RetryDef = RetryDef::NONE;
 

@@ -11,7 +11,7 @@ use jointlambda_local::{
 use jointlambda_plan::{Front, Inputs, Plan};
 use jointlambda_runtime::{
     Fusion,
-    definition::CloudIndex,
+    definition::{CloudIndex, Definition},
     runtime::Options,
     untyped::{AnyInput, AnyWorkflow},
 };
@@ -64,6 +64,8 @@ pub(super) struct Simulated<'f> {
 /// The facts that are needed to run plans.
 pub(super) struct Simulation<'s> {
     pub(super) workflow: AnyWorkflow,
+    /// The workflow's own placement, with the `state` of the settings.
+    pub(super) definition: &'static Definition,
     pub(super) inputs: &'s Inputs,
     pub(super) latencies: &'s Latencies,
     /// Makes the input of a run.
@@ -97,11 +99,8 @@ impl Simulation<'_> {
     }
 
     fn run(&self, plan: &Plan, runs: usize) -> Result<Sample, Trouble> {
-        let placed = self
-            .workflow
-            .definition
-            .placed(&plan.placement(self.workflow.definition))
-            .map_err(|error| Trouble::of(&error))?;
+        let placed =
+            self.definition.placed(&plan.placement(self.definition)).map_err(|error| Trouble::of(&error))?;
         let mut config = config_of(placed);
         self.latencies.apply(&mut config);
 

@@ -227,8 +227,11 @@ impl<'s> Places<'s, '_> {
         } else {
             &[]
         }));
-        self.store(&branches, &self.relays(node));
-        self.hold(&branches, &self.relays(node));
+
+        let relays = self.relays(node);
+        let is_at_home = !self.definition.state.is_placed() && !relays.is_empty();
+        self.store(&branches, &if is_at_home { self.home() } else { relays.clone() });
+        self.hold(&branches, &relays);
     }
 
     /// Where the glue after a node runs, given where all other glue does.
@@ -238,7 +241,7 @@ impl<'s> Places<'s, '_> {
             clouds.extend(self.clouds_of(function));
             // A second execution reads the rows of the calls that the first one may have fused: `extensions/fusion.rs`.
             let is_fused = |&call: &usize| {
-                self.function(call).is_some() && !self.rows(call).is_disjoint(&self.rows(node))
+                self.function(call).is_some_and(|other| !self.seats(other).is_disjoint(&self.seats(function)))
             };
             if self.has(Cause::Failover) {
                 clouds.extend(self.runs_of(self.before(node).filter(is_fused)));
@@ -368,6 +371,7 @@ impl<'s> Places<'s, '_> {
     fn rows(&self, node: usize) -> Clouds<'s> {
         let choices = match self.function(node) {
             _ if !self.has(Cause::Plan) || self.wait(node).is_some() => &[],
+            _ if !self.definition.state.is_placed() => &[],
             Some(function) => function.choices,
             None => return self.everywhere(),
         };
@@ -375,10 +379,16 @@ impl<'s> Places<'s, '_> {
         choices.iter().chain([&own]).map(|&cloud| self.name(cloud)).collect()
     }
 
-    fn clouds_of(&self, function: &FunctionDef) -> Clouds<'s> {
+    /// The clouds on which a function may be placed.
+    fn seats(&self, function: &FunctionDef) -> Clouds<'s> {
         let choices = function.choices.iter().filter(|_| self.has(Cause::Plan));
+        choices.chain([&function.on]).map(|&cloud| self.name(cloud)).collect()
+    }
+
+    /// The clouds on which a function may run.
+    fn clouds_of(&self, function: &FunctionDef) -> Clouds<'s> {
         let failover = function.failover.iter().filter(|_| self.has(Cause::Failover));
-        choices.chain(failover).chain([&function.on]).map(|&cloud| self.name(cloud)).collect()
+        failover.map(|&cloud| self.name(cloud)).chain(self.seats(function)).collect()
     }
 
     fn runs_of(&self, nodes: impl Iterator<Item = usize>) -> Clouds<'s> {

@@ -4,7 +4,10 @@
 use fastrand::Rng;
 use jointlambda_plan::{Figure, Inputs, Latency, Took};
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex};
+use jointlambda_runtime::definition::{
+    CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
+    RetryDef, StateAt, StateIndex,
+};
 
 /// The size of a random workflow.
 #[derive(Clone, Copy)]

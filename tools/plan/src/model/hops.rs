@@ -21,7 +21,7 @@ const LINE_CALL_BYTES: f64 = 8.0;
 #[derive(Clone, Copy)]
 enum Caller {
     Function(NodeIndex),
-    /// The last of unlike branches: as good as on the cloud of the fan-in's row, where most of them end.
+    /// The last of unlike branches: as good as on the cloud of the fan-in's row, where most of them end unless the state is at home.
     Last(usize),
     Client,
     Sweep,
@@ -145,11 +145,11 @@ impl<'d> Builder<'d> {
             To::Call(node) => self.begin(&leaving, node, hop),
             To::Gate(fork) => self.arrive(&leaving, fork, hop),
             To::Home => {
-                let home = usize::from(self.definition.home);
+                let definition = self.definition;
                 self.add(hop.region, &leaving.scope(None), |places| {
                     let (row_ms, row) = leaving.ends(places);
                     let (ms, usd) =
-                        leaving.caller(places).ends(home, leaving.bytes, leaving.reading_end(places));
+                        leaving.caller(places).ends(definition, leaving.bytes, leaving.reading_end(places));
                     ((ms + row_ms) * hop.weights.time, (usd + row) * hop.weights.money)
                 });
             }
@@ -193,7 +193,7 @@ impl<'d> Builder<'d> {
     /// A call begins: in the process of the one before it, or by an event.
     fn begin(&mut self, leaving: &Leaving<'d>, node: NodeIndex, hop: Hop) {
         let Some((callee, called)) = self.function(node) else { return };
-        let inputs = self.inputs;
+        let Builder { definition, inputs, .. } = *self;
         let calls = self.copies_of(node) / leaving.copies.max(f64::MIN_POSITIVE);
         // What follows in the same branch.
         let before = leaving.call.filter(|call| self.region_of(call.node) == self.region_of(node));
@@ -225,7 +225,7 @@ impl<'d> Builder<'d> {
                     let calls = [(&first, took(variable, places[0])), (&called, took(callee, place))];
                     (0.0, held_together(&inputs.clouds[to], calls) / in_process)
                 }
-                _ => caller.invokes(to, started),
+                _ => caller.invokes(to, steps::store_for(definition, to), started),
             };
             let Weights { time, money } = hop.weights;
             ((ms + row_ms) * time, (usd / together + row / calls.max(1.0)) * money)

@@ -1,8 +1,13 @@
 //! What calls cost beside one another: in a line, in one process, in chunks, and on machines of your own.
 
-use jointlambda_plan::{CHARGES, Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Seat, Took, allowed};
+use jointlambda_plan::{
+    CHARGES, Figure, Goal, Inputs, Latency, Origin, Place, Plan, Planner, Seat, Took, allowed,
+};
 use jointlambda_providers::Cloud;
-use jointlambda_runtime::definition::{CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline, RetryDef, StateAt, StateIndex};
+use jointlambda_runtime::definition::{
+    CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
+    RetryDef, StateAt, StateIndex,
+};
 
 const BOTH: &[CloudIndex] = &[CloudIndex(0), CloudIndex(1)];
 const TWO: &[CloudDef] =
