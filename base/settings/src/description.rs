@@ -65,6 +65,20 @@ pub struct Description {
     /// Set if the workflow's lock file needs attention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<Lock>,
+    /// What the loss of each cloud does to its runs. It is empty for a deployment on one cloud.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
+}
+
+/// What the loss of a whole cloud does to the runs of a workflow.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Loss {
+    /// The name of the cloud in the workflow.
+    pub cloud: String,
+    /// A sentence that says whether runs continue, and otherwise what they wait for.
+    pub effect: String,
+    /// The settings and attributes that would let runs continue. `None` if they do already.
+    pub remedy: Option<String>,
 }
 
 /// What is to be done about a lock file.

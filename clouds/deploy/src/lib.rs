@@ -61,10 +61,18 @@ use jointlambda_runtime::{
     definition::{
         CloudDef, CloudIndex, Definition, FunctionDef,
         fusion_plan::{Needs, Processes},
+        losses::{Loss, Stores, losses},
     },
     id::DeploymentId,
     placement::Misplaced,
     runtime::Options,
+};
+use jointlambda_settings::{
+    Declared, File, Section, Sections, check_endpoint,
+    description::{self, Description},
+    from_json,
+    quorum::Written,
+    resolve_with,
 };
 
 pub use jointlambda_log::{announce, log};
@@ -74,13 +82,6 @@ pub use jointlambda_providers::deployed::{
 };
 pub use jointlambda_quorum as quorum;
 pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
-use jointlambda_settings::{
-    Declared, File, Section, Sections, check_endpoint,
-    description::{self, Description},
-    from_json,
-    quorum::Written,
-    resolve_with,
-};
 
 /// The id of the deployment of `definition` on `clouds`, given in the order of the definition.
 pub fn deployment_of(definition: &Definition, clouds: &[CloudSettings]) -> DeploymentId {
@@ -252,12 +253,7 @@ pub fn describe(
     let names = clouds.map(|clouds| Names::of_deployment(definition, clouds));
     let name_of = |function| names.as_ref().map(|names| names.of(function)).unwrap_or_default();
 
-    let canonical_cloud = |cloud: CloudIndex| {
-        let clouds = clouds.unwrap_or_default();
-        let same = clouds.iter().position(|other| Some(other) == clouds.get(usize::from(cloud)));
-        same.map_or(cloud, CloudIndex::from)
-    };
-    let processes = Processes::of(definition, canonical_cloud);
+    let processes = Processes::of(definition, |cloud| canonical_cloud(clouds.unwrap_or_default(), cloud));
     let longest_ms = u64::from(provider.limits().timeout_s) * 1_000;
     let fused = |(index, function): (usize, &FunctionDef)| {
         let Needs { memory_mb, delivery_ms } = processes.needs(index.into(), longest_ms)?;
@@ -312,7 +308,26 @@ pub fn describe(
         http: None,
         events: None,
         has_schedule: false,
+        losses: losses_of(definition, clouds.unwrap_or_default()).into_iter().map(described_loss).collect(),
     }
+}
+
+/// What the loss of each of these clouds does to the runs of a workflow.
+#[doc(hidden)]
+pub fn losses_of(definition: &Definition, clouds: &[CloudSettings]) -> Vec<Loss> {
+    let has_quorum = clouds.iter().any(|cloud| cloud.quorum.is_some());
+    let stores = if has_quorum { Stores::Quorum } else { Stores::OfEachCloud };
+    losses(definition, stores, |cloud| canonical_cloud(clouds, cloud))
+}
+
+/// The first cloud that is the same as this one.
+fn canonical_cloud(clouds: &[CloudSettings], cloud: CloudIndex) -> CloudIndex {
+    let same = clouds.iter().position(|other| Some(other) == clouds.get(usize::from(cloud)));
+    same.map_or(cloud, CloudIndex::from)
+}
+
+fn described_loss(Loss { cloud, effect, remedy, .. }: Loss) -> description::Loss {
+    description::Loss { cloud: cloud.to_owned(), effect, remedy }
 }
 
 fn described_cloud(def: &CloudDef) -> description::Cloud {

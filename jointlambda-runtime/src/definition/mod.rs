@@ -8,6 +8,8 @@ pub mod fusion_plan;
 pub(crate) mod index;
 pub mod limit;
 pub mod lock;
+#[doc(hidden)]
+pub mod losses;
 pub mod placement;
 #[doc(hidden)]
 pub mod policy;

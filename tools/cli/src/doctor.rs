@@ -21,7 +21,10 @@ use jointlambda_runtime::{
         CleanupTrouble, Client, Keys, MAX_LISTED, RunError, RunReport, RunSummary, Status, StoreProbe,
         Survey, Which,
     },
-    definition::Definition,
+    definition::{
+        Definition,
+        losses::{Loss, Stores, losses},
+    },
     error::{StoreError, chain},
 };
 
@@ -240,6 +243,7 @@ fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     let (seen, deadline) = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", cli.command_line("resume"), args.at.words().unwrap_or_default());
     let mut findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
+    findings.extend(failover(args, cli)?);
     #[cfg(feature = "deployed")]
     findings.extend(runtime()?.block_on(crate::quorum::findings(&args.at.deployed, cli))?);
     #[cfg(feature = "deployed")]
@@ -347,7 +351,6 @@ fn findings(
         seen.of_other_versions.as_ref().filter(|keys| keys.count > 0 || old_tables.is_none()).map(versions),
     );
     all.extend(old_tables);
-    all.extend(failover(definition));
     all
 }
 
@@ -559,22 +562,29 @@ fn some_named(keys: &Keys) -> String {
     first_of(keys.some.iter().map(String::as_str), keys.count as usize)
 }
 
-/// Notes functions without failover, which wait while their cloud is down.
-fn failover(definition: &Definition) -> Option<Finding> {
-    let alone: Vec<_> = definition.functions.iter().filter(|function| function.failover.is_empty()).collect();
-    if definition.clouds.len() < 2 {
-        return None;
+/// Says what the loss of each cloud does to runs, and what would help.
+fn failover(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
+    let finding = |Loss { effect, remedy, .. }| match remedy {
+        Some(remedy) => Finding::note(About::Failover, effect, remedy),
+        None => Finding::good(About::Failover, effect),
+    };
+    Ok(losses_at(&args.at, cli)?.into_iter().map(finding).collect())
+}
+
+#[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there is no deployment"))]
+fn losses_at(at: &At, cli: &Cli) -> Result<Vec<Loss>, Trouble> {
+    #[cfg(feature = "deployed")]
+    if at.store.is_none() {
+        let (deployed, _) = at.deployed.read(cli)?;
+        return Ok(jointlambda_deploy::losses_of(deployed.definition, &deployed.clouds));
     }
-    if alone.is_empty() {
-        return Some(Finding::good(About::Failover, "each function can run on another cloud"));
-    }
-    let text =
-        format!("calls of these wait while their cloud is down: {}", named(alone.iter().map(|one| one.name)));
-    Some(Finding::note(
-        About::Failover,
-        text,
-        "name another cloud: `#[function(on = …, failover = [CLOUD])]`",
-    ))
+
+    // Embedded clouds cannot be lost, so this is about the deployment that the package's settings would give.
+    let file = crate::settings_file::of_workflow(cli)?;
+    let placed =
+        cli.definition().placed(&file.placement_with_policies()).map_err(|error| Trouble::of(&error))?;
+    let stores = if file.quorum.is_some() { Stores::Quorum } else { Stores::OfEachCloud };
+    Ok(losses(placed, stores, |cloud| cloud))
 }
 
 /// The first of some names, and how many more there are.

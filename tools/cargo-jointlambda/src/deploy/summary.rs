@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use jointlambda_settings::description::Loss;
 use serde_json::{Map, Value, json};
 
 use super::{roots::Plans, say, versions::Earlier};
@@ -20,6 +21,8 @@ pub(super) struct Summary {
     report: Value,
     table: String,
     idle_usd: f64,
+    /// What the loss of each cloud does, with the name of the workflow.
+    losses: Vec<(String, Loss)>,
     pushes: Vec<String>,
     pub(super) plans: Plans,
     pub(super) earlier: Vec<Earlier>,
@@ -44,6 +47,7 @@ impl Summary {
         Summary {
             table: report::deployed_text(&report, programs),
             idle_usd: plans.keys().map(|&provider| idle_usd(provider, &out.join(provider.id()))).sum(),
+            losses: losses(programs),
             start: start_command(programs, "clouds"),
             report,
             pushes,
@@ -66,7 +70,19 @@ impl Summary {
             "Idle, the deployment costs an estimated ${:.2} a month, without alarms and storage.",
             self.idle_usd
         ));
+        self.show_losses();
         self.pushes.iter().for_each(|command| say(&format!("Before you apply: {command}")));
+    }
+
+    fn show_losses(&self) {
+        for of_workflow in self.losses.chunk_by(|(one, _), (other, _)| one == other) {
+            say(&format!("In an outage of a whole cloud, for {}:", of_workflow[0].0));
+
+            for (_, Loss { effect, remedy, .. }) in of_workflow {
+                say(&format!("  {effect}"));
+                remedy.iter().for_each(|remedy| say(&format!("    → {remedy}")));
+            }
+        }
     }
 
     /// Prints the result on stdout. The user has seen the `earlier_notes` with the plan.
@@ -82,7 +98,10 @@ impl Summary {
         if args.json {
             let version =
                 |version: &Earlier| json!({ "deployment": version.id, "needed_because": version.need() });
+            let loss = |(workflow, Loss { cloud, effect, remedy }): &(String, Loss)| json!({ "workflow": workflow, "cloud": cloud, "runs_continue": remedy.is_none(), "effect": effect, "remedy": remedy });
+
             let mut report = self.report.clone();
+            report["losses"] = self.losses.iter().map(loss).collect();
             report["dry_run"] = args.dry_run.into();
             report["changes"] = json!(self.plans);
             report["idle_usd_per_month"] = self.idle_usd.into();
@@ -114,6 +133,14 @@ impl Summary {
         lines.extend((!args.dry_run).then(|| format!("next: {start}")));
         crate::print(&(lines.join("\n") + "\n"))
     }
+}
+
+/// What the loss of each cloud does to each workflow. The binaries of all providers say the same.
+fn losses(programs: &Programs) -> Vec<(String, Loss)> {
+    let described = programs.workflows.iter().filter_map(|workflow| workflow.described.first());
+    described
+        .flat_map(|one| one.losses.iter().map(|loss| (one.definition.name.clone(), loss.clone())))
+        .collect()
 }
 
 /// Counts the changes on each provider, and lists the deletions.
