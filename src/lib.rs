@@ -388,7 +388,7 @@ pub mod runs {
         OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError,
         Rate, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError, RunList, RunRepair,
         RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series,
-        Shown, SignalError, StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf,
+        Shown, SignalError, Stall, StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf,
         VersionLoad, WaitsFor,
         backend::{KeyLoad, LimitChange, LimitRule, LimitWait, Queue, Timestamp},
         envelope::LimitKey,

@@ -192,6 +192,8 @@ impl fmt::Display for DeploymentId {
 
 /// The end of the key of a row that says when a call is retried.
 const LATER: &str = "/l";
+/// What comes before the position in the key of a stall.
+const STALLS: &str = "h.";
 
 /// The key of a row: `run` for a run row, and otherwise `incarnation/node/i.j.k`, with every branch index and
 /// loop counter around the node, outermost first.
@@ -286,6 +288,17 @@ impl RowKey {
     /// The row with the faults of a call's deliveries.
     pub(crate) fn faults(&self) -> Self {
         RowKey(format!("{self}/f"))
+    }
+
+    /// An entry in the log of a run's stalls.
+    pub(crate) fn stall(of: &Incarnation, position: u32) -> Self {
+        RowKey(format!("{of}/{STALLS}{position}"))
+    }
+
+    /// Whether this is an entry in the log of a run's stalls.
+    #[doc(hidden)]
+    pub fn is_stall(&self) -> bool {
+        self.0.split('/').nth(1).is_some_and(|part| part.starts_with(STALLS))
     }
 
     /// The row with the tags of a run, by its first incarnation.

@@ -88,8 +88,8 @@ pub use lang::{
 pub use protocol::extensions::at_most_once::has_found_a_begun_call;
 pub use recovery::{
     report::{
-        FailedAttempt, InstanceReport, InstanceState, Kept, OpenSignals, StepValues, UnseenCloud, ValuesOf,
-        WaitsFor,
+        FailedAttempt, InstanceReport, InstanceState, Kept, OpenSignals, Stall, StepValues, UnseenCloud,
+        ValuesOf, WaitsFor,
     },
     traced::{End, Exporter, Traced, TracedParent},
 };

@@ -22,7 +22,7 @@ use crate::{
             chunks,
             fusion::CALLS_PER_RUN_CHECK,
             limits::{Limits, Permit},
-            relay, retry, waits,
+            relay, retry, stalls, waits,
         },
         failover::{Outgoing, SendMode, Sender},
     },
@@ -167,7 +167,11 @@ impl Runtime {
                 Box::pin(permit.excuse(fault)).await;
             }
         }
+
         let done = end::tidy_after_event(self, &actor, done).await;
+        if let Err(fault) = &done {
+            stalls::record_delivery(self, &actor, function, fault).await;
+        }
         self.log_clocks_apart();
         done
     }

@@ -97,7 +97,8 @@ impl<'r> Sender<'r> {
             let function = outgoing.function.name;
             let placements = runtime.placements(outgoing.function);
             let mut wire = runtime.options.keys.seal(function, outgoing.envelope.encode());
-            let mut last_cause = None;
+            let run = &outgoing.envelope.run;
+            let mut causes: Vec<(CloudIndex, String)> = Vec::new();
 
             for round in 1..=ROUNDS {
                 let mut rejected = 0;
@@ -105,7 +106,7 @@ impl<'r> Sender<'r> {
 
                 for index in self.order_clouds(&placements, outgoing.mode).await {
                     // Each further request gets a new event id. The signature does not cover that id.
-                    let is_further_request = last_cause.is_some();
+                    let is_further_request = !causes.is_empty();
                     if is_further_request {
                         wire = Envelope::renamed(&wire, EventId::sent_at(runtime.now()));
                     }
@@ -115,14 +116,21 @@ impl<'r> Sender<'r> {
                     denied += usize::from(matches!(invoked, Invoked::Denied(_)));
 
                     let cloud = &runtime.cloud(index)?.name;
-                    let Some(cause) = why_not_accepted(cloud, invoked) else { return Ok(()) };
-                    tracing::warn!(target: LOG_TARGET, function, cloud = %cloud, cause, "not invoked");
-                    last_cause = Some(cause);
+                    let Some(cause) = why_not_accepted(cloud, invoked) else {
+                        if index != placements[0] {
+                            tracing::warn!(target: LOG_TARGET, %run, function, cloud = %cloud, "failed over");
+                        }
+                        return Ok(());
+                    };
+
+                    tracing::warn!(target: LOG_TARGET, %run, function, cloud = %cloud, cause, "not invoked");
+                    causes.retain(|(other, _)| *other != index);
+                    causes.push((index, cause));
                 }
 
                 // Every cloud has rejected the event itself, for example for its size. No later try can succeed.
                 if rejected == placements.len() {
-                    let cause = last_cause.unwrap_or_default();
+                    let (_, cause) = causes.pop().unwrap_or_default();
                     return Err(Fault::Bound(format!("failed to invoke {function}: {cause}")));
                 }
 
@@ -135,7 +143,9 @@ impl<'r> Sender<'r> {
                 }
             }
 
-            Err(Fault::Invoke { function: function.to_owned(), cause: last_cause.unwrap_or_default() })
+            extensions::after_failed_invocation(runtime, outgoing, &causes).await;
+            let (_, cause) = causes.pop().unwrap_or_default();
+            Err(Fault::Invoke { function: function.to_owned(), cause })
         })
     }
 

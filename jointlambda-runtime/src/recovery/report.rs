@@ -1,6 +1,7 @@
 //! The visitor that reports on a run: it reads every instance from the rows alone.
 
 mod details;
+pub(crate) mod stalls;
 mod step;
 
 use std::{
@@ -15,7 +16,7 @@ use futures_util::future::BoxFuture;
 
 pub use self::{
     details::{FailedAttempt, Kept, OpenSignals, StepValues, ValuesOf},
-    step::{InstanceReport, InstanceState, UnseenCloud, WaitsFor},
+    step::{InstanceReport, InstanceState, Stall, UnseenCloud, WaitsFor},
 };
 use crate::{
     definition::{CloudIndex, NodeDef, WaitKind},
@@ -65,7 +66,12 @@ pub(crate) fn instances<'a>(
     Box::pin(async move {
         let report = Report::new(runtime, &run.actor, most, details);
         let root = report.root(&run.record).await?;
-        from(report, root, 0, run.state.ended().and_then(Ended::value).is_some()).await
+        let mut found = from(report, root, 0, run.state.ended().and_then(Ended::value).is_some()).await?;
+
+        if details.is_some() && run.is_open() {
+            stalls::explain(runtime, &run.actor.of, &mut found.instances).await;
+        }
+        Ok(found)
     })
 }
 
@@ -432,6 +438,7 @@ impl<'a> Report<'a> {
             limit_wait: None,
             gathers_until: None,
             waits_for_python: false,
+            stalls: Vec::new(),
             signals: None,
             values: None,
         }

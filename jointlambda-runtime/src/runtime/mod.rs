@@ -106,6 +106,8 @@ pub struct Parts {
     guests: Arc<family::Guests>,
     versions: Arc<versions::Versions>,
     pub(crate) read_only_twin: Twin,
+    /// The run and the function whose stall this process has last recorded, and when.
+    pub(crate) last_stall: Arc<std::sync::Mutex<Option<(String, Instant)>>>,
     /// How many entries some logs had when this process last read them.
     pub(crate) log_lengths: Arc<std::sync::Mutex<HashMap<RowKey, u32>>>,
 }
@@ -178,6 +180,7 @@ impl Runtime {
             is_guest: false,
             is_passive: false,
             guests: Arc::default(),
+            last_stall: Arc::default(),
             log_lengths: Arc::default(),
             read_only_twin: Twin::default(),
             versions: Arc::default(),

@@ -8,7 +8,7 @@ use std::{marker::PhantomData, ops::Range, sync::PoisonError, time::Duration};
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::parts::RunPart;
+use super::{parts::RunPart, rows::Rows};
 use crate::{
     backend::{NewRow, Row},
     backoff::Backoff,
@@ -320,19 +320,19 @@ pub(super) async fn end(
     let name = at(0);
     let known = known_length(runtime, &name).saturating_sub(1);
 
-    let mut found = search_end(runtime, &at, known).await?;
+    let mut found = search_end(runtime.home_rows(), &at, known).await?;
     // The table may have lost the remembered entry.
     if found.1.is_none() && known > 0 {
-        found = search_end(runtime, &at, 0).await?;
+        found = search_end(runtime.home_rows(), &at, 0).await?;
     }
 
     remember_length(runtime, name, found.0);
     Ok(found)
 }
 
-/// Like [`end`], for a log that has at least this length.
-async fn search_end(
-    runtime: &Runtime,
+/// Like [`end`], for a log in any table that has at least this length.
+pub(super) async fn search_end(
+    rows: Rows<'_>,
     at: impl Fn(u32) -> RowKey,
     mut length: u32,
 ) -> Result<(u32, Option<Row>), Fault> {
@@ -340,7 +340,7 @@ async fn search_end(
     let mut positions: Vec<_> = (length..).take(3).collect();
     while !positions.is_empty() {
         let keys: Vec<_> = positions.iter().map(|&position| at(position)).collect();
-        for (position, row) in positions.into_iter().zip(runtime.home_rows().get_many(&keys).await?) {
+        for (position, row) in positions.into_iter().zip(rows.get_many(&keys).await?) {
             if row.as_ref().is_none_or(|row| row.body.is_none()) {
                 free = Some(position);
                 break;

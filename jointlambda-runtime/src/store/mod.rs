@@ -18,6 +18,7 @@ pub(crate) mod repairs;
 pub(crate) mod rows;
 pub(crate) mod runs;
 pub(crate) mod series;
+pub(crate) mod stalls;
 pub(crate) mod step;
 pub(crate) mod streams;
 pub(crate) mod tags;

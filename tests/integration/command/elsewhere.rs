@@ -13,7 +13,7 @@ fn a_run_is_looked_at_and_cancelled_from_another_process() {
     let store = directory.path().join("x".repeat(120));
     let mut running = Running::held_in("clean", &stored(&store, "k", &pages(2, 0)));
     let status = with(&store, &["status", "k"]);
-    assert!(status.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{status:?}");
+    assert!(status.stdout.starts_with("run k is running: working\n\n  clean  sent after "), "{status:?}");
     assert!(with(&store, &["list"]).stdout.starts_with("  k  is running: working  started "));
     assert!(with(&store, &["result", "k"]).error().starts_with("error: run k has not ended\n"));
     assert_eq!(with(&store, &["trace", "k", "--json"]).json()["status"], "running");

@@ -72,7 +72,7 @@ fn a_run_that_stopped_half_way_is_cancelled() {
     let input = pages(2, 0);
     Running::held_in("clean", &stored(directory.path(), "k", &input)).kill();
     let shown = run(WORD_COUNT, &of("status", directory.path(), "k"));
-    assert!(shown.stdout.starts_with("run k is running: working\n\n  clean  open since "), "{shown:?}");
+    assert!(shown.stdout.starts_with("run k is running: working\n\n  clean  sent after "), "{shown:?}");
     let cancelled = run(WORD_COUNT, &of("cancel", directory.path(), "k"));
     assert_eq!((cancelled.code, &*cancelled.stderr), (Some(0), "run k was cancelled\n"), "{cancelled:?}");
     let resumed = run(WORD_COUNT, &stored(directory.path(), "k", &input));

@@ -54,6 +54,7 @@ mod settings_file;
 pub mod show;
 mod signal;
 mod spans;
+mod stalls;
 mod start_options;
 mod summary;
 #[cfg(feature = "deployed")]

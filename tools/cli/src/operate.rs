@@ -16,7 +16,7 @@ use super::{
     run::runtime,
     send,
     show::{Layout, Shown},
-    signal,
+    signal, stalls,
     summary::aligned,
     tree,
 };
@@ -377,6 +377,15 @@ pub(super) fn table(report: &RunReport, error: Option<&str>) -> String {
             figures::count(report.instances.len() as u64)
         ));
     }
+
+    for (at, (step, stall)) in stalls::of(report).enumerate() {
+        let gap = if at == 0 { "\n" } else { "" };
+        text.push_str(&format!(
+            "{gap}{}, last seen {} after the start\n",
+            stalls::line(step, stall),
+            after(stall.at)
+        ));
+    }
     text + &tree::children(report, |child| table(&child.run, None))
 }
 
@@ -411,23 +420,23 @@ fn cells(instance: &InstanceReport, run: &RunReport, after: &impl Fn(Timestamp) 
             let why = instance.limit_wait.map(|wait| format!(": {}", crate::limit::why(&wait)));
             let since = after(instance.since);
             format!(
-                "open since {since}, waits for the limit {}{key}{}",
+                "sent after {since}, waits for the limit {}{key}{}",
                 awaited.limit,
                 why.unwrap_or_default()
             )
         }
         InstanceState::Running if instance.waits_for_python => {
-            format!("open since {}, waits for a Python process", after(instance.since))
+            format!("sent after {}, waits for a Python process", after(instance.since))
         }
         InstanceState::Running if let Some(until) = instance.gathers_until => {
             format!(
-                "open since {}, its batch gathers until {} after the start at most",
+                "sent after {}, its batch gathers until {} after the start at most",
                 after(instance.since),
                 after(until)
             )
         }
         InstanceState::Running if let Some(at) = instance.retry_at => {
-            format!("open since {}, retried {} after the start", after(instance.since), after(at))
+            format!("sent after {}, retried {} after the start", after(instance.since), after(at))
         }
         InstanceState::Waiting { arrived, of, until } => {
             let [arrived, all] = [arrived, of].map(|count| figures::count((*count).into()));
@@ -450,8 +459,11 @@ fn cells(instance: &InstanceReport, run: &RunReport, after: &impl Fn(Timestamp) 
         InstanceState::Committed { at, .. } if instance.waits_for.is_some() => {
             format!("ended after {}", after(*at))
         }
-        InstanceState::Running => format!("open since {}", after(instance.since)),
-        InstanceState::Late => format!("open since {}, nothing waits for it", after(instance.since)),
+        InstanceState::Running if !instance.stalls.is_empty() => {
+            format!("sent after {}, and stalled", after(instance.since))
+        }
+        InstanceState::Running => format!("sent after {}, and still open", after(instance.since)),
+        InstanceState::Late => format!("sent after {}, and nothing waits for it", after(instance.since)),
         InstanceState::Unseen => format!("sent after {}, and not seen since", after(instance.since)),
         InstanceState::Committed { at, on, attempt, ran, is_err, .. } => {
             let on = instance.place.as_ref().unwrap_or(on);
@@ -489,7 +501,10 @@ mod tests {
         let instances: Vec<_> =
             (0..1_500).map(|index| instance("b", &[index], 1_012, state(index))).collect();
         let text = table(&samples::report(&Status::Running, None, &instances), None);
-        assert!(text.ends_with("\n\n  b  [7]  open since 12 ms\n  b: 1,499 of 1,500 done\n"), "{text}");
+        assert!(
+            text.ends_with("\n\n  b  [7]  sent after 12 ms, and still open\n  b: 1,499 of 1,500 done\n"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -528,7 +543,7 @@ b[1] failed after 3 attempts: no luck
   a#2            committed after 13 ms on AWS, a part of `a`
   b         [0]  committed after 20 ms on ALI, delivery 2, 3 attempts, an `Err`
   b         [1]  failed after 2.00 s on ALI, 3 attempts: no luck
-  b         [2]  open since 12 ms
+  b         [2]  sent after 12 ms, and still open
   map            waits for its branches: 2 of 3,000 have ended
   callback       waits for a signal until 3 h 0 min after the start
   sleep          sleeps until 1 min 0 s after the start

@@ -411,7 +411,11 @@ async fn deployed(
     interrupt::on_interrupt(move || say(format!("interrupted; {goes_on}: {again}")));
     let layout = if args.json { Layout::Compact } else { Layout::Pretty };
     let mut output = None;
-    let ended = match client.any_result(&run).await {
+    let result = tokio::select! {
+        result = client.any_result(&run) => result,
+        never = crate::stalls::watch(client, &run, cli) => match never {},
+    };
+    let ended = match result {
         Ok(outcome) => match (cli.show)(output.insert(outcome), layout)? {
             Shown::Value(json) => Ended::Value(json),
             Shown::Error { text, json } => Ended::Error { text, json },

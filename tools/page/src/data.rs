@@ -130,6 +130,7 @@ fn row(call: &Call<'_>, calls: &Calls<'_>, notes: &mut Notes) -> Value {
         _ => (0, 0),
     };
     let note = match &report.state {
+        _ if let Some(stall) = report.stalls.first() => Some(cut(&format!("stalled, because {}", stall.why))),
         InstanceState::Failed { failure, .. } => Some(cut(&failure.cause)),
         InstanceState::Waiting { arrived, of, .. } => Some(match report.waits_for {
             Some(what) if *of <= 1 => format!("waits for {what}"),

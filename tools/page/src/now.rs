@@ -21,6 +21,7 @@ const MOST_LINES: usize = 4;
 /// What an open step is doing. Steps of one node that do the same share a line.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Doing<'r> {
+    IsStalled,
     Waits(WaitsFor),
     WaitsForLimit { limit: &'r str, key: &'r str },
     WaitsForPython,
@@ -64,10 +65,11 @@ pub(crate) fn limit_wait(wait: &LimitWait) -> Markup {
 }
 
 impl<'r> Doing<'r> {
-    /// `None` for a step that has ended, and for a fan-in, which only waits for the steps inside of it.
+    /// `None` for a step that has ended, and for a fan-in that only waits for the steps inside of it.
     fn of(call: &Call<'r>, now: Timestamp) -> Option<Self> {
         let step = call.report;
         match call.state {
+            _ if !step.stalls.is_empty() => Some(Doing::IsStalled),
             State::Waiting if let Some(awaited) = &step.limit => {
                 Some(Doing::WaitsForLimit { limit: &awaited.limit, key: &awaited.key })
             }
@@ -84,6 +86,14 @@ impl<'r> Doing<'r> {
         let step = first.report;
         html! {
             @match self {
+                Doing::IsStalled => {
+                    " is stalled"
+                    @for (at, stall) in step.stalls.iter().enumerate() {
+                        (if at == 0 { ", because " } else { ", and " })
+                        span dir="auto" { (stall.why) }
+                    }
+                    ", last seen at " (time(step.stalls[0].at))
+                }
                 Doing::Waits(what) => {
                     " waits for " (what)
                     @if let InstanceState::Waiting { until: Some(until), .. } = step.state { " until " (time(until)) }

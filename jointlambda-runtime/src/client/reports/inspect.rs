@@ -1,21 +1,20 @@
 //! What an operator needs to know about one run: what it is doing, its tags, and its values.
 
-use std::fmt;
-
-use std::collections::HashSet;
+use std::{collections::HashSet, fmt};
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::{children::MOST_REPORTED, report::Versions};
-use crate::client::{Client, Core, MAX_REPORTED, RunError, RunReport};
 use crate::{
     carryover,
-    definition::{CloudDef, Definition, WaitKind},
+    client::{Client, Core, MAX_REPORTED, RunError, RunReport},
+    definition::{CloudDef, CloudSet, Definition, WaitKind},
     error::Fault,
     id::RunId,
     recovery::report::{self, InstanceReport, InstanceState, Kept, ValuesOf, WaitsFor},
     store::runs::Run,
+    time::Timestamp,
     wire::envelope::Ended,
 };
 
@@ -97,6 +96,17 @@ impl<W> Client<W> {
     #[doc(hidden)]
     pub async fn is_stranded(&self, run: &RunId) -> Result<bool, RunError> {
         Ok(self.core.located().await?.is_stranded(run).await?)
+    }
+
+    /// When a failed request has last kept an open run from continuing. This reads no step, so a client that waits can ask it
+    /// before it [inspects](Self::inspect) the run.
+    #[doc(hidden)]
+    pub async fn last_stall(&self, run: &RunId) -> Result<Option<Timestamp>, RunError> {
+        let core = self.core.located().await?;
+        let Some(run) = core.rows().latest(run).await?.filter(Run::is_open) else { return Ok(None) };
+
+        let clouds = core.runtime.clouds_with_home_last(CloudSet::ALL);
+        Ok(report::stalls::read(&core.runtime, &run.actor.of, clouds).await.last().map(|entry| entry.at))
     }
 
     /// The definition for drawing runs: clouds that this deployment keeps in a database are named after that.

@@ -32,6 +32,7 @@ pub(crate) mod rehearsal;
 mod related_runs;
 pub(crate) mod relay;
 pub(crate) mod retry;
+pub(crate) mod stalls;
 mod transaction;
 pub(crate) mod waits;
 mod warm;
@@ -688,6 +689,15 @@ pub(super) fn other_delivery<'a>(
 /// The clouds of a function are about to be tried in this order.
 pub(super) async fn reorder_clouds(runtime: &Runtime, clouds: &mut [CloudIndex]) {
     delivery::workers::prefer_served(runtime, clouds).await;
+}
+
+/// No cloud has accepted an event. `causes` has the last response of each cloud.
+pub(super) async fn after_failed_invocation(
+    runtime: &Runtime,
+    outgoing: &Outgoing,
+    causes: &[(CloudIndex, String)],
+) {
+    stalls::record_invocation(runtime, outgoing, causes).await;
 }
 
 // A fan-in: `fan_in.rs`.

@@ -93,6 +93,10 @@ pub struct InstanceReport {
     /// Whether it waits in the queue for a Python process. It is `false` while another call of the run has one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waits_for_python: bool,
+    /// Why it could not continue when that was last tried: one entry for each cloud that has failed. Empty if no request for it
+    /// is known to have failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stalls: Vec<Stall>,
     /// The signals that it waits for.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub signals: Option<OpenSignals>,
@@ -125,6 +129,7 @@ impl InstanceReport {
         self.limit = None;
         self.gathers_until = None;
         self.waits_for_python = false;
+        self.stalls.clear();
     }
 
     /// Its name with its path, such as `charge[3]`.
@@ -207,6 +212,19 @@ pub enum InstanceState {
         /// When, in milliseconds since the epoch.
         at: Timestamp,
     },
+}
+
+/// A failed request that has kept a step from continuing. Platforms and sweeps repeat the request, so the step continues by itself
+/// once the cause is gone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Stall {
+    /// The name of the cloud that has failed, in the workflow.
+    pub cloud: String,
+    /// A sentence with the cloud and its error, such as a missing key, a function that is not deployed, or an unreachable store.
+    pub why: String,
+    /// When the request failed, in milliseconds since the epoch.
+    pub at: Timestamp,
 }
 
 /// A cloud whose table does not answer. The report leaves out what the table holds.

@@ -155,6 +155,10 @@ impl Watch {
     /// While a row exists, its content stays the same, and a second creator learns about it.
     pub(super) fn created(&self, key: &RowKey, row: &NewRow, now: Timestamp, created: &Created) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if key.is_stall() {
+            seen.of_faults.insert(key.clone());
+        }
+
         let (body, kept) = (&row.body, (row.body.clone(), row.expires_at));
         let first = seen.rows.get(key).cloned();
         match (created, first) {

@@ -30,6 +30,7 @@ use crate::{
         commit::{self, Commit, Committer},
         dead_letter, dispatch, end,
         execute::attempt,
+        extensions::stalls,
         failover::Sender,
         glue::{self, Loaded},
         outcome,
@@ -150,7 +151,12 @@ impl<'r> Batches<'r> {
                     Some(outcome) => self.commit(member, outcome, loaded).await,
                     None => sender.send_alone(&member.step, &member.call).await,
                 };
-                end::tidy_after_event(runtime, &actor, committed).await
+
+                let done = end::tidy_after_event(runtime, &actor, committed).await;
+                if let Err(fault) = &done {
+                    stalls::record_delivery(runtime, &actor, def.name, fault).await;
+                }
+                done
             });
             stream::iter(all).buffer_unordered(CONCURRENCY).fold(done, async |all, one| all.and(one)).await
         })
