@@ -102,7 +102,7 @@ impl Exporter for Collector {
             Err(why) => {
                 if failures.in_a_row == 0 {
                     // Do not log the address: it may contain a key.
-                    tracing::warn!(why, "failed to export a run");
+                    tracing::warn!(run = %run.run, why, "failed to export a run");
                 }
                 *failures = Failures { in_a_row: failures.in_a_row + 1, last: Some(Instant::now()) };
             }

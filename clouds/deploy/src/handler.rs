@@ -246,19 +246,23 @@ impl Function {
         // No platform says which delivery this is.
         let delivery = Delivery { attempt: 1, remaining: time.saturating_sub(MARGIN) };
         let handled = self.receiver.handle(&self.name, envelope.clone(), delivery);
-        let run = || Envelope::peek(&envelope).map(|envelope| tracing::field::display(envelope.run));
         match within(&self.name, time, handled).await {
             Ok(()) => Ok(Done::default()),
             // Another delivery cannot help, so fail the call now.
             Err(fault) if !fault.is_transient() => {
                 let why = chain(&fault);
-                tracing::error!(run = run(), function = self.name, why, "dead-lettered an event");
+                tracing::error!(run = run_of(&envelope), function = self.name, why, "dead-lettered an event");
                 let given_up = GivenUp { cause: fault.cause(), why, attempts: fault.attempts().unwrap_or(1) };
                 self.receiver.abandon(&self.name, envelope, given_up).await?;
                 Ok(Done::default())
             }
             Err(fault) => {
-                tracing::warn!(run = run(), function = self.name, cause = chain(&fault), "failed");
+                tracing::warn!(
+                    run = run_of(&envelope),
+                    function = self.name,
+                    cause = chain(&fault),
+                    "failed"
+                );
                 Err(fault.into())
             }
         }
@@ -302,9 +306,13 @@ impl Function {
     /// again.
     async fn wake(&self, envelope: Bytes, time: Duration) {
         let delivery = Delivery { attempt: 1, remaining: time.saturating_sub(MARGIN) };
-        let handled = self.receiver.handle(SWEEPER, envelope, delivery);
+        let handled = self.receiver.handle(SWEEPER, envelope.clone(), delivery);
         if let Err(fault) = within(SWEEPER, time, handled).await {
-            tracing::warn!(cause = chain(&fault), "failed to continue after a wait: a sweep tries again");
+            tracing::warn!(
+                run = run_of(&envelope),
+                cause = chain(&fault),
+                "failed to continue after a wait: a sweep tries again"
+            );
         }
     }
 
@@ -339,6 +347,11 @@ fn shares_processes() -> bool {
     let at_once =
         std::env::var(deployment::EVENTS_AT_ONCE).ok().and_then(|number| number.parse::<u32>().ok());
     at_once.is_some_and(|number| number > 1)
+}
+
+/// The run of an event, as a field of a log line.
+fn run_of(envelope: &[u8]) -> Option<impl tracing::Value> {
+    Envelope::peek(envelope).map(|envelope| tracing::field::display(envelope.run))
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ impl Handler for Runtime {
             Task::Wake(_) | Task::Attend | Task::Move | Task::Dispatch(..) | Task::Limit(..) => return Ok(()),
             // A sweep sends the branches that the relay did not start.
             Task::Relay(_) => {
-                tracing::warn!(function, why = given_up.why, "a part of a fan-out was dead-lettered");
+                tracing::warn!(run = %actor.run, function, why = given_up.why, "a part of a fan-out was dead-lettered");
                 return Ok(());
             }
         };

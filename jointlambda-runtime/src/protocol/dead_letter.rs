@@ -51,7 +51,7 @@ pub(crate) fn fail_step<'a>(
             Cause::Surroundings => {
                 let committed = outcome::read(runtime, &step).await?;
                 if committed.is_none() {
-                    tracing::warn!(target: LOG_TARGET, node = node.name, why = given_up.why, "left open for a sweep");
+                    tracing::warn!(target: LOG_TARGET, run = %step.actor.run, node = node.name, why = given_up.why, "left open for a sweep");
                 }
                 committed
             }

@@ -117,7 +117,7 @@ impl<'r> Keeper<'r> {
         match (duty, self.access) {
             (Duty::KeepSeries, Code | Tables | Row) => {
                 if let Err(fault) = self.keep_series().await {
-                    tracing::warn!(fault = chain(&fault), "failed to renew a series");
+                    tracing::warn!(run = %run.actor.run, fault = chain(&fault), "failed to renew a series");
                 }
             }
 

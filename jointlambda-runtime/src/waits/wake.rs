@@ -67,7 +67,7 @@ impl<'r> Waker<'r> {
     pub(crate) fn wake_at(self, wake: &'r Wake) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
             for _ in 0..delayed::LOOKS {
-                if !delayed::wait_until(self.runtime, wake.until).await? {
+                if !delayed::wait_until(self.runtime, wake.until, Some(&wake.gate)).await? {
                     break;
                 }
                 let row = self.rows.get(&wake.gate).await?;

@@ -127,6 +127,8 @@ impl<'c> LogQuery<'c> {
     async fn read(&self, run: &str, platforms: Platforms) -> Result<Vec<Line<'c>>, Trouble> {
         let names = Names::of_deployment(self.definition, self.clouds);
         let (mut all, mut failed) = (Vec::new(), Vec::new());
+        let mut has_read_any = false;
+
         for (index, settings) in self.clouds.iter().enumerate() {
             // Two clouds that are the same also share their logs.
             let is_first = self.clouds[..index].iter().all(|earlier| earlier != settings);
@@ -154,6 +156,7 @@ impl<'c> LogQuery<'c> {
             };
             match (platform.logs)(settings.clone(), names.clone(), wanted).await {
                 Ok(Lines { lines, is_cut }) => {
+                    has_read_any = true;
                     if is_cut {
                         say(format!(
                             "warning: {} has more lines: ask again, or with a larger `--limit`",
@@ -169,7 +172,8 @@ impl<'c> LogQuery<'c> {
                 }
             }
         }
-        if all.is_empty() && !failed.is_empty() {
+
+        if !has_read_any && !failed.is_empty() {
             return Err(Trouble::new(format!("no logs can be read: {}", failed.join("; "))));
         }
         Ok(all)

@@ -51,6 +51,7 @@ pub(crate) async fn deliver(
     let stored = Fact::of_event(event);
     basis::scope(pool, stored, handle(handler, function, event, time)).await.unwrap_or_else(|| {
         tracing::warn!(
+            run = run_of(event),
             function,
             "the database has lost commits that a call builds on: its run continues from what is left"
         );
@@ -102,7 +103,7 @@ pub(crate) async fn failed(
     again: Option<Duration>,
 ) -> Verdict {
     let (attempt, why) = (event.attempt.saturating_add(1), &given_up.why);
-    let run = Envelope::peek(&event.envelope).map(|envelope| tracing::field::display(envelope.run));
+    let run = run_of(event);
     if let Some(earliest) = again.filter(|_| attempt <= REDELIVERIES) {
         tracing::warn!(run, function, attempt, why, "failed, and is delivered again");
         return Verdict::Again { attempt, after: AGAIN.after(attempt).max(earliest), given_up: None };
@@ -123,11 +124,21 @@ pub(super) async fn report_given_up(
     match catch_panic(function, reported).await {
         Ok(()) => Verdict::Done,
         Err(fault) if event.age > 2 * OLDEST => {
-            tracing::error!(function, why = chain(&fault), "an event was lost: a sweep finds its run");
+            tracing::error!(
+                run = run_of(event),
+                function,
+                why = chain(&fault),
+                "an event was lost: a sweep finds its run"
+            );
             Verdict::Done
         }
         Err(fault) => {
-            tracing::warn!(function, why = chain(&fault), "failed to dead-letter an event: trying again");
+            tracing::warn!(
+                run = run_of(event),
+                function,
+                why = chain(&fault),
+                "failed to dead-letter an event: trying again"
+            );
             let attempt = event.attempt.max(given_up.attempts).saturating_add(1);
             Verdict::Again { attempt, after: AGAIN.after(attempt), given_up: Some(given_up) }
         }
@@ -139,4 +150,9 @@ async fn catch_panic(function: &str, running: impl Future<Output = Result<(), Fa
     AssertUnwindSafe(running).catch_unwind().await.unwrap_or_else(|panic| {
         Err(Fault::Panic { function: function.to_owned(), message: message_of(&*panic) })
     })
+}
+
+/// The run of an event, as a field of a log line.
+pub(super) fn run_of(event: &Event) -> Option<impl tracing::Value> {
+    Envelope::peek(&event.envelope).map(|envelope| tracing::field::display(envelope.run))
 }

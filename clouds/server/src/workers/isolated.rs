@@ -113,6 +113,7 @@ pub(super) async fn deliver(
     }
     if event.lost > 0 {
         tracing::warn!(
+            run = delivery::run_of(event),
             function,
             lost = event.lost,
             "a worker has died or lost its lease during the call: running it in a child process"

@@ -121,7 +121,7 @@ async fn retry_in_own_event(runtime: &Runtime, step: &Step, call: &Call, fault: 
         return dead_letter::fail_step(runtime, step.clone(), call, given_up).await;
     }
 
-    tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "a call is run again in a process of its own");
+    tracing::warn!(target: LOG_TARGET, run = %step.actor.run, fault = chain(&fault), "a call is run again in a process of its own");
     Sender::new(runtime).send_alone(step, call).await
 }
 

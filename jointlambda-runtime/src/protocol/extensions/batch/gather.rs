@@ -134,7 +134,7 @@ pub(crate) fn gather<'r>(
             match find_row_with_room(sender, batch, others, gathers, (slot, &member)).await? {
                 Some(index) => batch.index = index,
                 None => {
-                    tracing::warn!(target: LOG_TARGET, function = def.name, "no room in any batch of its time: sent alone");
+                    tracing::warn!(target: LOG_TARGET, run = %outgoing.envelope.run, function = def.name, "no room in any batch of its time: sent alone");
                     return sender.invoke(outgoing).await;
                 }
             }

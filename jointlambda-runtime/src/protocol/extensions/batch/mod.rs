@@ -3,7 +3,7 @@
 pub(crate) mod gather;
 pub(crate) mod placement;
 
-use std::{pin::pin, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{
@@ -140,7 +140,9 @@ impl<'r> Batches<'r> {
             let outcomes: Vec<_> = match ran {
                 Ok(outcomes) => outcomes.into_iter().map(Some).collect(),
                 Err(fault) => {
-                    tracing::warn!(target: LOG_TARGET, function = def.name, fault = chain(&fault), "a batch is disbanded");
+                    let runs = open.iter().map(|(member, _)| member.step.actor.run.to_string());
+                    let runs = BTreeSet::from_iter(runs);
+                    tracing::warn!(target: LOG_TARGET, ?runs, function = def.name, fault = chain(&fault), "a batch is disbanded");
                     open.iter().map(|_| None).collect()
                 }
             };

@@ -91,7 +91,7 @@ async fn run_member(
         Ok(None) => {}
         Err(fault) if !fault.is_of_the_code() => return Err(fault),
         Err(fault) if fault.is_transient() => {
-            tracing::warn!(target: LOG_TARGET, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
+            tracing::warn!(target: LOG_TARGET, run = %step.actor.run, node = %call.node, fault = chain(&fault), "a call leaves its chunk");
             Sender::new(runtime).send_alone(&step, &call).await?;
         }
         // Another delivery cannot help.

@@ -79,19 +79,24 @@ async fn send_after(runtime: &Runtime, actor: &Actor, task: Task, delay: Duratio
             why
         }
     };
-    tracing::warn!(target: LOG_TARGET, cloud = %home.name, why, "a wait may end up to a minute late: its event was not accepted");
+    tracing::warn!(target: LOG_TARGET, run = %actor.run, cloud = %home.name, why, "a wait may end up to a minute late: its event was not accepted");
 }
 
 /// Waits until a time has come according to all reachable tables, if that is soon. Returns whether it has
-/// come.
-pub(crate) async fn wait_until(runtime: &Runtime, until: Timestamp) -> Result<bool, Fault> {
+/// come. `key` is the row of the wait, if the wait belongs to one run: it begins with the run's id, for the log.
+pub(crate) async fn wait_until(
+    runtime: &Runtime,
+    until: Timestamp,
+    key: Option<&RowKey>,
+) -> Result<bool, Fault> {
     runtime.home_rows().learn_time().await?;
     runtime.ask_all_times().await;
     let left = left(runtime, until);
     if left > EARLY {
         // Another event would not help: it would also come at once.
         let early_s = left.as_secs();
-        tracing::warn!(target: LOG_TARGET, early_s, "the platform did not delay an event: a wait may end up to a minute late");
+        let key = key.map(RowKey::as_str);
+        tracing::warn!(target: LOG_TARGET, key, early_s, "the platform did not delay an event: a wait may end up to a minute late");
         return Ok(false);
     }
     backoff::pause(left).await;

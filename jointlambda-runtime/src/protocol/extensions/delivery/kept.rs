@@ -74,7 +74,7 @@ impl KeptCall {
         let function = function_of(runtime, &envelope)?;
         if !runtime.options.keys.accept(&signing_name(function), &wire, &self.proof) {
             tracing::error!(
-                target: LOG_TARGET, function = function.name,
+                target: LOG_TARGET, run = %envelope.run, function = function.name,
                 "a call to be tried again is not signed with the workflow's secret"
             );
             return Ok(None);

@@ -78,7 +78,7 @@ impl<'r> SweeperOf<'r> {
                 match cloud.functions.wake_other(workflow, deployment, wire.clone()).await {
                     Invoked::Accepted => return Invoked::Accepted,
                     why => {
-                        tracing::warn!(target: LOG_TARGET, workflow, cloud = %cloud.name, ?why, "failed to invoke a sweeper: a run may continue a minute late");
+                        tracing::warn!(target: LOG_TARGET, run = %actor.run, workflow, cloud = %cloud.name, ?why, "failed to invoke a sweeper: a run may continue a minute late");
                         first.get_or_insert(why);
                     }
                 }

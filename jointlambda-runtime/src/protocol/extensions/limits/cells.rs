@@ -125,7 +125,7 @@ impl Limiter for Cells<'_> {
 impl<'r> Cells<'r> {
     /// Handles the delayed event of a key.
     pub(super) async fn wake(&self, key: &LimitKey, at: Timestamp) -> Result<(), Fault> {
-        if delayed::wait_until(self.runtime, at).await? {
+        if delayed::wait_until(self.runtime, at, None).await? {
             self.step(key, Action::Wake(at)).await?;
         }
         Ok(())

@@ -181,7 +181,7 @@ impl<'r> Permit<'r> {
             };
 
             tracing::warn!(
-                target: LOG_TARGET, limit = self.limited.limit.name(),
+                target: LOG_TARGET, run = %self.actor.run, limit = self.limited.limit.name(),
                 why,
                 "failed to return a permit: it lapses with its lease"
             );

@@ -194,7 +194,7 @@ pub(crate) async fn stop_losers(runtime: &Runtime, due: &DueFanIn) -> Result<(),
         if !runtime.code.links.children.is_empty() {
             return Err(fault);
         }
-        tracing::warn!(target: LOG_TARGET, fault = chain(&fault), "failed to cancel the timers of the losers of a race");
+        tracing::warn!(target: LOG_TARGET, run = %due.join.actor.run, fault = chain(&fault), "failed to cancel the timers of the losers of a race");
     }
     Ok(())
 }

@@ -173,7 +173,7 @@ async fn note(runtime: &Runtime, step: &Step, call: &Call, wait: Duration) -> Re
 pub(crate) fn send_at<'a>(runtime: &'a Runtime, wake: &'a Wake) -> BoxFuture<'a, Result<(), Fault>> {
     Box::pin(async move {
         for _ in 0..delayed::LOOKS {
-            if !delayed::wait_until(runtime, wake.until).await? {
+            if !delayed::wait_until(runtime, wake.until, Some(&wake.gate)).await? {
                 break;
             }
 
