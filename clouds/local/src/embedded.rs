@@ -296,7 +296,13 @@ pub fn config_of(definition: &Definition) -> Config {
 
 /// Adds the functions of a workflow's descendants to its clouds. Functions of one name share their configuration.
 pub fn add_children(workflow: AnyWorkflow, config: &mut Config) {
-    for theirs in workflow.family().iter().skip(1).flat_map(|child| config_of(child.definition).clouds) {
+    add_placed_children(workflow, &Options::default(), config);
+}
+
+/// The same on the clouds where the options place those functions.
+pub fn add_placed_children(workflow: AnyWorkflow, options: &Options, config: &mut Config) {
+    let children = workflow.family().into_iter().skip(1).map(|child| options.placement_of_child(child));
+    for theirs in children.flat_map(|child| config_of(child).clouds) {
         let own = config.clouds.iter_mut().find(|cloud| cloud.name == theirs.name);
         let Some(functions) = own.and_then(|own| own.functions.as_mut()) else { continue };
         for function in theirs.functions.into_iter().flatten() {

@@ -197,6 +197,12 @@ impl Options {
         self.placed.unwrap_or(workflow.definition)
     }
 
+    /// The same for a descendant.
+    #[doc(hidden)]
+    pub fn placement_of_child(&self, child: AnyWorkflow) -> &'static Definition {
+        self.of_child(child.definition.name).placement_of(child)
+    }
+
     /// The same for a simulation, where functions take as long as `pace` says.
     #[must_use]
     #[doc(hidden)]

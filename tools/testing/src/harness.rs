@@ -20,7 +20,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use jointlambda_local::{
     Config, DEFAULT_OBJECT_LIFETIME, Holdings, LocalClouds, Profile, QueueMode,
-    embedded::{add_children, config_of},
+    embedded::{add_children, add_placed_children, config_of},
 };
 use jointlambda_runtime::{
     Fusion, Runtime,
@@ -80,6 +80,11 @@ pub trait Parts {
         embedded
     }
 
+    /// The services of the clouds, for the client that reads runs.
+    fn observed(&self, embedded: Vec<Backend>) -> Vec<Backend> {
+        self.services(embedded)
+    }
+
     /// The backends that clients use.
     fn client(&self, sound: Vec<Backend>) -> Vec<Backend> {
         sound
@@ -108,6 +113,11 @@ pub trait Parts {
     /// The handler that receives events.
     fn handler(&self, sound: Arc<dyn Handler>) -> Arc<dyn Handler> {
         sound
+    }
+
+    /// The platform of a cloud, which gives events to the handler there.
+    fn platform(&self, _cloud: usize, handler: Arc<dyn Handler>) -> Arc<dyn Handler> {
+        handler
     }
 
     /// Whether late runs are swept.
@@ -290,10 +300,11 @@ impl Harness {
         parts: &dyn Parts,
         faults: Arc<Faults>,
         options: Options,
-        config: Config,
+        mut config: Config,
     ) -> Result<Self, String> {
         let placed = parts.placed(workflow.definition);
         let options = parts.options(options).fusion(parts.fusion()).placed(placed);
+        add_placed_children(workflow, &options, &mut config);
         let clouds = LocalClouds::with_queues(parts.config(config), &|_| parts.queue_mode())
             .map_err(|error| error.to_string())?;
         parts.begins(&faults);
@@ -303,7 +314,7 @@ impl Harness {
         let client = |backends| Client::of(workflow, backends, options.clone());
         let starter = parts.starter(client(parts.client(faults.wrap(outside()))));
         let stopper = client(parts.stopper(from(0)));
-        let observer = client(parts.client(outside()));
+        let observer = client(parts.client(parts.observed(clouds.backends_for_client())));
         let sweeper = Runtime::of(workflow, parts.sweeper(from(0)).into(), options.clone());
         let (sweeper, home) = (Arc::new(sweeper), usize::from(workflow.definition.home));
         sweeper.family().iter().for_each(|runtime| clouds.start_workers(runtime.deployment()));
@@ -577,7 +588,7 @@ fn serve(
     for cloud in 0..workflow.definition.clouds.len() {
         let backends = parts.backends(cloud, faults.wrap(parts.services(clouds.backends_from(cloud))));
         let runtime = Runtime::of(workflow, backends.into(), options.clone()).on(cloud);
-        let handler = faults.handler(parts.handler(runtime.with_children()));
+        let handler = parts.platform(cloud, faults.handler(parts.handler(runtime.with_children())));
         clouds.serve(cloud, handler.clone());
         handlers.push(handler);
     }

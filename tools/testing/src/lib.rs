@@ -9,7 +9,8 @@
 //! - [`every_fault`] runs it again for each thing that can go wrong at each operation, one at a time.
 //! - [`every_cancel`] runs it again for each point at which it can be cancelled.
 //! - [`every_release`] runs it again with the release of a new version at each write.
-//! - [`Conditions`] cover more cases: late and duplicate events, a cloud that is down, or one fault again.
+//! - [`Conditions`] cover more cases: late and duplicate events, a cloud that is down or [lost](Conditions::lost), the
+//!   [settings](Conditions::settings) that you deploy, or one fault again.
 //!
 //! # Workflows that wait
 //! A `sleep` of three days takes no time. If the workflow waits for an answer from outside, the test gives it
@@ -57,21 +58,24 @@ mod events;
 #[doc(hidden)]
 pub mod harness;
 mod inboxes;
+mod losses;
 mod messages;
 mod mocks;
 mod published;
 mod purity;
 mod rig;
 mod search;
+mod settings;
 mod trial;
 
 use std::{
     path::Path,
+    sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use jointlambda_runtime::{
-    Fusion, Travel, client::RunError, machine::Workflow, runtime::Options, untyped::AnyWorkflow, wait::Span,
+    Fusion, Travel, client::RunError, machine::Workflow, untyped::AnyWorkflow, wait::Span,
 };
 use jointlambda_testkit::fault::Schedule;
 
@@ -140,6 +144,8 @@ pub struct Conditions {
     release: Option<ReleasePoint>,
     duplicate_percent: u8,
     down: Vec<String>,
+    losses: Vec<losses::Loss>,
+    settings: Option<Arc<settings::Settings>>,
     schedule: Schedule,
     answers: Answers,
     messages: messages::Messages,
@@ -176,7 +182,8 @@ impl Conditions {
         Conditions { duplicate_percent: percent, ..self }
     }
 
-    /// Makes a cloud refuse all events. `cloud` is its name in the workflow.
+    /// Makes a cloud refuse all events. `cloud` is its name in the workflow. Its stores still work: [`lost`](Self::lost) takes
+    /// those away, too.
     #[must_use]
     pub fn down(mut self, cloud: &str) -> Self {
         self.down.push(cloud.to_owned());
@@ -241,10 +248,6 @@ impl Conditions {
     pub fn same_calls(self) -> Self {
         let start = self.start.unwrap_or(UNIX_EPOCH + Duration::from_millis(harness::EPOCH_MS));
         Conditions { compares_calls: true, start: Some(start), ..self }
-    }
-
-    fn options(&self) -> Options {
-        self.deadline.into_iter().fold(Options::default(), Options::deadline)
     }
 
     /// Allows a `pure` function to return different results, for example because it draws random numbers. With

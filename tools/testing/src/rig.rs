@@ -75,8 +75,8 @@ impl Around {
         let family = workflow.family();
         conditions.mocks.check(&family);
         let around = Rc::new(Around {
+            options: conditions.options(&family),
             family,
-            options: conditions.options(),
             inboxes: RefCell::new(Inboxes::new(conditions.address(workflow), conditions.letters(workflow))),
             delivered: Arc::default(),
             root: conditions.address(workflow),

@@ -16,9 +16,9 @@ use futures_util::{FutureExt as _, future::LocalBoxFuture};
 use jointlambda_local::{Config, Profile, QueueMode, virtual_time};
 use jointlambda_runtime::{
     Fusion, Saved, Travel,
-    backend::Backend,
+    backend::{Backend, Handler},
     client::{Client, RunError},
-    definition::races::Races,
+    definition::{Definition, races::Races},
     machine::Workflow,
     runtime::Options,
     testing::{RememberedDigests, direct_run, with_cleanup, with_io},
@@ -38,6 +38,7 @@ use crate::{
     calls::{self, Call},
     cancel::{Canceller, When},
     harness::{Harness, Idle, LATEST, Parts, Release},
+    losses::{Losses, position_of},
     published::Published,
     purity::PureCalls,
     rig::Around,
@@ -322,17 +323,20 @@ impl<'c> Trials<'c> {
             cancel.is_none() || !self.conditions.is_series,
             "a test cancels one run, and no series: remove `.series()`"
         );
-        let trial = Trial { of: self, canceller: cancel.map(Canceller::new) };
+        let losses = Losses::new(self.conditions, self.workflow.definition);
+        let trial = Trial { of: self, canceller: cancel.map(Canceller::new), losses };
         let harness = match &self.releases {
             // The rollback is the first version with the next one in its lock file, so its clients can read all runs.
             Some([.., first]) => {
-                Harness::of_any(first.workflow(), &trial, schedule, first.options(self.conditions.options()))?
+                let options = first.options(self.conditions.options(&first.family));
+                Harness::of_any(first.workflow(), &trial, schedule, options)?
             }
-            None => Harness::of_any(self.workflow, &trial, schedule, self.conditions.options())?,
+            None => Harness::of_any(self.workflow, &trial, schedule, self.options())?,
         };
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
         let run = async {
+            trial.losses.until_home_is_back(self.workflow.definition).await;
             match &self.begin {
                 Begin::Input(input) if self.conditions.is_series => self.run_series(&harness, input).await,
                 _ => {
@@ -344,6 +348,7 @@ impl<'c> Trials<'c> {
         };
         let (ended, keys) = tokio::select! {
             biased;
+            never = trial.losses.happen() => match never {},
             never = trial.release(&harness) => match never {},
             ended = run => ended?,
         };
@@ -380,6 +385,10 @@ impl<'c> Trials<'c> {
             idle,
             points,
         })
+    }
+
+    fn options(&self) -> Options {
+        self.conditions.options(&self.workflow.family())
     }
 
     /// Starts the run, sends it the messages, and waits for its end. Answers wait for `starting`.
@@ -445,6 +454,7 @@ pub(crate) fn decoded<T: Travel>(ended: Result<AnyOutput, RunError>) -> Result<T
 struct Trial<'t> {
     of: &'t Trials<'t>,
     canceller: Option<Canceller>,
+    losses: Losses,
 }
 
 impl Parts for Trial<'_> {
@@ -478,18 +488,27 @@ impl Parts for Trial<'_> {
         config
     }
 
-    /// The services of the clouds. Some of them may be down.
+    /// The services of the clouds. Some of them may be down or lost.
     fn services(&self, embedded: Vec<Backend>) -> Vec<Backend> {
         let outages = Arc::<Outages>::default();
         for down in &self.of.conditions.down {
-            let cloud = embedded.iter().position(|cloud| *cloud.name == **down);
-            let cloud = cloud.unwrap_or_else(|| {
-                let names: Vec<_> = embedded.iter().map(|cloud| &*cloud.name).collect();
-                panic!("there is no cloud `{down}`, only {}", names.join(", "))
-            });
-            outages.set_functions(cloud, FunctionsState::Down);
+            outages.set_functions(position_of(down, self.of.workflow.definition), FunctionsState::Down);
         }
-        outages.around(embedded)
+        self.losses.around(outages.around(embedded))
+    }
+
+    /// The test learns how the run has ended, also while a cloud is lost.
+    fn observed(&self, embedded: Vec<Backend>) -> Vec<Backend> {
+        embedded
+    }
+
+    fn platform(&self, cloud: usize, handler: Arc<dyn Handler>) -> Arc<dyn Handler> {
+        self.losses.platform(cloud, handler)
+    }
+
+    fn placed(&self, own: &'static Definition) -> &'static Definition {
+        let Some(settings) = &self.of.conditions.settings else { return own };
+        settings.options_of(own).placement_of(self.of.workflow)
     }
 
     fn queue_mode(&self) -> QueueMode {
@@ -501,15 +520,15 @@ impl Parts for Trial<'_> {
     }
 
     fn skips_idle_checks(&self) -> bool {
-        self.of.conditions.down.is_empty()
+        self.of.conditions.down.is_empty() && self.of.conditions.losses.is_empty()
     }
 
     fn fusion(&self) -> Fusion {
-        self.of.conditions.fusion
+        if self.of.conditions.fusion == Fusion::Off { Fusion::Off } else { self.of.options().fusion }
     }
 
     fn longest(&self) -> Duration {
-        self.of.conditions.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
+        self.of.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
     }
 }
 

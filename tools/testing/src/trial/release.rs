@@ -134,11 +134,11 @@ impl Trial<'_> {
     pub(super) async fn release(&self, harness: &Harness) -> Infallible {
         if let (Some(point), Some([_, next, rollback])) = (self.of.conditions.release, &self.of.releases) {
             harness.faults.reached(point.operation).await;
-            harness.release(next, self, self.of.conditions.options()).await;
+            harness.release(next, self, self.of.conditions.options(&next.family)).await;
 
             if point.is_rolled_back {
                 tokio::time::sleep(ROLLBACK_AFTER).await;
-                harness.release(rollback, self, self.of.conditions.options()).await;
+                harness.release(rollback, self, self.of.conditions.options(&rollback.family)).await;
             }
         }
         pending().await

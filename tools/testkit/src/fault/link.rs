@@ -62,6 +62,12 @@ impl Processes {
         layer::before(inner, move |event, inner| processes.clone().execute(event, inner))
     }
 
+    /// Wraps the backend of the cloud, which refuses every request while the cloud is lost.
+    pub fn backend(self: &Arc<Self>, inner: Backend) -> Backend {
+        let processes = self.clone();
+        Link::before(inner, move |_| if processes.is_lost() { Link::Down } else { Link::Up })
+    }
+
     /// Ends all executions. The platform delivers their events again.
     pub fn kill(&self) {
         self.killed.notify_waiters();
