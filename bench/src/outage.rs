@@ -1,5 +1,5 @@
-//! Runs start at a steady rate on embedded clouds, and their home cloud is lost with its functions, events, table and
-//! objects. Every function can fail over, so only the quorum makes the difference.
+//! Runs start at a steady rate on embedded clouds, and one cloud is lost with its functions, events, table and objects.
+//! Every function can fail over, so only the place of the rows makes the difference.
 
 mod chart;
 
@@ -7,11 +7,14 @@ use std::{ops::Range, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use jointlambda::{Client, Embedded, Options, Workflow as _};
-use jointlambda_local::{CloudConfig, CloudUsage, Config, LocalClouds, Profile, virtual_time};
-use jointlambda_providers::Provider;
+use jointlambda_local::{CloudConfig, CloudUsage, Config, LocalClouds, Profile, Usage, virtual_time};
+use jointlambda_providers::{
+    Provider,
+    deployed::{Placement, StateAt},
+};
 use jointlambda_quorum::Quorum;
 use jointlambda_runtime::{Runtime, backend::Backend};
-use jointlambda_testkit::fault::{Link, Processes};
+use jointlambda_testkit::fault::Processes;
 use tokio::time::{Instant, sleep};
 
 use self::workflow::Order;
@@ -23,6 +26,9 @@ const LOST_S: Range<u32> = 150..420;
 const RUNS_PER_SECOND: u32 = 5;
 /// The calls of a run.
 const CALLS: u64 = 4;
+/// The indexes of the clouds. AWS is the home.
+const AWS: usize = 0;
+const ALI: usize = 1;
 
 #[jointlambda::workflow_mod]
 mod workflow {
@@ -56,8 +62,19 @@ async fn work(x: u64) -> u64 {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Rows {
-    OneTable,
+    Placed,
+    AtHome,
     Quorum,
+}
+
+impl Rows {
+    fn name(self) -> &'static str {
+        match self {
+            Rows::Placed => "failover alone",
+            Rows::AtHome => "state = \"home\"",
+            Rows::Quorum => "with a quorum",
+        }
+    }
 }
 
 struct Measured {
@@ -65,23 +82,32 @@ struct Measured {
     /// From the start of each run to its end, in seconds. `None` if the start was refused.
     runs: Vec<Option<Range<f64>>>,
     /// What was used of each store before the outage.
-    usage: Vec<CloudUsage>,
+    usage: Usage,
 }
 
 /// Prints the figures, and writes the chart.
 pub(crate) fn show(svg: &Path) {
     eprintln!(
-        "{RUNS_PER_SECOND} runs start each second; AWS is lost from {} s to {} s",
+        "{RUNS_PER_SECOND} runs start each second; a cloud is lost from {} s to {} s",
         LOST_S.start, LOST_S.end
     );
-    let both = [Rows::OneTable, Rows::Quorum].map(|rows| virtual_time(0, measure(rows)));
-    println!("{}", chart::text(&both));
+
+    let without_ali =
+        [Rows::Placed, Rows::AtHome, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, ALI)));
+    print_figures("Alibaba Cloud", &without_ali);
+
+    let without_home = [Rows::Placed, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, AWS)));
+    print_figures("AWS", &without_home);
+    crate::write_chart(svg, &chart::svg(&without_home));
+}
+
+fn print_figures(lost: &str, all: &[Measured]) {
+    println!("{}", chart::text(lost, all));
     println!(
-        "| rows | runs ended | starts refused | usual run | in the outage | slowest | writes + reads for a run of {CALLS} calls |"
+        "| rows | runs ended | starts refused | usual run | in the outage | slowest | writes + reads for a run of {CALLS} calls | a million runs |"
     );
-    println!("|---|---|---|---|---|---|---|");
-    both.iter().for_each(|measured| println!("{}", measured.line()));
-    crate::write_chart(svg, &chart::svg(&both));
+    println!("|---|---|---|---|---|---|---|---|");
+    all.iter().for_each(|measured| println!("{}", measured.line()));
 }
 
 impl Measured {
@@ -96,43 +122,59 @@ impl Measured {
     /// The writes and reads of a run before the outage.
     fn requests(&self) -> [f64; 2] {
         let runs = f64::from(LOST_S.start * RUNS_PER_SECOND);
-        let each = |of: fn(&CloudUsage) -> u64| self.usage.iter().map(of).sum::<u64>() as f64 / runs;
+        let each = |of: fn(&CloudUsage) -> u64| self.usage.clouds.iter().map(of).sum::<u64>() as f64 / runs;
         [each(|usage| usage.table_creates + usage.table_arrives), each(|usage| usage.table_gets)]
     }
 
-    fn line(&self) -> String {
-        let seconds = |time: Option<&f64>| time.map_or("none".to_owned(), |time| format!("{time:.2} s"));
-        let median = |times: Vec<f64>| seconds(times.get(times.len() / 2));
+    /// The median time of a run before the outage, and during it.
+    fn medians(&self) -> [Option<f64>; 2] {
         // A start is retried for some seconds, so the last ones of the outage get through.
-        let [usual, lost] = [0..LOST_S.start, LOST_S.start + 1..LOST_S.end - 30]
-            .map(|started_s| median(self.times(started_s)));
-        let (name, all, [writes, reads]) = (self.name, self.times(0..u32::MAX), self.requests());
-        let (ended, refused, slowest) = (all.len(), self.runs.len() - all.len(), seconds(all.last()));
-        format!("| {name} | {ended} | {refused} | {usual} | {lost} | {slowest} | {writes:.1} + {reads:.1} |")
+        [0..LOST_S.start, LOST_S.start + 1..LOST_S.end - 30].map(|started_s| {
+            let times = self.times(started_s);
+            times.get(times.len() / 2).copied()
+        })
+    }
+
+    fn line(&self) -> String {
+        let seconds = |time: Option<f64>| time.map_or("none".to_owned(), |time| format!("{time:.2} s"));
+        let [usual, lost] = self.medians().map(seconds);
+        let [writes, reads] = self.requests();
+        let usd = self.usage.cost().usd() * 1e6 / f64::from(LOST_S.start * RUNS_PER_SECOND);
+
+        let all = self.times(0..u32::MAX);
+        let (name, ended, refused) = (self.name, all.len(), self.runs.len() - all.len());
+        let slowest = seconds(all.last().copied());
+        format!(
+            "| {name} | {ended} | {refused} | {usual} | {lost} | {slowest} | {writes:.1} + {reads:.1} | ${usd:.2} |"
+        )
     }
 }
 
-async fn measure(rows: Rows) -> Measured {
+async fn measure(rows: Rows, lost: usize) -> Measured {
     let mut config =
         Config { profile: Profile::TOKYO, epoch_ms: Some(1_800_000_000_000), ..Embedded::<Order>::config() };
     config.clouds.push(CloudConfig::new("SPARE", Provider::SERVER));
-    let (clouds, aws) = (LocalClouds::new(config).expect("they are in memory"), Arc::<Processes>::default());
+    let clouds = LocalClouds::new(config).expect("they are in memory");
+    let processes = Arc::<Processes>::default();
+
+    let state = if rows == Rows::AtHome { StateAt::Home } else { StateAt::Placed };
+    let placed = Order::definition().placed(&Placement { state, ..Placement::default() });
+    let options = Options::default().placed(placed.expect("it has no transaction"));
+
     let quorum =
         |stores: Vec<Backend>| Quorum::new("quorum", stores.try_into().expect("there are three"), None);
     quorum(clouds.backends()).init().await.expect("the stores are new");
     let before = clouds.meter();
     let backends = |mut all: Vec<Backend>| {
-        let aws = aws.clone();
-        all[0] = Link::before(all[0].clone(), move |_| if aws.is_lost() { Link::Down } else { Link::Up });
+        all[lost] = processes.backend(all[lost].clone());
         if rows == Rows::Quorum { quorum(all.clone()).behind(&all[..2]) } else { all[..2].to_vec() }
     };
-    let runtimes = [0, 1].map(|cloud| {
-        Runtime::new::<Order>(backends(clouds.backends_from(cloud)), Options::default()).on(cloud)
-    });
-    clouds.serve(0, aws.handler(Arc::new(runtimes[0].clone())));
-    clouds.serve(1, Arc::new(runtimes[1].clone()));
+    let runtimes = [AWS, ALI]
+        .map(|cloud| Runtime::new::<Order>(backends(clouds.backends_from(cloud)), options.clone()).on(cloud));
+    clouds.serve(lost, processes.handler(Arc::new(runtimes[lost].clone())));
+    clouds.serve(1 - lost, Arc::new(runtimes[1 - lost].clone()));
     let (client, began) =
-        (Client::<Order>::new(backends(clouds.backends_for_client()), Options::default()), Instant::now());
+        (Client::<Order>::new(backends(clouds.backends_for_client()), options), Instant::now());
 
     let starts = join_all((0..ALL_S * RUNS_PER_SECOND).map(async |number| {
         sleep(SECOND * number / RUNS_PER_SECOND).await;
@@ -141,19 +183,17 @@ async fn measure(rows: Rows) -> Measured {
     }));
     let outage = async {
         sleep(SECOND * LOST_S.start).await;
-        let usage = clouds.meter().since(&before).clouds;
-        aws.set_lost(true);
+        let usage = clouds.meter().since(&before);
+        processes.set_lost(true);
         sleep(SECOND * (LOST_S.end - LOST_S.start)).await;
-        aws.set_lost(false);
+        processes.set_lost(false);
         usage
     };
     let sweeps = async {
         while began.elapsed() < SECOND * 3 * ALL_S {
             sleep(SECOND * 60).await;
-            join_all(
-                runtimes[usize::from(aws.is_lost())..].iter().map(|runtime| runtime.sweep_for(SECOND * 60)),
-            )
-            .await;
+            let alive = [AWS, ALI].into_iter().filter(|&cloud| cloud != lost || !processes.is_lost());
+            join_all(alive.map(|cloud| runtimes[cloud].sweep_for(SECOND * 60))).await;
         }
     };
     let (starts, usage, ()) = tokio::join!(starts, outage, sweeps);
@@ -165,20 +205,26 @@ async fn measure(rows: Rows) -> Measured {
         assert_eq!(client.result(&run).await.expect("it returns"), Order::plain(number.into()).await);
         Some(at..at + took_ms as f64 / 1e3)
     });
-    Measured {
-        name: if rows == Rows::Quorum { "with a quorum" } else { "failover alone" },
-        runs: join_all(runs).await,
-        usage,
-    }
+    Measured { name: rows.name(), runs: join_all(runs).await, usage }
 }
 
 #[test]
-fn only_a_quorum_serves_during_the_outage_and_it_doubles_the_requests() {
-    let [alone, quorum] = [Rows::OneTable, Rows::Quorum].map(|rows| virtual_time(0, measure(rows)));
+fn only_a_quorum_serves_during_an_outage_of_the_home_and_it_doubles_the_requests() {
+    let [alone, quorum] = [Rows::Placed, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, AWS)));
     assert!(alone.times(LOST_S.start + 1..LOST_S.end - 30).is_empty());
     assert!(quorum.runs.iter().all(|run| run.as_ref().is_some_and(|run| run.end - run.start < 180.0)));
     let ([writes, reads], [plain_writes, plain_reads]) = (quorum.requests(), alone.requests());
     // On TableStore the end of a run takes a read. Each process also reads the identities once a minute.
     assert!(writes <= 2.0 * plain_writes && reads < 2.0 * plain_reads + 1.1, "{writes} + {reads}");
-    assert_eq!(quorum.usage[2].table_creates + quorum.usage[2].table_arrives, 0);
+    assert_eq!(quorum.usage.clouds[2].table_creates + quorum.usage.clouds[2].table_arrives, 0);
+}
+
+#[test]
+fn with_the_state_at_home_an_outage_of_the_other_cloud_slows_no_run_and_there_is_no_further_write() {
+    let [alone, at_home] = [Rows::Placed, Rows::AtHome].map(|rows| virtual_time(0, measure(rows, ALI)));
+    let ([usual_alone, lost_alone], [usual, lost]) =
+        (alone.medians().map(Option::unwrap), at_home.medians().map(Option::unwrap));
+
+    assert!(lost_alone > 60.0 && lost <= 1.1 * usual && usual <= 1.05 * usual_alone, "{usual} s, {lost} s");
+    assert_eq!(at_home.requests()[0].round(), alone.requests()[0].round());
 }

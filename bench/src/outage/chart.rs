@@ -17,10 +17,10 @@ fn bars(measured: &Measured) -> impl Iterator<Item = u32> {
         .map(|bar| measured.runs.iter().flatten().filter(|run| run.end as u32 / BAR_S == bar).count() as u32)
 }
 
-pub(super) fn text(both: &[Measured]) -> String {
+pub(super) fn text(lost: &str, all: &[Measured]) -> String {
     let (from, width) = ((LOST_S.start / BAR_S) as usize, LOST_S.len() / BAR_S as usize);
-    let mut text = format!("\n{:16}{:from$}{:─^width$}\n", "runs that end", "", " AWS is lost ");
-    for measured in both {
+    let mut text = format!("\n{:16}{:from$}{:─^width$}\n", "runs that end", "", format!(" {lost} is lost "));
+    for measured in all {
         let block = |runs: u32| " ▁▂▃▄▅▆▇█".chars().nth((runs * 7).div_ceil(USUAL) as usize).unwrap_or('█');
         _ = writeln!(text, "{:16}{}", measured.name, bars(measured).map(block).collect::<String>());
     }
