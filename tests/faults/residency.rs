@@ -28,7 +28,7 @@ use jointlambda_runtime::{
     sweep_all,
     untyped::{AnyInput, AnyWorkflow},
 };
-use jointlambda_settings::Placement;
+use jointlambda_settings::{Placement, StateAt};
 use jointlambda_testkit::{
     fault::Link,
     layer::{self, Received},
@@ -106,11 +106,24 @@ fn a_plan_stays_within_the_report_and_is_exact_once_it_is_in_the_settings() {
 }
 
 #[test]
+fn with_the_state_at_home_the_report_is_exact_and_covers_each_further_cause() {
+    let trial = Trial { state: StateAt::Home, ..Trial::default() };
+    for workflow in [AnyWorkflow::of::<Sequence>(), AnyWorkflow::of::<Joined>(), AnyWorkflow::of::<Parent>()]
+    {
+        assert_exact(workflow, &trial.settings(workflow), &trial.seen(workflow));
+    }
+
+    Trial { is_a_down: true, ..trial }.check_all(&[Failover, Timing]);
+    Trial { repeats: 20_000, runs: 1, ..trial }.check_all(&[Size, Timing, RunRow]);
+    Trial { runs: 2, ..trial }.check(AnyWorkflow::of::<Wide>(), &[Size, EmptyList]);
+}
+
+#[test]
 fn a_quorum_has_values_on_two_stores_and_on_the_spare_when_one_is_down() {
     let trial = Trial { has_quorum: true, ..Trial::default() };
     for workflow in [AnyWorkflow::of::<Sequence>(), AnyWorkflow::of::<Joined>(), AnyWorkflow::of::<Parent>()]
     {
-        assert_exact(workflow, &trial.settings(), &trial.seen(workflow));
+        assert_exact(workflow, &trial.settings(workflow), &trial.seen(workflow));
     }
     trial.check_all(&[Timing]);
     assert!(
@@ -212,6 +225,7 @@ struct Trial {
     redrives: bool,
     deltas: bool,
     placed: Option<&'static Definition>,
+    state: StateAt,
     has_quorum: bool,
     is_store_down: bool,
     /// The cloud that the reads of the sweeper count for. Otherwise they are left out, like those of the client.
@@ -230,6 +244,7 @@ impl Default for Trial {
             redrives: false,
             deltas: false,
             placed: None,
+            state: StateAt::Placed,
             has_quorum: false,
             is_store_down: false,
             sweeper_on: None,
@@ -238,15 +253,21 @@ impl Default for Trial {
 }
 
 impl Trial {
-    fn settings(self) -> Settings {
+    fn settings(self, workflow: AnyWorkflow) -> Settings {
         let quorum = STORES.iter().filter(|_| self.has_quorum).map(|&store| store.to_owned()).collect();
-        Settings { quorum, deltas: self.deltas, ..Settings::default() }
+        Settings { quorum, deltas: self.deltas, placed: self.with_state(workflow), ..Settings::default() }
+    }
+
+    /// The workflow and its descendants, with the state of the trial.
+    fn with_state(self, workflow: AnyWorkflow) -> Vec<&'static Definition> {
+        let placement = Placement { state: self.state, ..Placement::default() };
+        workflow.family().iter().map(|one| one.definition.placed(&placement).unwrap()).collect()
     }
 
     /// Checks that the report names each cloud that has seen a sentinel, for one of the `possible` causes if it is a further
     /// one. Returns the causes that were needed.
     fn check(self, workflow: AnyWorkflow, possible: &[Cause]) -> BTreeSet<Cause> {
-        let (settings, mut needed) = (self.settings(), BTreeSet::new());
+        let (settings, mut needed) = (self.settings(workflow), BTreeSet::new());
         let report = data::report(workflow, &settings);
         for (name, clouds) in self.seen(workflow) {
             let Held { on, also, .. } = row(&report, &name);
@@ -282,9 +303,12 @@ impl Trial {
 
     async fn run(self, workflow: AnyWorkflow, seed: u64, seen: &Arc<Mutex<Seen>>) {
         let mut options = if self.deltas { Options::default().stores_deltas() } else { Options::default() };
-        if let Some(placed) = self.placed {
-            options = options.placed(placed);
+        let family = self.with_state(workflow);
+        options = options.placed(self.placed.unwrap_or(family[0]));
+        for child in &family[1..] {
+            options = options.child(child, Options::default().deadline_of(child));
         }
+
         let mut config = config_of(options.placement_of(workflow));
         add_children(workflow, &mut config);
         config.clouds.iter_mut().for_each(|cloud| cloud.duplicate_percent = self.lost_percent);

@@ -4,6 +4,7 @@ use jointlambda_shapes::test_shapes;
 use jointlambda_trials::{
     agree::compare,
     deployments::{Elsewhere, Fused, on_workers},
+    losses::survive_the_loss_of_other_clouds,
     plain::Plain,
     quorum::survive_some_outages,
     search::{Search, Share},
@@ -32,3 +33,5 @@ test_shapes!(survive_faults_on_workers in virtual time: |runs| {
 });
 
 test_shapes!(survive_outages_on_a_quorum in virtual time: |runs| survive_some_outages(&runs));
+
+test_shapes!(survive_the_loss_of_a_cloud_with_the_state_at_home in virtual time: survive_the_loss_of_other_clouds);

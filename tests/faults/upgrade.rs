@@ -21,6 +21,7 @@ mod refusals;
 mod repair;
 mod requests;
 mod series;
+mod state;
 mod turns;
 mod undone_children;
 mod units;

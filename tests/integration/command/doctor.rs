@@ -10,10 +10,11 @@ fn a_doctor_looks_at_a_store_and_changes_nothing() {
     let store = store.to_str().expect("UTF-8");
     let ran = run(WORD_COUNT, &["doctor", "--store", store, "--all"]);
     assert_eq!((ran.code, &*ran.stderr), (Some(0), ""), "{ran:?}");
-    assert!(
-        ran.stdout.contains("note     calls of these wait while their cloud is down: clean, count, sum"),
-        "{ran:?}"
-    );
+    for advice in
+        ["if AWS is lost, runs wait", "`[quorum]`", "`state = \"home\"`", "add `failover = [AWS]` to `count`"]
+    {
+        assert!(ran.stdout.contains(advice), "{advice}: {ran:?}");
+    }
     assert!(ran.stdout.contains("good     no run of another version is open"), "{ran:?}");
     let json = run(WORD_COUNT, &["doctor", "--store", store, "--json"]).json();
     let levels: Vec<_> =

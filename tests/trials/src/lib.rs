@@ -8,6 +8,7 @@ pub mod deployments;
 pub mod lifecycle;
 pub mod limits;
 pub mod live;
+pub mod losses;
 pub mod on_table;
 pub mod plain;
 pub mod quorum;

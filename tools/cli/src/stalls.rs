@@ -26,7 +26,7 @@ pub(crate) use watch::watch;
 mod watch {
     use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
-    use jointlambda_runtime::{Client, RunReport, ValuesOf, backoff, id::RunId};
+    use jointlambda_runtime::{Client, RunReport, ValuesOf, id::RunId};
 
     use crate::{Cli, exit::say};
 
@@ -43,7 +43,7 @@ mod watch {
         let mut told = BTreeSet::new();
 
         loop {
-            backoff::pause(pause).await;
+            tokio::time::sleep(pause).await;
             pause = (pause * 2).min(LONGEST_PAUSE);
 
             // A report reads every step, so it is made only when something has failed since the last one. The command that

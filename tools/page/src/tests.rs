@@ -5,7 +5,7 @@ use jointlambda_runtime::{
     InstanceState,
     backend::Timestamp,
     client::{RunReport, Status},
-    definition::{CloudDef, Definition},
+    definition::{CloudDef, Definition, StateAt},
     envelope::Failure,
     id::RunId,
 };
@@ -152,4 +152,32 @@ fn a_quorum_bills_all_writes_on_both_clouds() {
         writes.map(|item| (&*item.cloud, item.quantity)).collect::<Vec<_>>(),
         [("AWS", 5.0), ("ALI", 5.0)]
     );
+}
+
+#[test]
+fn with_the_state_at_home_the_home_is_billed_for_every_write() {
+    let there = sample::ALL
+        .nodes
+        .iter()
+        .find(|node| sample::ALL.function_of(node).is_some_and(|of| of.on != sample::ALL.home));
+    let call = instance(there.unwrap().name, &[], 1_000, &committed("ALI", 2_000, false));
+    let report = report("key", &Status::Returned, Some(2_000), &[call]);
+
+    let writes = |state| {
+        let bill =
+            estimated_bill(&Definition { state, ..sample::ALL }, &report, 4_000, &BillSettings::default());
+        Vec::from_iter(
+            bill.items.into_iter().filter(|item| item.what == "table writes").map(|item| item.quantity),
+        )
+    };
+    assert_eq!([writes(StateAt::Placed), writes(StateAt::Home)], [vec![4.0, 1.0], vec![5.0]]);
+}
+
+#[test]
+fn a_stalled_call_says_why_as_text() {
+    let mut call = instance(sample::ALL.nodes[0].name, &[], 1_000, &InstanceState::Running);
+    call["stalls"] = json!([{ "cloud": "ALI", "why": "ALI refuses: <no key>", "at": 1_500 }]);
+
+    let html = page(&sample::ALL, &report("key", &Status::Running, None, &[call]), None);
+    assert!(html.contains("is stalled, because") && html.contains("ALI refuses: &lt;no key&gt;"), "{html}");
 }

@@ -72,6 +72,44 @@ fn a_run_from_an_upload_survives_an_outage_and_an_edit_and_is_approved_through_i
 }
 
 #[test]
+fn a_run_says_which_lost_cloud_it_waits_for_and_with_the_state_at_home_needs_that_cloud_no_more() {
+    let package = Package::new("");
+    let dev = package.start();
+    let ui = dev.url_after("web UI");
+
+    // The function fails over, but its row is on the cloud that is lost.
+    package.tool("dev down ALI --all").ok();
+    package.tool("dev upload Cargo.toml clips/in/waits").ok();
+    dev.line_with(&["AWS ", "scanned in/waits"]);
+    let key = package.key_of("in/waits");
+    eventually_blocking("the status to say why", || {
+        let status = package.cli(&format!("status {key}")).ok();
+        if status.contains("`scan` is stalled, because a request from AWS to a store of ALI") {
+            Ok(())
+        } else {
+            Err(status)
+        }
+    });
+    assert!(page_of(&ui, &format!("/run?key={key}")).contains("is stalled, because"));
+    let logs = package.cli(&format!("logs {key}")).ok();
+    assert!(logs.contains("not invoked") && logs.contains("failed over"), "{logs}");
+
+    package.tool("dev up ALI").ok();
+    let settings = package.path("jointlambda.toml");
+    fs::write(&settings, format!("state = 'home'\n{}", fs::read_to_string(&settings).unwrap())).unwrap();
+    dev.line_with(&["1 migrated"]);
+    dev.line_with(&["Released"]);
+
+    package.tool("dev down ALI --all").ok();
+    package.tool("dev upload Cargo.toml clips/in/continues").ok();
+    approve(&dev.url_after("approve in/continues at"));
+    let key = package.key_of("in/continues");
+    eventually_blocking("the run to end", || {
+        package.cli(&format!("status {key}")).ok().contains("has returned")
+    });
+}
+
+#[test]
 fn on_aws_alone_a_run_outlasts_a_restart_and_an_outage_of_the_stores() {
     let package = Package::new("[clouds.ALI]\nsame_as = 'AWS'\n");
     let dev = package.start();

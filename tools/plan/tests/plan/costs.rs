@@ -121,6 +121,23 @@ fn a_line_that_is_split_costs_what_any_two_calls_cost() {
 }
 
 #[test]
+fn with_the_state_at_home_only_a_call_elsewhere_pays_for_a_commit_across_the_clouds() {
+    let with_f_on = |state, cloud: u16| {
+        let definition = Definition { state, ..APART };
+        let planner = planner(&definition, Inputs::assumed(&definition, latency));
+        let moved = [(Seat::Function(FunctionIndex(0)), CloudIndex(cloud).into())];
+        planner.with(&planner.present(), &moved).expect("it may be there").at
+    };
+
+    assert_eq!(with_f_on(StateAt::Home, 0), with_f_on(StateAt::Placed, 0));
+
+    // A request to a table takes 20 ms across the clouds, and 5 ms within one.
+    let (at_home, placed) = (with_f_on(StateAt::Home, 1), with_f_on(StateAt::Placed, 1));
+    assert!((at_home.time_ms() - placed.time_ms() - 15.0).abs() < 0.01, "{at_home:?}, {placed:?}");
+    assert!(at_home.usd() > placed.usd());
+}
+
+#[test]
 fn a_process_has_the_memory_of_its_largest_call() {
     let of = |first, second| {
         let functions: &'static [FunctionDef] = Vec::leak(vec![function("f", first), function("g", second)]);

@@ -68,7 +68,7 @@ async fn a_run_on_both_clouds_is_one_trace_and_has_its_logs() {
     })
     .await;
     assert!(stdout.contains("the tables and buckets of all clouds can be read"), "{stdout}");
-    assert!(stdout.contains("calls of these wait while their cloud is down: begin, add"), "{stdout}");
+    assert!(stdout.contains("no other cloud runs `begin`, `add`"), "{stdout}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
