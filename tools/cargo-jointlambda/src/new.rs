@@ -20,6 +20,15 @@ use crate::{
 
 const MANIFEST: &str = include_str!("new/manifest.template");
 const LIBRARY: &str = include_str!("new/lib.template");
+/// The test of a package for several clouds.
+const OUTAGE_TEST: &str = r#"    #[test]
+    fn the_basket_is_charged_while_a_whole_cloud_is_lost() {
+        let deployed = Conditions::default().settings(include_str!("../jointlambda.toml"));
+        let ended = deployed.lost("$SECOND").run::<$TYPE>(());
+        assert_eq!(ended.unwrap().unwrap(), "charged 1500 cents for 3 items");
+    }
+
+"#;
 const CONCURRENCY: &str = "\
 # How many calls a worker runs at once. This suits functions that mostly wait: lower it if yours compute, or need much memory.
 concurrency = 512
@@ -201,7 +210,9 @@ fn library(name: &str, providers: &[Provider]) -> String {
     let workflow = workflow_of(name);
     LIBRARY
         .replace("$CLOUDS", &Vec::from_iter(clouds).join("\n"))
+        .replace("$OUTAGE", if providers.len() > 1 { OUTAGE_TEST } else { "" })
         .replace("$FIRST", &first)
+        .replace("$SECOND", &second)
         .replace("$FAILOVER", &failover)
         .replace("$THIRD", &third)
         .replace("$TYPE", &type_of(&workflow))
