@@ -304,8 +304,10 @@ fn the_plain_protocol_names_no_optional_feature() {
         for (at, token) in tokens.iter().enumerate().filter(|(_, token)| features.contains(*token)) {
             let is_path = tokens[at + 1..].starts_with(&[":".into(), ":".into()])
                 || tokens[..at].ends_with(&[":".into(), ":".into()]);
+            // An execution has a field `delivery`, with what the platform says about its event.
+            let is_field = token == "delivery";
             assert!(
-                !is_plain && !is_path,
+                !is_path && (!is_plain || is_field),
                 "{} names `{token}`: call a function of extensions/mod.rs instead",
                 file.display()
             );
@@ -316,17 +318,19 @@ fn the_plain_protocol_names_no_optional_feature() {
 #[test]
 fn no_feature_has_a_way_around_the_door() {
     let (plain, extensions) = protocol_files();
-    let plain_types: BTreeSet<_> = plain
-        .iter()
-        .flat_map(|file| items_of(file))
-        .filter_map(|item| match item {
+    let types_of = |file: &PathBuf| {
+        items_of(file).into_iter().filter_map(|item| match item {
             Item::Struct(item) => Some(item.ident),
             Item::Enum(item) => Some(item.ident),
             _ => None,
         })
-        .collect();
+    };
+    let all_plain_types: BTreeSet<_> = plain.iter().flat_map(types_of).collect();
 
     for file in extensions {
+        // A feature may have a type of its own with the same name.
+        let plain_types = &all_plain_types - &types_of(&file).collect();
+
         for item in items_of(&file) {
             match item {
                 // The protocol could call such a method without naming its feature.
