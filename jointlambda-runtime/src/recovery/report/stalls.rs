@@ -37,9 +37,13 @@ pub(super) fn explain<'a>(
 
         let home = runtime.canonical_cloud(runtime.definition.home);
         attach(runtime, steps, &read(runtime, of, [home]).await);
+        if !steps.iter().any(|step| is_unexplained(&step)) {
+            return;
+        }
 
-        // A function that may not write to the home table has left its entry in the table of its own cloud.
-        let functions = steps.iter().filter(is_unexplained).filter_map(|step| function_of(runtime, step));
+        // A function that may not write to the home table has left its entry in the table of its own cloud. That may also be the
+        // function before an open step.
+        let functions = runtime.definition.functions.iter();
         let clouds: CloudSet = functions.flat_map(|function| runtime.placements(function)).collect();
         let others = runtime.clouds_with_home_last(clouds).into_iter().filter(|&cloud| cloud != home);
         attach(runtime, steps, &read(runtime, of, others).await);
