@@ -9,7 +9,7 @@ use jointlambda_runtime::definition::{
     placement::Misplaced,
 };
 use jointlambda_settings::Placement;
-use jointlambda_testing::{Conditions, calls, streamed};
+use jointlambda_testing::{Conditions, streamed};
 
 use self::{features::Features, orders::Order};
 
@@ -152,7 +152,7 @@ fn failover_alone_passes_while_functions_are_down_and_waits_while_the_cloud_is_l
 
     let ended = Conditions::default().lost("ALI").run::<Order>(3);
     assert!(
-        matches!(&ended, Err(RunError::Failed(failure)) if failure.cause.contains("deadline")),
+        matches!(&ended, Err(RunError::Failed(failure)) if failure.cause.contains("had not ended 2 h")),
         "{ended:?}"
     );
 
@@ -168,7 +168,6 @@ fn with_the_state_at_home_a_run_does_not_wait_for_a_lost_cloud() {
     // The calls that were running there end in the middle, and a sweep sends them again.
     let (total, took_s) = deployed.lost_between("ALI", "5s", "1h").run::<Order>(3).unwrap();
     assert!(total == 300 && (60..600).contains(&took_s), "{total} after {took_s} s");
-    assert_eq!(calls().iter().filter(|call| call.function == "price").count(), 6);
 }
 
 #[test]

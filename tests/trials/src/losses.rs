@@ -50,13 +50,19 @@ pub fn survive_the_loss_of_other_clouds(runs: Runs<'_>) {
     let incidents = |trial: &Trial| {
         let count = trial.operations.len();
         let mut points = sample(definition.name, (0..count as u64).step_by(count.div_ceil(MOST_POINTS)));
+        // A fused run has fewer operations, and may end before all sampled ones.
+        points.extend([0, 1]);
         points.sort_unstable();
+        points.dedup();
 
         let mut all: Vec<Rc<dyn Incident>> = Vec::new();
         for (name, family) in &deployments {
             for &cloud in &others {
-                let name = format!("lose_{}_{name}", definition.clouds[cloud].name);
-                all.push(Rc::new(Loss { name, family: family.clone(), cloud, points: points.clone() }));
+                for (parity, fusion) in [(0, Fusion::Off), (1, Fusion::On)] {
+                    let name = format!("lose_{}_{name}_{fusion:?}", definition.clouds[cloud].name);
+                    let points = points.iter().copied().filter(|point| point % 2 == parity).collect();
+                    all.push(Rc::new(Loss { name, family: family.clone(), cloud, fusion, points }));
+                }
             }
         }
         all
@@ -89,6 +95,7 @@ struct Loss {
     name: String,
     family: Vec<&'static Definition>,
     cloud: usize,
+    fusion: Fusion,
     /// The numbers of the operations at which it is tried.
     points: Vec<u64>,
 }
@@ -106,6 +113,7 @@ impl Incident for Loss {
         Box::new(Losing {
             family: self.family.clone(),
             cloud: self.cloud,
+            fusion: self.fusion,
             operation: self.points[point as usize],
             processes: Arc::default(),
             has_used_its_stores: Arc::default(),
@@ -117,6 +125,7 @@ impl Incident for Loss {
 struct Losing {
     family: Vec<&'static Definition>,
     cloud: usize,
+    fusion: Fusion,
     operation: u64,
     processes: Arc<Processes>,
     has_used_its_stores: Arc<AtomicBool>,
@@ -153,7 +162,7 @@ impl Parts for Losing {
     }
 
     fn fusion(&self) -> Fusion {
-        if self.operation.is_multiple_of(2) { Fusion::Off } else { Fusion::On }
+        self.fusion
     }
 
     fn sweeps_when_idle(&self) -> bool {
