@@ -142,6 +142,8 @@ impl Programs {
         let (mut programs, mut descriptions, mut notes) = (Vec::<Program>::new(), Vec::new(), Vec::new());
         let mut known: Option<Settings> = None;
         let mut first: Option<DescribedProgram> = None;
+        // What the first program has said without the settings. A placement gives it another hash.
+        let mut first_unplaced: Option<DescribedProgram> = None;
         let mut all = project.programs.clone();
         if settings::has_server(&project.root) {
             // Ask this program first: its settings may show that other programs are not needed, and those providers' SDKs
@@ -157,9 +159,14 @@ impl Programs {
             }
             let settings_for = |asked: &DescribedProgram| {
                 // Check this first. Settings for another definition would also be refused, but with a misleading message.
-                if let (Some(first), Some(known)) = (&first, &known) {
-                    let described = asked.described.clone().placed(known);
-                    described::check_same(first, &DescribedProgram { bin: asked.bin.clone(), described })?;
+                match &first_unplaced {
+                    Some(first) => described::check_same(first, asked)?,
+                    None => {
+                        first_unplaced = Some(DescribedProgram {
+                            bin: asked.bin.clone(),
+                            described: asked.described.clone(),
+                        })
+                    }
                 }
                 match &known {
                     Some(known) => Ok(known.clone()),
