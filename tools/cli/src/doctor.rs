@@ -575,6 +575,10 @@ fn failover(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
 fn losses_at(at: &At, cli: &Cli) -> Result<Vec<Loss>, Trouble> {
     #[cfg(feature = "deployed")]
     if at.store.is_none() {
+        // All clouds are then one database.
+        if at.deployed.database.is_some() {
+            return Ok(Vec::new());
+        }
         let (deployed, _) = at.deployed.read(cli)?;
         return Ok(jointlambda_deploy::losses_of(deployed.definition, &deployed.clouds));
     }
