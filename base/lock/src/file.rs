@@ -115,11 +115,11 @@ impl Version {
     /// Sets [`layout`](Self::layout) and [`checksum`](Self::checksum). `rest` covers what this crate does not know.
     #[must_use]
     pub fn sealed(mut self, rest: &[u8]) -> Self {
-        let sites = self
-            .sites
-            .iter()
-            .map(|site| Site { id: String::new(), text: String::new(), when: String::new(), ..site.clone() })
-            .collect();
+        let mut sites = self.sites.clone();
+        for site in &mut sites {
+            site.id.clear();
+            site.set_source(&Site::default());
+        }
         let variables =
             self.variables.iter().map(|variable| Variable { value: None, ..variable.clone() }).collect();
         self.layout =
@@ -136,8 +136,7 @@ impl Version {
 
 /// Whether two texts differ only in their format. Each may be cut off with an ellipsis.
 fn is_same_source(one: &str, other: &str) -> bool {
-    // rustfmt puts a long arm or closure into braces, and a `;` after a jump there.
-    let [one, other] = [one, other].map(|text| unformatted(text).replace(['{', '}', ';'], ""));
+    let [one, other] = [one, other].map(unformatted);
     let begins = |cut: &str, whole: &str| cut.strip_suffix('…').is_some_and(|start| whole.starts_with(start));
     one == other || begins(&one, &other) || begins(&other, &one)
 }

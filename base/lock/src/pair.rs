@@ -10,7 +10,9 @@ pub(crate) fn pair(old: &Version, new: &Version) -> Vec<Option<usize>> {
         return (0..new.sites.len()).map(Some).collect();
     }
     let mut pairs = Pairs { old, new, found: vec![None; new.sites.len()] };
-    for (has_branches, by) in [(false, By::Source), (false, By::Position), (true, By::Position)] {
+    for (has_branches, by) in
+        [(false, By::Route), (false, By::Source), (false, By::Position), (true, By::Position)]
+    {
         pairs.by(has_branches, by, Conditions::Equal);
         pairs.by(has_branches, by, Conditions::Any);
         pairs.fan_ins();
@@ -22,19 +24,42 @@ pub(crate) fn pair(old: &Version, new: &Version) -> Vec<Option<usize>> {
 fn has_only_other_times(old: &Version, new: &Version) -> bool {
     let key = |site: &Site| {
         let is_timer = site.kind == Kind::Sleep && site.branches().next().is_none();
-        (site.kind, site.of.clone(), unformatted(&site.when), (!is_timer).then(|| unformatted(&site.text)))
+        (site.kind, site.of.clone(), unformatted(&site.when), (!is_timer).then(|| By::Route.key(site)))
     };
     let times =
-        |version: &Version| version.sites.iter().map(|site| unformatted(&site.text)).collect::<BTreeSet<_>>();
+        |version: &Version| version.sites.iter().map(|site| By::Source.key(site)).collect::<BTreeSet<_>>();
     old.sites.iter().map(key).eq(new.sites.iter().map(key)) && times(old) != times(new)
 }
 
 /// What two sites of one kind must share.
 #[derive(Clone, Copy, PartialEq)]
 enum By {
+    /// Their source, and the calls of subroutines that lead to them.
+    Route,
+    /// Their source, wherever it stands. A subroutine may have been extracted, renamed or inlined.
     Source,
     /// Their depth, and their place among the sites that are paired.
     Position,
+}
+
+impl By {
+    fn key(self, site: &Site) -> String {
+        match self {
+            By::Route => unformatted(&format!("{}\n{}", site.via, site.source())),
+            By::Source => unformatted(site.source()),
+            By::Position => site.inside.len().to_string(),
+        }
+    }
+
+    /// Whether two sites with one key are the same, although other sites have moved from one side of them to the other.
+    fn is_proof(self, old: &Site, new: &Site) -> bool {
+        match self {
+            By::Route => true,
+            // Two calls of a subroutine with other arguments may do different things by the same source.
+            By::Source => old.via.is_empty() || new.via.is_empty() || !new.inlined.is_empty(),
+            By::Position => false,
+        }
+    }
 }
 
 /// Under other conditions, only a site without a twin is recognised: the arms of an `if` may have changed places.
@@ -59,16 +84,11 @@ impl Pairs<'_> {
                 let is_paired =
                     if side == 0 { self.found.contains(&Some(at)) } else { self.found[at].is_some() };
                 if !is_paired && site.kind.has_branches() == has_branches {
-                    let key = if by == By::Source {
-                        unformatted(&site.text)
-                    } else {
-                        site.inside.len().to_string()
-                    };
                     groups
                         .entry((
                             site.kind,
                             &site.of,
-                            key,
+                            by.key(site),
                             (conditions == Conditions::Equal).then(|| unformatted(&site.when)),
                         ))
                         .or_default()[side]
@@ -83,7 +103,9 @@ impl Pairs<'_> {
                 let crosses = |(now, before): (usize, &Option<usize>)| {
                     before.is_some_and(|before| (now < new) != (before < old))
                 };
-                if by == By::Source || !self.found.iter().enumerate().any(crosses) {
+                if by.is_proof(&self.old.sites[old], &self.new.sites[new])
+                    || !self.found.iter().enumerate().any(crosses)
+                {
                     self.found[new] = Some(old);
                 }
             }

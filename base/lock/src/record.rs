@@ -87,6 +87,17 @@ impl File {
         Ok(recorded)
     }
 
+    /// Says how runs reach the sites in subroutines, if an earlier release has recorded `own` without that. Such a file is not stale.
+    pub fn add_missing_routes(&mut self, own: &Version) {
+        let Some(known) = self.position(own.hash).map(|at| &mut self.versions[at]) else { return };
+
+        if known.layout == own.layout && known.sites.iter().all(|site| site.via.is_empty()) {
+            let in_subroutines =
+                known.sites.iter_mut().zip(&own.sites).filter(|(_, own)| !own.via.is_empty());
+            in_subroutines.for_each(|(known, own)| known.set_source(own));
+        }
+    }
+
     /// Gives each site the id that it has in the nearest definition, or a new one.
     fn with_ids(&self, mut new: Version, before: usize) -> Version {
         let mut ids: Vec<Option<String>> = vec![None; new.sites.len()];
@@ -205,10 +216,7 @@ fn edit_in_place(old: &mut Version, new: &Version) -> Option<Vec<String>> {
         });
     let changed = changed.map(|(old, _)| old.name.clone()).collect();
     old.variables.clone_from(&new.variables);
-    old.sites
-        .iter_mut()
-        .zip(&new.sites)
-        .for_each(|(old, new)| (old.text, old.when) = (new.text.clone(), new.when.clone()));
+    old.sites.iter_mut().zip(&new.sites).for_each(|(old, new)| old.set_source(new));
     Some(changed)
 }
 

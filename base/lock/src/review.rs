@@ -115,7 +115,13 @@ impl Move<'_> {
                 .chain(of_run.clone().map(Verdict::Refused))
                 .max()
                 .unwrap_or(Verdict::Same);
-            Review { from: self.old().hash, site: site.id.clone(), text: site.text.clone(), verdict, notes }
+            Review {
+                from: self.old().hash,
+                site: site.id.clone(),
+                text: site.source().to_owned(),
+                verdict,
+                notes,
+            }
         });
         reviews.collect()
     }
@@ -152,8 +158,8 @@ impl Move<'_> {
             false if self.plan(at).is_ok_and(is_translated) => "translated arguments",
             false => "old arguments",
         };
-        let changed = (unformatted(&old.text) != unformatted(&new.text))
-            .then(|| format!("continues at `{}`, with its {kept}", new.text));
+        let changed = (unformatted(old.source()) != unformatted(new.source()))
+            .then(|| format!("continues at `{}`, with its {kept}", new.source()));
         let changed = detour
             .map(|_| {
                 format!(
@@ -170,7 +176,7 @@ impl Move<'_> {
                     Kind::Call | Kind::Child | Kind::Detach | Kind::Send | Kind::Reply | Kind::Compensation
                 ) && other.site(&site.id).is_none()
             });
-            Some(calls.map(|site| &*site.text).collect::<Vec<_>>().join("`, `")).filter(|all| !all.is_empty())
+            Some(calls.map(Site::source).collect::<Vec<_>>().join("`, `")).filter(|all| !all.is_empty())
         };
         let (before, after) = self.target().sites.split_at(to);
         let skipped = only_in(before, new, self.old()).map(|calls| format!("skips the new `{calls}`"));

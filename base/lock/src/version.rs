@@ -86,6 +86,13 @@ pub struct Site {
     /// Its source, shortened.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
+    /// For a site inside a subroutine: the calls that lead to it, outermost first. Each call of a subroutine has sites of its own,
+    /// and they all have the same `text`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub via: String,
+    /// Its `text` with the arguments of those calls in the place of their parameters, if that makes a difference.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub inlined: String,
     /// The source of the conditions and loops around it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub when: String,
@@ -212,6 +219,17 @@ impl Version {
 }
 
 impl Site {
+    /// What it does, as the source would say it without subroutines.
+    pub(crate) fn source(&self) -> &str {
+        if self.inlined.is_empty() { &self.text } else { &self.inlined }
+    }
+
+    /// Takes the source of another site. No binary depends on that, so it is no part of the layout.
+    pub(crate) fn set_source(&mut self, other: &Site) {
+        let Site { text, via, inlined, when, .. } = other.clone();
+        (self.text, self.via, self.inlined, self.when) = (text, via, inlined, when);
+    }
+
     /// The fan-ins around it, outermost first, each with the number of its branch.
     pub(crate) fn branches(&self) -> impl DoubleEndedIterator<Item = (usize, u16)> {
         self.inside.iter().filter_map(|around| match *around {
@@ -239,9 +257,10 @@ impl Kind {
     }
 }
 
-/// Source text without what rustfmt may change.
+/// Source text without what rustfmt may change. It drops the first `|` of a pattern, and puts a long arm or closure into braces, with a
+/// `;` after a jump there.
 pub(crate) fn unformatted(text: &str) -> String {
-    text.replace([' ', ','], "")
+    text.replace([' ', ',', '|', '{', '}', ';'], "")
 }
 
 impl fmt::Display for Hash {

@@ -1,5 +1,6 @@
 //! The table of edits: `lock --check` passes only if a run can follow at every write.
 
+mod subroutines;
 mod versions;
 
 use jointlambda::Workflow;

@@ -94,3 +94,43 @@ fn a_saga_with_a_decided_select_can_lose_a_race() {
         assert!(!Conditions::default().answer(after, true).run::<racing::Impatient>(()).unwrap());
     }
 }
+
+#[jointlambda::workflow_mod]
+mod assistant {
+    use jointlambda::{Stream, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[topic]
+    pub(super) const QUESTIONS: Topic<u32, u32> = Topic::with_replies("questions");
+    #[stream]
+    pub(super) const ANSWERS: Stream<u32> = Stream::named("answers");
+
+    #[workflow(lock = "empty.lock")]
+    pub(super) async fn session() {
+        let mut questions = QUESTIONS.open();
+        let question = questions.next().await;
+        questions.reply(answer(question).await).await;
+    }
+
+    #[function]
+    async fn answer(question: u32) -> u32 {
+        let written = ANSWERS.write(async |out| {
+            out.emit(question);
+            Ok::<_, ()>(question)
+        });
+        written.await.unwrap_or(0)
+    }
+}
+
+#[test]
+fn a_series_keeps_the_text_of_runs_that_are_gone_before_the_test_ends() {
+    use assistant::{ANSWERS, QUESTIONS, Session};
+
+    let conditions = Conditions::default().series().send("1m", &QUESTIONS, 1).send("12 days", &QUESTIONS, 2);
+    conditions.send("22 days", &QUESTIONS, 3).every_release::<Session>((), |ended| {
+        ended.unwrap();
+        assert_eq!(replies(&QUESTIONS), [1, 2, 3]);
+        assert_eq!(streamed(&ANSWERS).concat(), [1, 2, 3]);
+    });
+}

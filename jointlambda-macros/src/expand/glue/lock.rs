@@ -33,6 +33,10 @@ impl Glue<'_> {
                 (option(label.value), option(label.copy_of), name_of(label.topic.as_ref()));
             quote!((#name, #value, #copy_of, #topic))
         });
+        let routes = lowered.labels.routes.iter().map(|(node, route)| {
+            let (node, via, inlined) = (index(*node), route.via.join("; "), &route.inlined);
+            quote!((#node, #via, #inlined))
+        });
         let params = model.functions.iter().map(|function| {
             let each = function.params.iter().enumerate().map(|(at, param)| {
                 let name =
@@ -54,6 +58,7 @@ impl Glue<'_> {
                 text: #text,
                 layout: #layout,
                 nodes: &[#(#nodes),*],
+                routes: &[#(#routes),*],
                 vars: &[#(#vars),*],
                 params: &[#(#params),*],
                 results: &[#(|| __private::Probe::<#results>::new().codec()),*],

@@ -12,7 +12,10 @@ use super::{
     Builder,
     drawn::{compact, written},
 };
-use crate::lower::{NodeId, VarId, path_ident, topics::cursors, unwrapped};
+use crate::{
+    lower::{NodeId, VarId, path_ident, topics::cursors, unwrapped},
+    model::Param,
+};
 
 /// The labels of one workflow.
 #[derive(Debug, Default)]
@@ -22,6 +25,15 @@ pub(crate) struct Labels {
     /// The topic of each wait for a message.
     pub(crate) topics: BTreeMap<NodeId, Ident>,
     pub(crate) vars: BTreeMap<VarId, Label>,
+    /// For each node inside a subroutine: how a run gets there.
+    pub(crate) routes: BTreeMap<NodeId, Route>,
+}
+
+/// See `via` and `inlined` of `Site` in the crate `jointlambda-lock`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Route {
+    pub(crate) via: Vec<String>,
+    pub(crate) inlined: String,
 }
 
 /// See `Variable` in the crate `jointlambda-lock`.
@@ -55,6 +67,31 @@ impl Builder<'_> {
         if self.model.workflow.lock.is_some() {
             let args: Vec<_> = args.iter().map(|arg| self.text(arg)).collect();
             self.out.labels.nodes.insert(node, format!("{name}({})", args.join(", ")));
+        }
+    }
+
+    /// Adds a call of a subroutine to the routes of the nodes in its body, which are those from `first` on.
+    pub(super) fn label_use(&mut self, first: NodeId, name: &str, params: &[Param], args: &[Expr]) {
+        if self.model.workflow.lock.is_none() {
+            return;
+        }
+
+        let args = Vec::from_iter(args.iter().map(|arg| self.text(arg)));
+        let by_name =
+            BTreeMap::from_iter(params.iter().zip(&args).filter_map(|(param, arg)| match &param.pat {
+                Pat::Ident(name) => Some((written(&name.ident), arg.as_str())),
+                _ => None,
+            }));
+
+        let Labels { nodes, routes, .. } = &mut self.out.labels;
+        for node in self.out.nodes.ids().filter(|node| *node >= first) {
+            let inlined = nodes.get(&node).cloned().unwrap_or_default();
+            let route = routes.entry(node).or_insert(Route { via: Vec::new(), inlined });
+
+            for text in route.via.iter_mut().chain([&mut route.inlined]) {
+                *text = with_arguments(text, &by_name);
+            }
+            route.via.insert(0, format!("{name}({})", args.join(", ")));
         }
     }
 
@@ -134,4 +171,24 @@ impl Builder<'_> {
         Anonymous.visit_expr_mut(&mut expr);
         compact(&expr)
     }
+}
+
+/// Replaces the names of parameters in source text by their arguments. Strings, fields and the names of calls stay.
+fn with_arguments(text: &str, arguments: &BTreeMap<String, &str>) -> String {
+    let is_in_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let mut replaced = String::new();
+    let mut is_in_string = false;
+
+    for piece in text.split_inclusive(|letter| !is_in_word(letter)) {
+        let word = piece.trim_end_matches(|letter| !is_in_word(letter));
+        let end = &piece[word.len()..];
+
+        let is_field = replaced.ends_with('.') && !replaced.ends_with("..");
+        let is_variable = !is_in_string && !is_field && end != "(";
+        replaced.push_str(arguments.get(word).filter(|_| is_variable).unwrap_or(&word));
+
+        is_in_string ^= end == "\"" && !replaced.ends_with('\\');
+        replaced.push_str(end);
+    }
+    replaced
 }

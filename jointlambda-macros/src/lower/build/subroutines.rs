@@ -46,7 +46,10 @@ impl Builder<'_> {
             like.into_iter().for_each(|like| this.push_unreachable(parse_quote!(#like.is(&#value))));
             value
         };
+        let first_node = self.out.nodes.next_id();
         let value = if is_caught { self.catching(Some(output), span, body) } else { body(self) };
+        self.label_use(first_node, &unraw(&subroutine.name), &subroutine.params, &args);
+
         // The copies of a closure live as long as the subroutine that it was given to.
         let inside = std::mem::replace(&mut self.copied, around);
         if subroutine.declared.is_some() {

@@ -65,6 +65,7 @@ impl Described {
     /// The file does not fit the source.
     pub fn record(&self, file: &mut File, is_new: bool) -> Result<Recorded, Error> {
         let own = self.sealed(Version { details: Some(self.details()), ..self.own.clone() }, Some(file));
+        file.add_missing_routes(&own);
         file.record(self.lock.source.name, &own, &self.functions, is_new)
     }
 
@@ -193,7 +194,12 @@ impl Described {
                 }
             }
         });
+        let route = self.locked.routes.iter().find(|(node, ..)| usize::from(*node) == at);
+        let (via, inlined) = route.map_or(("", text), |&(_, via, inlined)| (via, inlined));
+
         Site {
+            via: via.to_owned(),
+            inlined: if inlined == text { String::new() } else { inlined.to_owned() },
             id: node.name.to_owned(),
             kind,
             of: source
