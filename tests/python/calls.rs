@@ -266,6 +266,29 @@ async fn the_processes_of_an_interrupted_call_are_killed_unless_the_module_keeps
 }
 
 #[tokio::test]
+async fn an_interrupted_pipeline_runs_no_further_command() {
+    let python = module("leaving");
+    let folder = tempfile::tempdir().unwrap();
+
+    for round in 0..5 {
+        let file = folder.path().join(round.to_string());
+        abandon(python.call("waiting_commands", (&file,)), &file).await;
+
+        // The next call begins when the processes of this one are killed.
+        assert_eq!(python.call("has_server", ()).await, Ok(false));
+        assert!(!file.with_extension("continued").exists());
+    }
+}
+
+#[tokio::test]
+async fn a_call_sees_no_context_variable_of_the_call_before() {
+    let python = module("leaving");
+    for tenant in ["ada", "bob"] {
+        assert_eq!(python.call::<String>("replace_tenant", (tenant,)).await.unwrap(), "of the module");
+    }
+}
+
+#[tokio::test]
 async fn python_outlives_a_request_to_terminate_its_group() {
     let python = module("steps");
     let first = pid(python).await;

@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import contextvars
 import importlib
 import inspect
 import json
@@ -180,7 +181,8 @@ def serve(name: str, *folders: str) -> None:
             return
 
         try:
-            reply(b"R", call(module, request, leftovers))
+            # The next call may be another tenant's, and must not see the context variables that this one sets.
+            reply(b"R", contextvars.copy_context().run(call, module, request, leftovers))
         except BaseException as error:  # noqa: BLE001
             reply(b"E", error)
 

@@ -204,6 +204,12 @@ class Variables:
         return name.partition(".")[0] == self.package or (isinstance(file, str) and file.startswith(self.folders))
 
 
+def send_signal(processes: Iterable[int], number: int) -> None:
+    for process in processes:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, number)
+
+
 class NewProcesses:
     """The processes of this group that have started during a call. Only Linux tells them: see `proc(5)`."""
 
@@ -223,6 +229,15 @@ class NewProcesses:
         if self.load is None:
             return
 
+        # All are stopped before any is killed. Otherwise a shell would see one command end, and begin the next.
+        stopped: set[int] = set()
+        while new := [process for process in self.doomed(kept) if process not in stopped]:
+            send_signal(new, signal.SIGSTOP)
+            stopped.update(new)
+        send_signal(stopped, signal.SIGKILL)
+
+    def doomed(self, kept: Callable[[], set[Any]]) -> Iterator[int]:
+        """The processes to kill, each after its parent."""
         group = dict(self.of_group())
         spared = {process for process, (_, start) in group.items() if (start, process) <= self.since}
         if len(spared) < len(group):
@@ -231,8 +246,7 @@ class NewProcesses:
                 if parent in spared:
                     spared.add(process)
                 elif process not in spared and process != os.getpid():
-                    with contextlib.suppress(ProcessLookupError):
-                        os.kill(process, signal.SIGKILL)
+                    yield process
 
     def of_group(self) -> Iterator[tuple[int, tuple[int, int]]]:
         """The id of each process, with that of its parent and the tick of its start."""

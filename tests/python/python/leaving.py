@@ -1,6 +1,7 @@
 """Functions that leave something running, by mistake or on purpose."""
 
 import asyncio
+import contextvars
 import subprocess
 import time
 from pathlib import Path
@@ -74,6 +75,23 @@ def pipeline(file: str) -> None:
     global server
     server = subprocess.Popen(["sleep", "600"])
     subprocess.run(f"sleep 600 | sh -c 'echo $$ > {file}.new; mv {file}.new {file}; exec cat'", shell=True, check=True)
+
+
+def waiting_commands(file: str) -> None:
+    """Each of many commands continues as soon as the one that feeds it has ended."""
+    readers = " | ".join([f"(cat; echo > {file}.continued)"] * 30)
+    begun = f"(echo $$ > {file}.new; mv {file}.new {file}; exec sleep 600)"
+    subprocess.run(f"sleep 600 | {readers} | {begun}", shell=True, check=True)
+
+
+tenant = contextvars.ContextVar[str]("tenant")
+tenant.set("of the module")
+
+
+def replace_tenant(name: str) -> str:
+    before = tenant.get()
+    tenant.set(name)
+    return before
 
 
 def has_server() -> bool:
