@@ -231,8 +231,7 @@ impl Events {
             Ids::Bookmarks => self.id(&part.key, part.bookmark),
         };
 
-        // A chunk that is raw JSON may have line ends between its tokens.
-        let data = serde_json::to_string(part).expect("it holds JSON").replace(['\r', '\n'], " ");
+        let data = on_one_line(&serde_json::to_string(part).expect("it holds JSON"));
         _ = write!(events, "id: {id}\ndata: {data}\n\n");
 
         if self.ids == Ids::Both {
@@ -253,6 +252,22 @@ impl Events {
             None => place.to_string(),
         }
     }
+}
+
+/// The same JSON without any character at which a client may end a line.
+fn on_one_line(json: &str) -> String {
+    let mut line = String::with_capacity(json.len());
+
+    for letter in json.chars() {
+        match letter {
+            // A chunk that is raw JSON may have these between its tokens.
+            '\r' | '\n' => line.push(' '),
+            // These can only be in a string. Python's `splitlines`, which httpx uses, splits at them.
+            '\u{85}' | '\u{2028}' | '\u{2029}' => _ = write!(line, "\\u{:04x}", u32::from(letter)),
+            other => line.push(other),
+        }
+    }
+    line
 }
 
 /// A whole response, with the first events that come.
@@ -331,4 +346,21 @@ fn response(body: Bytes) -> Response {
     // Otherwise nginx holds the events back.
     response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::on_one_line;
+
+    #[test]
+    fn no_client_finds_a_line_end_in_the_data_of_an_event() {
+        let text = "a\u{2028}b\u{2029}c\u{85}d\\\u{2028}\n\u{b}é";
+        let line = on_one_line(&serde_json::to_string_pretty(&[text]).unwrap());
+
+        assert!(
+            line.chars().all(|letter| letter == 'é' || letter.is_ascii() && !letter.is_ascii_control()),
+            "{line}"
+        );
+        assert_eq!(serde_json::from_str::<[String; 1]>(&line).unwrap(), [text]);
+    }
 }

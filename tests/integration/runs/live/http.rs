@@ -394,7 +394,15 @@ async fn a_token_for_a_series_reads_no_run_whose_key_only_begins_like_it() {
 
     for rest in ["", "12", "abc.de", "2024.10", "0000000A.1", "0000000a.01", "eve@0000000a.1"] {
         let key = format!("bob@{rest}");
-        client.start(&key, 0).await.unwrap();
+        let (rest, key) = match client.start(&key, 0).await {
+            // Only the series `bob@eve` can start such a run.
+            Err(jointlambda::StartError::KeyOfSeries { .. }) => {
+                let key =
+                    client.series("bob@eve").or_start(0).send(&COMMANDS, "0", Command::Add(0)).await.unwrap();
+                (key["bob@".len()..].to_owned(), key)
+            }
+            started => started.map(|_| (rest.to_owned(), key)).unwrap(),
+        };
         client.ask(&key, &COMMANDS, "a", Command::Say(2)).await.unwrap();
 
         let path = format!("tally/series/bob/streams/words?after={rest}:999");
