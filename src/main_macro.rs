@@ -90,7 +90,11 @@ fn program<W: Workflow>(show: Show<W::Output>) -> Program<W> {
 
 /// Workers that run beside a command, with the database at `address`.
 #[cfg(feature = "server")]
-fn start_workers(workflow: AnyWorkflow, address: String) -> jointlambda_cli::workers::Starting {
+fn start_workers(
+    workflow: AnyWorkflow,
+    address: String,
+    policies: jointlambda_deploy::Policies,
+) -> jointlambda_cli::workers::Starting {
     Box::pin(async move {
         use crate::server::{Ended, Settings, Workers};
         // They may have taken calls of other runs, and must finish those: an interrupted call may fail its run.
@@ -99,7 +103,11 @@ fn start_workers(workflow: AnyWorkflow, address: String) -> jointlambda_cli::wor
         let workers = std::sync::Arc::new(
             Workers::start_any(
                 workflow.into(),
-                Settings::database(address).grace(grace).memory_mb(u64::MAX).without_schedules(),
+                Settings::database(address)
+                    .policies(policies)
+                    .grace(grace)
+                    .memory_mb(u64::MAX)
+                    .without_schedules(),
             )
             .await?,
         );

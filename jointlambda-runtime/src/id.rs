@@ -36,6 +36,15 @@ pub(crate) fn check_key(key: &str) -> Result<(), BadKey> {
     if (1..=MAX_KEY_BYTES).contains(&bytes) { Ok(()) } else { Err(BadKey { bytes }) }
 }
 
+/// Splits the key of a run in a series, such as `ada@5f3a9c01.7`, into the key of the series, its generation, and the run's number.
+pub(crate) fn split_key_of_series(key: &str) -> Option<(&str, u32, u32)> {
+    let (series, rest) = key.rsplit_once('@')?;
+    let (generation, number) = rest.split_once('.')?;
+    let (generation, number) = (u32::from_str_radix(generation, 16).ok()?, number.parse().ok()?);
+
+    (format!("{generation:08x}.{number}") == rest).then_some((series, generation, number))
+}
+
 /// Identifies one execution of a workflow: a digest of the workflow's name and the client's key.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RunId([u8; 16]);

@@ -116,6 +116,9 @@ impl Removal {
         faults.release();
         sweep_for(&harness, 4 * DAY, DAY).await;
         match Trial::so_far(faults).count(Operation::Begin) - calls {
+            0 if harness.holdings()?.objects > 0 => {
+                Err("a frozen worker has left an object of the removed run".to_owned())
+            }
             0 => Ok(trial),
             more => Err(format!("{more} calls have begun after the end")),
         }

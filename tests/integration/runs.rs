@@ -15,6 +15,7 @@ mod messages;
 mod parallel_tests;
 mod policies;
 mod randomness;
+mod references;
 mod schedules;
 mod shown;
 

@@ -1,6 +1,6 @@
 //! The names and formats that deployed programs and `cargo jointlambda` share.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 /// A plan: the functions and fan-ins that get another cloud or memory size in a deployment than the workflow
 /// declares.
@@ -20,8 +20,8 @@ pub struct Placement {
     /// Memory of functions in MB, by the functions' names.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub memory: BTreeMap<String, u32>,
-    /// The timeouts and retries of functions, by their names. The settings have them under `[functions.NAME]`, and may name
-    /// functions of other workflows there.
+    /// The timeouts and retries of functions, by the NAME of `[functions.NAME]` in the settings. [`Called::meant_by`] says which
+    /// functions a name means. A name may also be for a function of another workflow.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub policies: BTreeMap<String, Policy>,
     /// Where runs store their rows and objects. The settings have this as `state`, outside of the placement.
@@ -73,9 +73,72 @@ impl Policy {
     /// It replaces nothing.
     pub const NONE: Policy =
         Policy { timeout_ms: None, attempts: None, backoff_ms: None, longest_ms: None, per_attempt_ms: None };
+
+    /// Whether it has a key of `retry(…)`.
+    pub fn sets_retries(&self) -> bool {
+        Policy { timeout_ms: None, ..*self } != Policy::NONE
+    }
+
+    /// This policy, with the values of `other` for the keys that it lacks.
+    fn or(self, other: Policy) -> Policy {
+        Policy {
+            timeout_ms: self.timeout_ms.or(other.timeout_ms),
+            attempts: self.attempts.or(other.attempts),
+            backoff_ms: self.backoff_ms.or(other.backoff_ms),
+            longest_ms: self.longest_ms.or(other.longest_ms),
+            per_attempt_ms: self.per_attempt_ms.or(other.per_attempt_ms),
+        }
+    }
+}
+
+/// A function as one workflow calls it, which is what the settings need to find the function.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Called {
+    /// Its name in the workflow. After `use … as …`, this is not the name in its path.
+    pub name: String,
+    /// The path of its declaration, which identifies the function in all workflows.
+    pub path: String,
+    /// Whether its source has `retry(…)`.
+    pub has_retry: bool,
+}
+
+impl Called {
+    /// Whether `key` is the end of the function's path, as `charge` and `billing::charge` are of `shop::billing::charge`.
+    pub fn is_declared_as(&self, key: &str) -> bool {
+        self.path.strip_suffix(key).is_some_and(|before| before.is_empty() || before.ends_with("::"))
+    }
+
+    /// The functions of a workflow that get the policy of `[functions.KEY]`.
+    ///
+    /// A key means one function. That is the one which the workflow calls by this name, or else the only one which is declared
+    /// so. The policy follows that function to its other names, unless it would retry a function without `retry(…)`.
+    pub fn meant_by<'f>(key: &str, policy: &Policy, functions: &'f [Called]) -> Vec<&'f Called> {
+        let declared = || functions.iter().filter(|function| function.is_declared_as(key));
+        let only_declared =
+            declared().next().filter(|first| declared().all(|other| other.path == first.path));
+        let Some(meant) = functions.iter().find(|function| function.name == key).or(only_declared) else {
+            return Vec::new();
+        };
+
+        let fits = meant.has_retry || !policy.sets_retries() || key.contains("::");
+        let follows = |function: &Called| fits && function.path == meant.path && function.is_declared_as(key);
+        functions.iter().filter(|function| function.name == key || follows(function)).collect()
+    }
 }
 
 impl Placement {
+    /// The policy of one of a workflow's functions. If several keys mean the function, the most specific one counts first: a name
+    /// that the workflow has given it with `as`, and then the longest path.
+    pub fn policy_of(&self, function: &Called, functions: &[Called]) -> Option<Policy> {
+        let mut policies: Vec<_> = (self.policies.iter())
+            .filter(|(key, policy)| Called::meant_by(key, policy, functions).contains(&function))
+            .collect();
+
+        policies.sort_by_key(|(key, _)| (function.is_declared_as(key), Reverse(key.len())));
+        policies.into_iter().map(|(_, policy)| *policy).reduce(Policy::or)
+    }
+
     /// Whether everything is as the workflow declares it.
     pub fn is_empty(&self) -> bool {
         self.functions.is_empty()

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use jointlambda_providers::Provider;
 
-use crate::{Declared, HomeTable};
+use crate::{Declared, FunctionsByWorkflow, HomeTable};
 
 /// The things to deploy for a workflow on the clouds of one provider.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -52,6 +52,9 @@ pub struct Description {
     /// to describe, and the default is the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<App>,
+    /// The functions of each workflow of the program, for the sections `[functions.NAME]` of the settings.
+    #[serde(default)]
+    pub called: FunctionsByWorkflow,
     /// The names of the workflow's descendants.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub descendants: Vec<String>,
@@ -159,9 +162,6 @@ pub struct App {
     pub workflows: Vec<String>,
     /// The clouds of all of them.
     pub clouds: Vec<Cloud>,
-    /// The names of the functions of each.
-    #[serde(default)]
-    pub functions: std::collections::BTreeMap<String, Vec<String>>,
 }
 
 /// The parts of a workflow's definition that matter to a deployment.

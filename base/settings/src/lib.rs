@@ -31,7 +31,7 @@ pub use self::{
     events::{EventSection, EventSource},
     home_table::HomeTable,
     placement::with_placement,
-    policy::PolicySection,
+    policy::{FunctionsByWorkflow, Policies, PolicySection},
     resolve::{check_clouds, check_endpoint, is_stage, resolve, resolve_with},
     workflow::{WorkflowSection, for_workflow},
 };

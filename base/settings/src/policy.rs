@@ -1,11 +1,40 @@
 //! `[functions.NAME]`: timeouts and retries that replace those of the source.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use jointlambda_providers::deployed::Policy;
+use jointlambda_providers::deployed::{Called, Policy};
 use serde::Deserialize;
 
-use crate::{FILE, File, Mistake, Placement, Span};
+use crate::{FILE, File, Mistake, Placement, Span, for_workflow};
+
+/// The functions that a program's workflows call, by the names of the workflows.
+pub type FunctionsByWorkflow = BTreeMap<String, Vec<Called>>;
+
+/// The timeouts and retries of a `jointlambda.toml`, for runs that take nothing else from the file: those on embedded clouds, and those
+/// in a database that a flag names.
+#[derive(Clone, Debug, Default)]
+pub struct Policies {
+    text: String,
+}
+
+impl Policies {
+    /// Reads the content of a `jointlambda.toml`.
+    ///
+    /// # Errors
+    /// The text is no valid `jointlambda.toml`.
+    pub fn read(text: &str) -> Result<Self, Mistake> {
+        File::read(text).map(|_| Policies { text: text.to_owned() })
+    }
+
+    /// A placement that changes only the policies of a workflow, and so keeps its version.
+    pub fn of(&self, workflow: &str) -> Placement {
+        let own = for_workflow(&self.text, workflow, &[]).and_then(|own| File::read(&own));
+        Placement {
+            policies: own.map(|own| own.placement_with_policies().policies).unwrap_or_default(),
+            ..Placement::default()
+        }
+    }
+}
 
 /// The keys of one function.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -42,9 +71,11 @@ impl File {
     ///
     /// # Errors
     /// One is not, so its keys would be ignored.
-    pub fn check_functions(&self, by_workflow: &BTreeMap<String, Vec<String>>) -> Result<(), Mistake> {
-        let all: Vec<_> = by_workflow.values().flatten().cloned().collect();
-        if let Some(name) = first_unknown(&self.functions, &all) {
+    pub fn check_functions(&self, by_workflow: &FunctionsByWorkflow) -> Result<(), Mistake> {
+        if let Some(name) = first_unknown(&self.functions, &Vec::from_iter(by_workflow.values())) {
+            if let Some(mistake) = needs_path(name, by_workflow.values().flatten()) {
+                return Err(mistake);
+            }
             return Err(Mistake::new(
                 format!(
                     "{FILE} has `[functions.{name}]`, and no workflow of this program calls such a function"
@@ -57,16 +88,33 @@ impl File {
 
         for (workflow, section) in &self.workflows {
             let Some(functions) = by_workflow.get(workflow) else { continue };
-            if let Some(name) = first_unknown(&section.functions, functions) {
+            if let Some(name) = first_unknown(&section.functions, &[functions]) {
+                if let Some(mistake) = needs_path(name, functions.iter()) {
+                    return Err(mistake);
+                }
+
+                let names: Vec<_> = functions.iter().map(|function| &*function.name).collect();
                 return Err(Mistake::new(
                     format!(
                         "{FILE} has `[workflows.{workflow}.functions.{name}]`, and that workflow calls no such function"
                     ),
-                    format!("remove it, or name one of `{}`", functions.join("`, `")),
+                    format!("remove it, or name one of `{}`", names.join("`, `")),
                 ));
             }
         }
         Ok(())
+    }
+
+    /// A warning for each `[functions.NAME]` whose name fits several different functions.
+    pub fn ambiguous_functions(&self, by_workflow: &FunctionsByWorkflow) -> Vec<String> {
+        let all: Vec<_> = by_workflow.values().collect();
+        let mut warnings = ambiguous("functions", &self.functions, &all);
+
+        for (workflow, section) in &self.workflows {
+            let own = Vec::from_iter(by_workflow.get(workflow));
+            warnings.extend(ambiguous(&format!("workflows.{workflow}.functions"), &section.functions, &own));
+        }
+        warnings
     }
 
     /// Refuses policies in a `placement`, where only deployed functions get them.
@@ -79,6 +127,61 @@ impl File {
     }
 }
 
-fn first_unknown<'s>(sections: &'s BTreeMap<String, PolicySection>, known: &[String]) -> Option<&'s String> {
-    sections.keys().find(|name| known.iter().all(|known| known.trim_start_matches("r#") != *name))
+/// The paths of the functions that a section is applied to, in these workflows.
+fn paths_meant<'f>(key: &str, section: &PolicySection, workflows: &[&'f Vec<Called>]) -> BTreeSet<&'f str> {
+    let meant = workflows.iter().flat_map(|functions| Called::meant_by(key, &section.into(), functions));
+    meant.map(|function| &*function.path).collect()
+}
+
+/// The paths of the functions that a user could mean by a key.
+fn paths_fitting<'f>(key: &str, functions: impl Iterator<Item = &'f Called>) -> BTreeSet<&'f str> {
+    let fitting = functions.filter(|function| function.name == key || function.is_declared_as(key));
+    fitting.map(|function| &*function.path).collect()
+}
+
+fn first_unknown<'s>(
+    sections: &'s BTreeMap<String, PolicySection>,
+    workflows: &[&Vec<Called>],
+) -> Option<&'s str> {
+    let unknown = sections.iter().find(|(key, section)| paths_meant(key, section, workflows).is_empty());
+    unknown.map(|(key, _)| key.as_str())
+}
+
+/// The mistake of a key that is applied to nothing, although functions are declared with its name.
+fn needs_path<'f>(key: &str, functions: impl Iterator<Item = &'f Called>) -> Option<Mistake> {
+    let paths = paths_fitting(key, functions);
+    let first = paths.first()?;
+
+    let why = match paths.len() {
+        1 => format!("`{first}` has no `retry(…)` in the source, so only its `timeout` can be set"),
+        _ => format!("that name fits {}", listed(&paths)),
+    };
+    Some(Mistake::new(
+        format!("{FILE} has `[functions.{key}]`, and {why}"),
+        format!("correct the section, or name one function by its path, as in `[functions.\"{first}\"]`"),
+    ))
+}
+
+fn ambiguous(
+    table: &str,
+    sections: &BTreeMap<String, PolicySection>,
+    workflows: &[&Vec<Called>],
+) -> Vec<String> {
+    let warning = |(key, section): (&String, &PolicySection)| {
+        let fitting = paths_fitting(key, workflows.iter().copied().flatten());
+        let meant = paths_meant(key, section, workflows);
+        let example = meant.first().filter(|_| fitting.len() > 1)?;
+
+        Some(format!(
+            "the name in `[{table}.{key}]` of {FILE} is ambiguous: it fits {}, and is applied to {}. Name a function by its \
+             path, as in `[{table}.\"{example}\"]`",
+            listed(&fitting),
+            listed(&meant),
+        ))
+    };
+    sections.iter().filter_map(warning).collect()
+}
+
+fn listed(paths: &BTreeSet<&str>) -> String {
+    Vec::from_iter(paths.iter().map(|path| format!("`{path}`"))).join(" and ")
 }

@@ -7,7 +7,7 @@ use std::{
 
 use jointlambda_providers::deployed::{CHILDREN, WORKFLOW};
 use jointlambda_runtime::{Options, app::AnyApp, untyped::AnyWorkflow};
-use jointlambda_settings::{File, Mistake, WorkflowSection, description};
+use jointlambda_settings::{File, FunctionsByWorkflow, Mistake, WorkflowSection, description};
 
 use crate::SettingsError;
 
@@ -24,16 +24,15 @@ pub fn check_app(app: &AnyApp, text: &str) -> Result<(), Mistake> {
     if app.name.is_some() {
         file.check_workflows(&names(app))?;
     }
-    file.check_functions(&functions(app))
+
+    let called = called(app);
+    file.ambiguous_functions(&called).iter().for_each(|warning| tracing::warn!("{warning}"));
+    file.check_functions(&called)
 }
 
-/// The names of the functions of each workflow.
-fn functions(app: &AnyApp) -> BTreeMap<String, Vec<String>> {
-    let of_workflow = |workflow: &AnyWorkflow| {
-        let names = workflow.definition.functions.iter().map(|function| function.name.to_owned());
-        (workflow.definition.name.to_owned(), names.collect())
-    };
-    app.workflows.iter().map(of_workflow).collect()
+/// The functions of each workflow.
+pub(crate) fn called(app: &AnyApp) -> FunctionsByWorkflow {
+    app.workflows.iter().map(|one| (one.definition.name.to_owned(), one.definition.called())).collect()
 }
 
 /// The workflow that the environment names, or the first one.
@@ -57,12 +56,7 @@ pub(crate) fn described(app: &AnyApp) -> Option<description::App> {
         }
     }
     let workflows = names(app).into_iter().map(str::to_owned).collect();
-    Some(description::App {
-        name: name_of(app)?.to_lowercase(),
-        workflows,
-        clouds,
-        functions: functions(app),
-    })
+    Some(description::App { name: name_of(app)?.to_lowercase(), workflows, clouds })
 }
 
 /// The workflows whose sweepers the functions and clients of `workflow` invoke.

@@ -6,8 +6,8 @@ use jointlambda_runtime::{
 };
 
 use crate::{
-    CloudSettings, Platform, SettingsError, backends, from_toml, keys_of_environment, old_tables, options,
-    placed,
+    CloudSettings, Platform, Policies, SettingsError, backends, from_toml, keys_of_environment, old_tables,
+    options, placed,
 };
 
 /// Asks a store under which settings a deployment was first made in it. `None` if it does not know the deployment.
@@ -59,6 +59,21 @@ impl Deployed {
     /// The text is not a PostgreSQL URL or has a password, or `JOINTLAMBDA_KEYS` holds no secrets.
     pub fn on_database(address: &str, definition: &'static Definition) -> Result<Self, SettingsError> {
         Deployed::of(String::new(), definition, crate::on_database(definition, address)?)
+    }
+
+    /// Gives the functions of a workflow without a settings file, and those of its descendants, these timeouts and retries.
+    ///
+    /// # Errors
+    /// A policy does not fit its function.
+    pub fn with_policies(
+        mut self,
+        workflow: AnyWorkflow,
+        policies: &Policies,
+    ) -> Result<Self, SettingsError> {
+        let placed = self.options.place_family(workflow, &|name| policies.of(name));
+        self.options = placed.map_err(|error| crate::misplaced(&error, crate::FILE))?;
+        self.definition = self.options.placement_of(workflow);
+        Ok(self)
     }
 
     fn of(

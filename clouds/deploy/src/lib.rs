@@ -81,7 +81,7 @@ pub use jointlambda_providers::deployed::{
     SECRET, SWEEPER, SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
 };
 pub use jointlambda_quorum as quorum;
-pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
+pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Policies, Telemetry};
 
 /// The id of the deployment of `definition` on `clouds`, given in the order of the definition.
 pub fn deployment_of(definition: &Definition, clouds: &[CloudSettings]) -> DeploymentId {
@@ -155,22 +155,24 @@ fn placed_as(
     definition: &'static Definition,
     place: &str,
 ) -> Result<&'static Definition, SettingsError> {
-    let wrong = |error: Misplaced| match error {
+    Ok(definition.placed(placement).map_err(|error| misplaced(&error, place))?)
+}
+
+/// The mistake in `place` that keeps a placement from being applied.
+fn misplaced(error: &Misplaced, place: &str) -> Mistake {
+    match error {
         Misplaced::Transaction { .. } => Mistake::new(
             format!("`state` in {place}: {error}"),
             "put the function on the home cloud, or write `state = \"placed\"`",
         ),
+        Misplaced::Policy { .. } => {
+            Mistake::new(format!("`functions` in {place}: {error}"), "correct it, or change the source")
+        }
         _ => Mistake::new(
             format!("`placement` in {place}: {error}"),
             "correct it, or remove it and run the workflow's `plan --apply` again",
         ),
-    };
-    let placed = definition.placed(placement).map_err(wrong)?;
-
-    let policy_of = |name: &str| placement.policies.get(name.trim_start_matches("r#")).copied();
-    let bad =
-        |error| Mistake::new(format!("`functions` in {place}: {error}"), "correct it, or change the source");
-    Ok(placed.with_policies(policy_of).map_err(bad)?)
+    }
 }
 
 /// Checks that requests may go to the address in a variable of the environment. An unset variable is fine.
@@ -300,6 +302,7 @@ pub fn describe(
         backends: platforms.iter().map(|platform| platform.provider).collect(),
         runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
         app: None,
+        called: [(definition.name.to_owned(), definition.called())].into(),
         descendants: Vec::new(),
         other_sweepers: Vec::new(),
         all_versions: names.as_ref().map(Names::of_all_versions).unwrap_or_default(),
@@ -396,6 +399,7 @@ fn described(
 
     Ok(Description {
         app: app::described(app),
+        called: app::called(app),
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
         other_sweepers: other_sweepers.collect(),
         lock: releases::lock(workflow),

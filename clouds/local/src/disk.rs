@@ -6,13 +6,18 @@
 //! A disk error, such as a full disk, breaks the store for good: `redb` has to open it again. The store keeps
 //! the cause, and callers that wait for a run get it.
 
+mod rewrite;
+
 use std::{
     cell::Cell,
     collections::VecDeque,
     io::ErrorKind,
     panic::{AssertUnwindSafe, catch_unwind},
-    path::Path,
-    sync::{Arc, Condvar, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard},
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Condvar, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     thread::JoinHandle,
 };
 
@@ -82,6 +87,9 @@ struct Inbox {
 pub(super) struct Disk {
     shared: Arc<Shared>,
     writer: Mutex<Option<JoinHandle<()>>>,
+    directory: PathBuf,
+    /// Whether the free pages of the file may have values that were purged.
+    has_purged: AtomicBool,
 }
 
 impl Disk {
@@ -109,12 +117,17 @@ impl Disk {
         if std::fs::File::options().write(true).open(&path).is_err_and(|error| is_refused(&error)) {
             return Err(OpenError::ReadOnly { path });
         }
+        let opened = std::fs::metadata(&path).map_err(|error| failed(error.to_string()))?;
         let open = || Database::builder().set_cache_size(CACHE_BYTES).create(&path);
         let database =
             undamaged(open).map_err(|what| failed(damaged(&what)))?.map_err(|error| match error {
                 DatabaseError::DatabaseAlreadyOpen => OpenError::InUse { path: path.clone() },
                 other => failed(other.to_string()),
             })?;
+        if !rewrite::is_current(&opened, &path).map_err(|error| failed(error.to_string()))? {
+            return Err(OpenError::InUse { path });
+        }
+
         let clouds: Vec<_> = clouds
             .iter()
             .map(|(name, provider)| CloudLayout { names: Names::of(name), provider: *provider })
@@ -136,7 +149,12 @@ impl Disk {
             move || shared.write_groups()
         });
         let writer = writer.map_err(|error| failed(error.to_string()))?;
-        Ok(Disk { shared, writer: Mutex::new(Some(writer)) })
+        Ok(Disk {
+            shared,
+            writer: Mutex::new(Some(writer)),
+            directory: directory.to_owned(),
+            has_purged: AtomicBool::new(false),
+        })
     }
 
     /// Has the writer thread apply `operation` to the tables of `cloud`. Returns when the write is durable.
@@ -229,7 +247,23 @@ impl Disk {
             // The thread can only have panicked, which its callers have noticed.
             let _ = writer.join();
         }
-        *self.shared.database.write().unwrap_or_else(PoisonError::into_inner) = None;
+
+        let database = self.shared.database.write().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(database) = database.filter(|_| self.has_purged.load(Relaxed)) {
+            let rewritten =
+                undamaged(|| rewrite::rewrite(&database, &self.directory).map_err(|error| error.to_string()));
+            if let Err(why) = rewritten.flatten() {
+                tracing::warn!(
+                    why,
+                    "failed to rewrite {STORE_FILE}, so purged values may still be readable in that file"
+                );
+            }
+        }
+    }
+
+    /// Has the file rewritten when the store is closed.
+    pub(super) fn note_purge(&self) {
+        self.has_purged.store(true, Relaxed);
     }
 }
 

@@ -191,8 +191,11 @@ impl Embedded {
     pub fn of(workflow: AnyWorkflow, mut config: Config, options: Options) -> Result<Self, OpenError> {
         add_children(workflow, &mut config);
         let deadline = options.last_deadline_of(workflow);
-        let of_children =
-            workflow.family().into_iter().skip(1).map(|child| Options::default().last_deadline_of(child));
+        let of_children = workflow
+            .family()
+            .into_iter()
+            .skip(1)
+            .map(|child| options.of_child(child.definition.name).last_deadline_of(child));
         let needed = objects_kept(of_children.fold(deadline, Duration::max), options.retention);
         for cloud in &mut config.clouds {
             cloud.object_lifetime = cloud.object_lifetime.max(needed);
@@ -301,8 +304,8 @@ pub fn add_children(workflow: AnyWorkflow, config: &mut Config) {
 
 /// The same on the clouds where the options place those functions.
 pub fn add_placed_children(workflow: AnyWorkflow, options: &Options, config: &mut Config) {
-    let children = workflow.family().into_iter().skip(1).map(|child| options.placement_of_child(child));
-    for theirs in children.flat_map(|child| config_of(child).clouds) {
+    let children = options.family_of(workflow).into_iter().skip(1);
+    for theirs in children.flat_map(|child| config_of(child.definition).clouds) {
         let own = config.clouds.iter_mut().find(|cloud| cloud.name == theirs.name);
         let Some(functions) = own.and_then(|own| own.functions.as_mut()) else { continue };
         for function in theirs.functions.into_iter().flatten() {

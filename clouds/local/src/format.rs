@@ -17,7 +17,7 @@ const FORMAT: u32 = 5;
 const ORIGINAL: &str = "930fd55";
 
 /// The store's own properties.
-const FACTS: TableDefinition<'_, &str, &str> = TableDefinition::new("facts");
+pub(super) const FACTS: TableDefinition<'_, &str, &str> = TableDefinition::new("facts");
 const OWNER_FACT: &str = "owner";
 const FORMAT_FACT: &str = "format";
 

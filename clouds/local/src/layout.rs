@@ -66,6 +66,15 @@ impl Names {
         transaction.open_table(self.puts()).map(drop)
     }
 
+    /// Copies the cloud's tables to another file.
+    pub(super) fn copy(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<(), redb::Error> {
+        copy_table(from, to, self.rows())?;
+        copy_table(from, to, self.slots())?;
+        copy_table(from, to, self.index())?;
+        copy_table(from, to, self.objects())?;
+        copy_table(from, to, self.puts())
+    }
+
     fn rows(&self) -> TableDefinition<'_, &'static str, &'static [u8]> {
         TableDefinition::new(&self.rows)
     }
@@ -85,6 +94,21 @@ impl Names {
     fn puts(&self) -> TableDefinition<'_, &'static str, Timestamp> {
         TableDefinition::new(&self.puts)
     }
+}
+
+pub(super) fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
+    from: &ReadTransaction,
+    to: &WriteTransaction,
+    table: TableDefinition<'_, K, V>,
+) -> Result<(), redb::Error> {
+    let source = from.open_table(table)?;
+    let mut copy = to.open_table(table)?;
+
+    for entry in source.iter()? {
+        let (key, value) = entry?;
+        copy.insert(key.value(), value.value())?;
+    }
+    Ok(())
 }
 
 /// The reason why an operation inside a transaction failed.

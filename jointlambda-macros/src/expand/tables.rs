@@ -129,7 +129,7 @@ fn function(function: &Function, line: Option<Needs>) -> String {
     });
     format!(
         "FunctionDef {{
-            name: {name}, doc: {doc}, on: {on}, failover: {failover}, choices: {choices},
+            name: {name}, path: \"\", doc: {doc}, on: {on}, failover: {failover}, choices: {choices},
             memory_mb: {memory_mb}, declares_memory: {declares_memory},
             timeout_ms: {timeout_ms}, cpu_milli: {cpu_milli}, gpu_gb: {gpu_gb},
             retry: {retry}, dedupe_before: {dedupe_before}, at_most_once: {at_most_once}, pure: {pure},

@@ -28,6 +28,16 @@ pub trait Limiter: Send + Sync {
     /// Admits an execution, or makes its call a waiter.
     async fn enter(&self, entry: &Entry) -> Result<Admission, Fault>;
 
+    /// Whether calls may run under this limiter, so that other databases have to [borrow](Self::lend) their permits here.
+    async fn lends(&self) -> Result<bool, Fault> {
+        Ok(false)
+    }
+
+    /// Like [`enter`](Self::enter), for a call of a run in another database. After [`Admission::Queued`] the call is no waiter here.
+    async fn lend(&self, _: &Entry) -> Result<Admission, Fault> {
+        Ok(Admission::Uncounted)
+    }
+
     /// Extends the lease of a permit. Returns `false` if it has lapsed.
     async fn renew(&self, holder: &Holder) -> Result<bool, Fault>;
 

@@ -11,7 +11,6 @@ use crate::{
     error::Fault,
     lang::{
         answers::AnswerType,
-        child::ChildSite,
         cleanup::{AbortReason, Aborted},
         lock::{Described, translate::Translator},
         machine::{Code, Links},
@@ -236,10 +235,7 @@ fn code(current: &Code, version: &Version) -> Code {
     let starts =
         version.sites.iter().enumerate().filter(|(_, site)| matches!(site.kind, Kind::Child | Kind::Detach));
     let children = starts.filter_map(|(at, site)| {
-        Some(ChildSite {
-            node: at.into(),
-            ..*current.links.children.iter().find(|child| child.name == site.of)?
-        })
+        Some(current.links.children.iter().find(|child| child.name == site.of)?.at(at.into()))
     });
     let topics = version.topics.iter().map(|(name, _)| AnyTopic {
         name: name.clone().leak(),

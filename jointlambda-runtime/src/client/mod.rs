@@ -151,6 +151,11 @@ impl Core {
             let is_moved = moved.is_some();
             let existing = match moved {
                 Some((_, old)) => Some(old),
+                // An earlier release may have started this key, and a repeated start must find that run.
+                None if runtime.code.links.reserves_key(key) => {
+                    let existing = self.rows().unexpired_run(&run).await?;
+                    Some(existing.ok_or_else(|| StartError::KeyOfSeries { key: key.to_owned() })?)
+                }
                 None => start::start(runtime, key, input, &request, extras).await?,
             };
 

@@ -100,6 +100,9 @@ pub struct CloudDef {
 pub struct FunctionDef {
     /// The function's name, unique in the workflow.
     pub name: &'static str,
+    /// The path of its declaration, which identifies it under any name. The macros leave it empty, because it is no constant.
+    #[serde(skip)]
+    pub path: &'static str,
     /// The first line of its doc comment, or an empty text.
     pub doc: &'static str,
     /// The cloud where it runs. For the cloud of its rows, ask [`Definition::store_of`].

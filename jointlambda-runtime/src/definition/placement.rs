@@ -1,5 +1,5 @@
 //! Applies the plan of a deployment: moves functions and the rows of fan-ins to other clouds than the workflow
-//! says, gives functions other memory sizes, and moves all state to the home cloud if the settings ask for that.
+//! says, gives functions other memory sizes and policies, and moves all state to the home cloud if the settings ask for that.
 
 use jointlambda_providers::deployed::Placement;
 use sha2::{Digest, Sha256};
@@ -49,18 +49,39 @@ pub enum Misplaced {
         /// The home cloud.
         home: String,
     },
+    /// The function cannot have this timeout or these retries.
+    #[error("`{function}` {why}")]
+    Policy {
+        /// The name of the function.
+        function: String,
+        /// The key or the limit that the policy contradicts.
+        why: String,
+    },
 }
 
 impl Definition {
-    /// The workflow with the clouds and the memory sizes that `placement` names. This is another definition,
-    /// so its runs are separate from those of the original one, and their times belong to one plan. If nothing
-    /// changes, it returns the same definition. A definition stays in memory until the process ends, so create
+    /// The workflow with the clouds, memory sizes, timeouts and retries that `placement` names. Other clouds or memory sizes make
+    /// another version, so its runs are separate from those of the original one, and their times belong to one plan. If nothing
+    /// changes, this returns the same definition. A definition stays in memory until the process ends, so create
     /// one for each deployment, not for each run.
     ///
     /// # Errors
-    /// A name does not exist, may not be placed on its cloud, or cannot have its memory there. Or the state is on the
+    /// A name does not exist, may not be placed on its cloud, or cannot have its memory or its policy there. Or the state is on the
     /// home cloud, and a function has a transaction on another cloud.
     pub fn placed(&'static self, placement: &Placement) -> Result<&'static Definition, Misplaced> {
+        let moved = self.moved(placement)?;
+        if placement.policies.is_empty() {
+            return Ok(moved);
+        }
+
+        let functions = self.called();
+        let policies: Vec<_> =
+            functions.iter().map(|function| placement.policy_of(function, &functions)).collect();
+        moved.with_policies(&policies)
+    }
+
+    /// Applies the part of a placement that makes another version.
+    fn moved(&'static self, placement: &Placement) -> Result<&'static Definition, Misplaced> {
         let cloud = |name: &String| {
             let found = self.clouds.iter().position(|cloud| cloud.name == name);
             found.map(CloudIndex::from).ok_or_else(|| unknown("cloud", name))

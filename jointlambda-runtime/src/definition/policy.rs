@@ -1,45 +1,48 @@
 //! Applies the timeouts and retries that the macros cannot read: those from constants, and those from the settings.
 //!
-//! None of them is in the hash. So open runs take new values at their next attempt.
+//! None of them is in the hash, so open runs take new values at their next attempt. `runtime/effective.rs` keeps the result for a
+//! workflow and its descendants.
 
 use std::time::Duration;
 
-pub use jointlambda_providers::deployed::Policy;
+pub use jointlambda_providers::deployed::{Called, Policy};
 use jointlambda_providers::{
     bounds::{ATTEMPTS, LONGEST_PAUSE_MS},
     span,
 };
-use thiserror::Error;
 
-use super::{Definition, FunctionDef, NodeDef, NodeKind, RetryDef};
-
-/// The reason why a function cannot have a policy.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("`{function}` {why}")]
-pub struct BadPolicy {
-    function: &'static str,
-    why: String,
-}
+use super::{Definition, FunctionDef, NodeDef, NodeKind, RetryDef, placement::Misplaced};
 
 impl Definition {
-    /// The same definition, in which each function has the values that `policy_of` gives for its name. Like
-    /// [`placed`](Self::placed), it stays in memory until the process ends.
+    /// Its functions, as the settings name them.
+    #[doc(hidden)]
+    pub fn called(&self) -> Vec<Called> {
+        let called = |function: &FunctionDef| Called {
+            name: function.name.replace("r#", ""),
+            path: function.path.to_owned(),
+            has_retry: function.retry.is_declared,
+        };
+        self.functions.iter().map(called).collect()
+    }
+
+    /// The same definition with these policies, one for each function. Like [`placed`](Self::placed), it stays in memory until
+    /// the process ends.
     ///
     /// # Errors
     /// A value does not fit the function's other keys, or one of its clouds.
-    #[doc(hidden)]
-    pub fn with_policies(
+    pub(crate) fn with_policies(
         &'static self,
-        policy_of: impl Fn(&str) -> Option<Policy>,
-    ) -> Result<&'static Definition, BadPolicy> {
-        if self.functions.iter().all(|function| policy_of(function.name).is_none()) {
+        policies: &[Option<Policy>],
+    ) -> Result<&'static Definition, Misplaced> {
+        if policies.iter().all(Option::is_none) {
             return Ok(self);
         }
 
         let mut functions = Vec::new();
-        for function in self.functions {
-            let changed = apply(function, &policy_of(function.name).unwrap_or(Policy::NONE));
-            functions.push(changed.map_err(|why| BadPolicy { function: function.name, why })?);
+        for (function, policy) in self.functions.iter().zip(policies) {
+            let changed = apply(function, &policy.unwrap_or(Policy::NONE));
+            functions
+                .push(changed.map_err(|why| Misplaced::Policy { function: function.name.to_owned(), why })?);
         }
         give_time_to_lines(&mut functions, self.nodes);
 
@@ -47,7 +50,7 @@ impl Definition {
         Ok(Box::leak(Box::new(Definition { functions: Vec::leak(functions), ..*self })))
     }
 
-    fn check_time(&self, function: &FunctionDef) -> Result<(), BadPolicy> {
+    fn check_time(&self, function: &FunctionDef) -> Result<(), Misplaced> {
         let clouds = function.placements().chain(function.choices.iter().copied());
         let mut clouds = clouds.map(|cloud| &self.clouds[usize::from(cloud)]);
         let limit_ms = |def: &super::CloudDef| u64::from(def.cloud.provider.limits().timeout_s) * 1_000;
@@ -65,13 +68,13 @@ impl Definition {
             def.name,
             span::text(limit_ms(def)),
         );
-        Err(BadPolicy { function: function.name, why })
+        Err(Misplaced::Policy { function: function.name.to_owned(), why })
     }
 }
 
 fn apply(function: &FunctionDef, policy: &Policy) -> Result<FunctionDef, String> {
     let written = function.retry;
-    if !written.is_declared && (Policy { timeout_ms: None, ..*policy }) != Policy::NONE {
+    if !written.is_declared && policy.sets_retries() {
         return Err("has no `retry(…)` in the source, so only its `timeout` can be set".to_owned());
     }
 

@@ -51,6 +51,7 @@ pub struct Conflict {
 
 impl AnyApp {
     /// An application of these workflows and their descendants.
+    #[expect(clippy::disallowed_methods, reason = "an application is its source")]
     pub fn new(name: Option<&'static str>, workflows: Vec<AnyWorkflow>) -> Self {
         AnyApp { name, workflows: with_descendants(workflows) }
     }
@@ -59,6 +60,7 @@ impl AnyApp {
     ///
     /// # Errors
     /// Two workflows have one name, the name of a cloud or a limit has two meanings, or a child has other clouds than its parent.
+    #[expect(clippy::disallowed_methods, reason = "no setting changes names or clouds")]
     pub fn check(&self) -> Result<(), Conflict> {
         for (at, one) in self.workflows.iter().enumerate() {
             self.workflows[..at].iter().try_for_each(|other| check_pair(other, one))?;

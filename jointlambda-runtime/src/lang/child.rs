@@ -19,7 +19,7 @@ use crate::{
     lang::{
         answers::shape_of,
         lock::Form,
-        machine::Workflow,
+        machine::{Code, Workflow},
         untyped::AnyWorkflow,
         wait::{Awaited, Begin, Span, Until, Wanted},
     },
@@ -148,7 +148,7 @@ impl<W: Workflow> Future for ChildRun<W> {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<W::Output> {
         let running = self.running.take().unwrap_or_else(|| {
             let (depth, key) = (direct::depth_of_child(self.name), self.key.take());
-            let address = claim(self.name, key, Starter::Parent(direct::address()))
+            let address = claim(self.name, W::code(), key, Starter::Parent(direct::address()))
                 .unwrap_or_else(|why| panic!("{why}"));
             direct::run(depth, address, called::<W>(self.name, self.take()))
         });
@@ -164,7 +164,7 @@ impl<W: Workflow> IntoFuture for Detach<W> {
         let Detach { name, input, key } = self;
         Box::pin(async move {
             // If the key names a run, that one counts.
-            let Ok(address) = claim(name, key.clone(), Starter::Detach) else { return };
+            let Ok(address) = claim(name, W::code(), key.clone(), Starter::Detach) else { return };
             let run: Detached = Box::new(move || {
                 direct::run(0, address, Box::pin(async move { drop(called::<W>(name, input).await) }))
             });
@@ -173,19 +173,37 @@ impl<W: Workflow> IntoFuture for Detach<W> {
     }
 }
 
+/// Refuses a key that a workflow cannot choose for a run of the workflow with this code.
+pub(crate) fn check_key_of_child(child: &Code, key: &str) -> Result<(), String> {
+    crate::id::check_key(key).map_err(|error| error.to_string())?;
+
+    match child.links.reserves_key(key) {
+        true => Err(format!(
+            "the key `{}` belongs to a run of a series: use another key, or `Successor`",
+            key.escape_debug()
+        )),
+        false => Ok(()),
+    }
+}
+
 /// The address of a run that begins in a test.
 #[cfg(feature = "testing")]
-fn claim(name: &'static str, key: Option<String>, starter: Starter) -> Result<Option<Address>, String> {
+fn claim(
+    name: &'static str,
+    code: &Code,
+    key: Option<String>,
+    starter: Starter,
+) -> Result<Option<Address>, String> {
     let Some(rig) = super::rig::rig() else { return Ok(None) };
     let key = key.unwrap_or_else(|| format!("child-{:032x}", crate::random::rng().u128(..)));
-    crate::id::check_key(&key).map_err(|error| error.to_string())?;
+    check_key_of_child(code, &key)?;
 
     let address = (name, key);
     if rig.begin(&address, starter) { Ok(Some(address)) } else { Err(key_is_taken(name, &address.1)) }
 }
 
 #[cfg(not(feature = "testing"))]
-fn claim(_: &'static str, _: Option<String>, _: Starter) -> Result<Option<Address>, String> {
+fn claim(_: &'static str, _: &Code, _: Option<String>, _: Starter) -> Result<Option<Address>, String> {
     Ok(None)
 }
 
@@ -342,7 +360,7 @@ fn no_result() -> Fault {
 pub struct ChildSite {
     pub(crate) node: NodeIndex,
     pub(crate) name: &'static str,
-    pub(crate) workflow: fn() -> AnyWorkflow,
+    workflow: fn() -> AnyWorkflow,
     pub(crate) shapes: [fn(&mut Shapes); 2],
     pub(crate) decode: crate::lang::function::Decode,
     /// Decodes a result that an operator gives, and encodes it again.
@@ -351,6 +369,18 @@ pub struct ChildSite {
     pub has_context: bool,
     /// Whether it has the key `cleanup`.
     pub has_cleanup: bool,
+}
+
+impl ChildSite {
+    /// The child as its source declares it, without the settings.
+    pub(crate) fn as_written(&self) -> AnyWorkflow {
+        (self.workflow)()
+    }
+
+    /// A start of the same child at another node.
+    pub(crate) fn at(&self, node: NodeIndex) -> Self {
+        ChildSite { node, ..*self }
+    }
 }
 
 /// The site at `node`.

@@ -1,13 +1,13 @@
 //! The complete hash of a definition. It covers what the macros hash, the shapes of the types that travel,
 //! and the formats of this runtime.
 
-use std::sync::OnceLock;
+use std::{any::type_name, sync::OnceLock};
 
 use sha2::{Digest, Sha256};
 
 use crate::{
     codec::shape::Shapes,
-    definition::{Definition, StateIndex},
+    definition::{Definition, FunctionDef, StateIndex},
     lang::machine::{Code, Input, Machine, SHAPES, Step, Types, Workflow},
 };
 
@@ -29,19 +29,40 @@ impl Hashed {
 
     /// The tables of `W`. The first call in a process computes the hash, in microseconds to milliseconds.
     pub fn get<W: Workflow>(&self) -> &Definition {
-        self.get_with(W::code(), &[Shapes::of::<W::Input>, Shapes::of::<W::Output>, W::shapes])
+        self.get_with(
+            type_name::<W>(),
+            W::code(),
+            &[Shapes::of::<W::Input>, Shapes::of::<W::Output>, W::shapes],
+        )
     }
 
     /// Not generic, so that it is compiled once and not for each workflow.
-    fn get_with(&self, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> &Definition {
-        self.whole.get_or_init(|| hashed(self.tables, code, signatures))
+    fn get_with(&self, workflow: &str, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> &Definition {
+        self.whole.get_or_init(|| hashed(with_paths(self.tables, workflow, code), code, signatures))
     }
 }
 
+/// Gives each function its path. `workflow` is the path of the workflow's type, which is in the module of its own functions.
+fn with_paths(tables: &'static Definition, workflow: &str, code: &Code) -> &'static Definition {
+    let module = workflow.rsplit_once("::").map_or("", |(module, _)| module);
+
+    let with_path = |(at, function): (usize, &FunctionDef)| {
+        let path = match code.imported.iter().find(|(index, _)| usize::from(*index) == at) {
+            Some((_, path)) => path().to_owned(),
+            None => format!("{module}::{}", function.name),
+        };
+        FunctionDef { path: path.replace("r#", "").leak(), ..*function }
+    };
+    let functions = tables.functions.iter().enumerate().map(with_path).collect();
+    Box::leak(Box::new(Definition { functions: Vec::leak(functions), ..*tables }))
+}
+
 fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> Definition {
-    let policy_of = |name: &str| code.policies.iter().find(|(of, _)| *of == name).map(|(_, policy)| *policy);
+    let policy_of = |function: &FunctionDef| {
+        code.policies.iter().find(|(name, _)| *name == function.name).map(|(_, policy)| *policy)
+    };
     let tables = tables
-        .with_policies(policy_of)
+        .with_policies(&Vec::from_iter(tables.functions.iter().map(policy_of)))
         .unwrap_or_else(|bad| panic!("in the workflow `{}`, {bad}: correct its constants", tables.name));
 
     let mut digest = Sha256::new();

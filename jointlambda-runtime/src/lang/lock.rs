@@ -39,6 +39,8 @@ pub struct Locked {
     pub layout: u64,
     /// For each node: its source, its topic, the variables that it stores, and the indexes of its branches' types.
     pub nodes: &'static [LockedNode],
+    /// For each node inside a subroutine: its index, and the `via` and `inlined` of its [`jointlambda_lock::Site`].
+    pub routes: &'static [(u16, &'static str, &'static str)],
     /// For each variable: see [`jointlambda_lock::Variable`].
     pub vars: &'static [LockedVar],
     /// For each function: its parameters.

@@ -128,6 +128,11 @@ pub struct Links {
 }
 
 impl Links {
+    /// Whether only a series may start a run with this key. Any other run with the key would get the messages for the series.
+    pub(crate) fn reserves_key(&self, key: &str) -> bool {
+        !self.topics.is_empty() && crate::id::split_key_of_series(key).is_some()
+    }
+
     /// In no way.
     pub const NONE: Links = Links {
         is_child: false,

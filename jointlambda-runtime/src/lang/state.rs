@@ -34,6 +34,9 @@ pub struct Init {
 
 inventory::collect!(Init);
 
+/// The types that this process was provided with, for the message about a missing one.
+static PROVIDED: Mutex<Vec<&str>> = Mutex::new(Vec::new());
+
 /// Gives this process the value that [`state`] returns for its type. So `main` can hand a dependency to the functions, and
 /// no `#[init]` is needed. Call it before workers start.
 ///
@@ -48,12 +51,13 @@ pub fn provide<T: Send + Sync + 'static>(value: T) {
         "this process already has a `{}`: provide it once, before any function runs",
         type_name::<T>()
     );
+    PROVIDED.lock().unwrap_or_else(PoisonError::into_inner).push(type_name::<T>());
 }
 
 /// The value of type `T` that was [provided](provide), or that the function with `#[init]` creates. Each process creates it once, on first
 /// use. So a program creates only what its functions need, on each cloud from that cloud's environment.
 ///
-/// In a distributed run this never returns an `Err`. If the value cannot be created, because its function
+/// In a distributed run this never returns an `Err`. If this process lacks the value, or its function
 /// returns an `Err`, panics or takes too long, the call gets no outcome. Instead the delivery fails, as if a
 /// store were down, and the call is retried until the run's deadline. Each attempt needs enough time to
 /// create the value. (Call this in the function itself. A task that it spawns runs for no call, and gets the
@@ -63,7 +67,7 @@ pub fn provide<T: Send + Sync + 'static>(value: T) {
 /// In the direct call, the error of the function with `#[init]`.
 ///
 /// # Panics
-/// If none was provided and no function with `#[init]` returns a `T`, or if several do.
+/// If several functions with `#[init]` return a `T`. In the direct call, also if none does and no `T` was provided.
 pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
     #[cfg(feature = "testing")]
     if let Some(mocked) = crate::lang::rig::state::<T>() {
@@ -73,7 +77,12 @@ pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
     // Another call may be creating the value at the moment.
     let _making = call.as_ref().filter(|_| !cell.initialized()).map(|call| call.making(type_name::<T>()));
     let make = async {
-        let made = (init_of::<T>().make)();
+        let made = match init_of::<T>() {
+            Some(init) => (init.make)(),
+            // Another process may have the value, so the call must stay open.
+            None if call.is_some() => return Err(Error::new(why_missing(type_name::<T>()))),
+            None => panic!("{}", why_missing(type_name::<T>())),
+        };
         if call.is_none() {
             return made.await;
         }
@@ -94,16 +103,27 @@ pub async fn state<T: Send + Sync + 'static>() -> Result<&'static T> {
     }
 }
 
-fn init_of<T: 'static>() -> &'static Init {
+fn init_of<T: 'static>() -> Option<&'static Init> {
     let mut all = inventory::iter::<Init>().filter(|init| (init.ty)() == TypeId::of::<T>());
-    let ty = type_name::<T>();
-    let Some(init) = all.next() else {
-        panic!(
-            "there is no `{ty}`: write an `async fn` with `#[init]` that gives one, or call `provide` in `main`"
-        )
-    };
-    assert!(all.next().is_none(), "several functions with `#[init]` give a `{ty}`: keep one");
-    init
+    let init = all.next()?;
+    assert!(all.next().is_none(), "several functions with `#[init]` give a `{}`: keep one", type_name::<T>());
+    Some(init)
+}
+
+/// What to do about a type that has neither a value nor an `#[init]`.
+fn why_missing(ty: &str) -> String {
+    let provided = PROVIDED.lock().unwrap_or_else(PoisonError::into_inner);
+    let advice = format!(
+        "there is no `{ty}`: write an `async fn` with `#[init]` that gives one, or call `provide` in `main`"
+    );
+    if provided.is_empty() {
+        return advice;
+    }
+
+    format!(
+        "{advice}. The type must be exactly this one, and the process was provided with `{}`: write `provide::<{ty}>(…)`",
+        provided.join("`, `")
+    )
 }
 
 /// The cell of the value. It lives as long as the process.

@@ -11,10 +11,10 @@ use super::machine::{Code, Travel, Workflow};
 use crate::{
     codec::{self, Dialect, from_json::Parameters, request::Convert},
     definition::limit::Limit,
-    definition::{Definition, FunctionDef, NodeIndex},
+    definition::{Definition, NodeIndex},
     error::Fault,
     id::Digest,
-    lang::lock::Described,
+    lang::{child::ChildSite, lock::Described},
 };
 
 /// Takes the place of the workflow's type in `Client<W>` and the like, where it is not known.
@@ -71,9 +71,11 @@ impl AnyWorkflow {
         AnyWorkflow { definition: Box::leak(Box::new(lock.edited())), ..self }
     }
 
-    /// The workflows that it starts: its children, once for each place, and then its cleanup.
+    /// The workflows that it starts: its children, once for each place, and then its cleanup. They are as their source declares
+    /// them; [`Options::family_of`](crate::Options::family_of) applies the settings.
+    #[expect(clippy::disallowed_methods, reason = "the tools describe the source too")]
     pub fn children(&self) -> impl Iterator<Item = AnyWorkflow> + use<> {
-        self.code.links.started().map(|site| (site.workflow)())
+        self.code.links.started().map(ChildSite::as_written)
     }
 
     /// The name of the workflow that cleans up after its runs.
@@ -91,7 +93,8 @@ impl AnyWorkflow {
         self.code.links.children.iter().map(|site| site.node)
     }
 
-    /// The workflow itself, and then each of its descendants once.
+    /// The workflow itself, and then each of its descendants once, without the settings.
+    #[expect(clippy::disallowed_methods, reason = "the tools describe the source too")]
     pub fn family(self) -> Vec<AnyWorkflow> {
         with_descendants(vec![self])
     }
@@ -99,15 +102,6 @@ impl AnyWorkflow {
     /// The limits of its functions, each once, by name.
     pub fn limits(&self) -> Vec<Limit> {
         self.code.links.limits()
-    }
-
-    /// Its functions. Those of other modules come with their paths.
-    #[doc(hidden)]
-    pub fn functions_with_paths(&self) -> impl Iterator<Item = (&'static FunctionDef, Option<&'static str>)> {
-        let imported = self.code.imported;
-        let path_of =
-            |at| imported.iter().find(|(index, _)| usize::from(*index) == at).map(|(_, path)| path());
-        self.definition.functions.iter().enumerate().map(move |(at, function)| (function, path_of(at)))
     }
 
     /// What its functions need from the machine, by their names.
@@ -161,6 +155,7 @@ impl AnyWorkflow {
 }
 
 /// Appends the descendants of some workflows that are not among them.
+#[expect(clippy::disallowed_methods, reason = "this only finds the workflows")]
 pub(crate) fn with_descendants(mut all: Vec<AnyWorkflow>) -> Vec<AnyWorkflow> {
     let mut at = 0;
     while let Some(parent) = all.get(at) {

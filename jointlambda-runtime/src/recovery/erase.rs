@@ -1,4 +1,4 @@
-//! Deletes all that is stored for a run that has ended.
+//! Deletes all that is stored for a run that has ended, and what points at it. `purge` and early removal both end here.
 
 use crate::{
     definition::CloudIndex,
@@ -6,7 +6,7 @@ use crate::{
     id::ObjectsOf,
     protocol::extensions::limits::Limits,
     runtime::{Runtime, actor::Actor},
-    store::{parts::RunPart, payload::Values},
+    store::{parts::RunPart, payload::Values, references::Reference},
     wire::envelope::CloudSet,
 };
 
@@ -17,12 +17,37 @@ pub(crate) async fn erase(
     actor: &Actor,
     clouds: &[CloudIndex],
 ) -> Result<(), Fault> {
+    erase_references(runtime, workflow, actor).await?;
+    erase_parts(runtime, actor, clouds).await
+}
+
+/// This comes first, because the run's own rows say where its references are.
+async fn erase_references(runtime: &Runtime, workflow: &str, actor: &Actor) -> Result<(), Fault> {
+    use Reference::*;
+
+    for reference in Reference::ALL {
+        match reference {
+            Tag => runtime.home_rows().unindex_tags(workflow, actor).await?,
+            Limit => Limits::of(runtime).withdraw(actor).await,
+            // These rows have only digests and numbers, and the other runs of the series need them. A sender whose id leads to a
+            // missing run is refused, unless a later run has the message.
+            MessageId | Series | Repair => {}
+            // A client keeps these, and finds that the run is gone.
+            Reply | Bookmark => {}
+            // Each of these is in another run. `purge` takes that run too, or is refused.
+            Parent | Cleanup | Link => {}
+            // An operator who purges the run has acted on it.
+            FailedCleanup => {}
+        }
+    }
+    Ok(())
+}
+
+async fn erase_parts(runtime: &Runtime, actor: &Actor, clouds: &[CloudIndex]) -> Result<(), Fault> {
     use RunPart::*;
 
     for part in RunPart::ALL {
         match part {
-            Waiters => Limits::of(runtime).withdraw(actor).await,
-            Tags => runtime.home_rows().unindex_tags(workflow, actor).await?,
             Objects => {
                 let from = CloudSet::from_iter(clouds.iter().copied());
                 Values::of(runtime).delete(&actor.of, ObjectsOf::Run, from).await?;
@@ -34,11 +59,11 @@ pub(crate) async fn erase(
             }
             // These go with the steps: the keys of their rows begin with an incarnation of the run.
             Attempts | Signals | Messages | Readers | Replies | Streams | Compensations | Context
-            | Records => {}
+            | Records | Tags => {}
             // Each is a run of its own.
             Children => {}
-            // The other runs of the series need it, and it holds only two numbers.
-            Series => {}
+            // These are also references, and were handled as such.
+            Waiters | Series => {}
         }
     }
     Ok(())

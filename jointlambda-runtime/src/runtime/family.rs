@@ -9,10 +9,7 @@ use super::{Parts, Runtime};
 use crate::{
     definition::NodeIndex,
     error::Fault,
-    lang::{
-        app::check_child,
-        untyped::{AnyWorkflow, with_descendants},
-    },
+    lang::{app::check_child, untyped::AnyWorkflow},
 };
 
 /// The guests that have been made, by node.
@@ -25,7 +22,7 @@ impl Runtime {
         if let Some(guest) = guests.get(&node) {
             return Ok(guest.clone());
         }
-        let child = self.relative((self.code.links.child_at(node)?.workflow)())?;
+        let child = self.relative(self.options.child_at(self.code.links.child_at(node)?))?;
         let guest = Runtime(Arc::new(Parts {
             is_guest: true,
             old_tables: self.old_tables.clone(),
@@ -43,10 +40,10 @@ impl Runtime {
     /// This runtime, and then those of its descendants. Only on embedded clouds can these invoke their functions.
     #[doc(hidden)]
     pub fn family(&self) -> Vec<Runtime> {
-        let children = self.code.links.started().map(|site| (site.workflow)()).collect();
+        let descendants = self.options.descendants(self.code.links.started());
         let mut all = vec![self.clone()];
         // A child that does not fit fails the run that starts it.
-        for relative in with_descendants(children).into_iter().filter_map(|child| self.relative(child).ok()) {
+        for relative in descendants.into_iter().filter_map(|child| self.relative(child).ok()) {
             if all.iter().all(|known| known.deployment != relative.deployment) {
                 all.push(relative);
             }

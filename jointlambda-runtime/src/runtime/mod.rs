@@ -5,6 +5,7 @@ pub(crate) mod batch_loads;
 pub(crate) mod circuit_breaker;
 pub(crate) mod clocks;
 mod details;
+mod effective;
 mod family;
 mod object_cache;
 mod old_tables;

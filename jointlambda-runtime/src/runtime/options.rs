@@ -8,11 +8,11 @@ use super::{CLOCKS_DIFFER, millis, pace::Pace};
 use crate::{
     definition::{Definition, FunctionDef, fusion_plan::Fusion},
     lang::machine::Code,
-    lang::{machine::Workflow, untyped::AnyWorkflow},
+    lang::untyped::AnyWorkflow,
     wire::keys::Keys,
 };
 
-const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(super) const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The settings of a deployment.
 #[derive(Clone, Debug)]
@@ -116,7 +116,7 @@ impl Options {
     /// How long after its start a run without a parent expires.
     #[doc(hidden)]
     pub fn lifetime_of(&self, workflow: AnyWorkflow) -> Duration {
-        let afterwards = Duration::from_millis(self.afterwards(workflow.definition));
+        let afterwards = Duration::from_millis(self.afterwards(self.placement_of(workflow)));
         let kept = afterwards.saturating_add(kept_after_deadline(self.retention));
         self.last_deadline_of(workflow).saturating_add(kept)
     }
@@ -161,49 +161,7 @@ impl Options {
         Options { stores_deltas: true, ..self }
     }
 
-    /// Uses a definition with another placement, which [`Definition::placed`] made from the workflow's own.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn placed(self, definition: &'static Definition) -> Self {
-        Options { placed: Some(definition), ..self }
-    }
-
-    /// Sets the placement of a descendant, and the deadline of its detached runs.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn child(mut self, placed: &'static Definition, deadline: Duration) -> Self {
-        self.children.push((placed, deadline));
-        self
-    }
-
-    /// The options for a descendant.
-    pub(super) fn of_child(&self, name: &str) -> Self {
-        let own = Options { placed: None, deadline: DEFAULT_DEADLINE, has_deadline: false, ..self.clone() };
-        match self.children.iter().find(|(placed, _)| placed.name == name) {
-            Some(&(placed, deadline)) => own.placed(placed).deadline(deadline),
-            None => own,
-        }
-    }
-
-    /// The workflow `W` as this deployment has it.
-    #[doc(hidden)]
-    pub fn definition_of<W: Workflow>(&self) -> &'static Definition {
-        self.placement_of(AnyWorkflow::of::<W>())
-    }
-
-    /// Like [`definition_of`](Self::definition_of), for a workflow whose type is not known.
-    #[doc(hidden)]
-    pub fn placement_of(&self, workflow: AnyWorkflow) -> &'static Definition {
-        self.placed.unwrap_or(workflow.definition)
-    }
-
-    /// The same for a descendant.
-    #[doc(hidden)]
-    pub fn placement_of_child(&self, child: AnyWorkflow) -> &'static Definition {
-        self.of_child(child.definition.name).placement_of(child)
-    }
-
-    /// The same for a simulation, where functions take as long as `pace` says.
+    /// Makes this a simulation, where functions take as long as `pace` says.
     #[must_use]
     #[doc(hidden)]
     pub fn pace(self, pace: Pace) -> Self {

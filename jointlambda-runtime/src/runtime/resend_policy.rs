@@ -117,6 +117,7 @@ mod tests {
             image: false,
             is_limited: false,
             has_transaction: false,
+            path: "",
             line: None,
             batch: None,
         }

@@ -13,6 +13,7 @@ mod old_tables;
 pub(crate) mod parts;
 pub(crate) mod payload;
 mod read_only;
+pub(crate) mod references;
 pub(crate) mod removals;
 pub(crate) mod repairs;
 pub(crate) mod rows;

@@ -1,24 +1,29 @@
 //! The one list of what a run has. Whatever copies, removes or outlives a run matches on it without a wildcard, so a new part
-//! does not compile until each says what becomes of it. `ARCHITECTURE.md` names those places.
+//! does not compile until each says what becomes of it. `ARCHITECTURE.md` names those places. What only points at a run is in
+//! [`references`](super::references).
 
 use crate::id;
 
-/// Declares the enum together with the list of its variants, so that the two cannot differ.
-macro_rules! parts {
-    ($($(#[$doc:meta])* $part:ident,)*) => {
-        /// A kind of thing that is stored for a run.
+/// Declares an enum together with the list of its variants, so that the two cannot differ.
+macro_rules! enum_with_list {
+    ($(#[$about:meta])* $name:ident: $($(#[$doc:meta])* $variant:ident,)*) => {
+        $(#[$about])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum RunPart {
-            $($(#[$doc])* $part,)*
+        pub(crate) enum $name {
+            $($(#[$doc])* $variant,)*
         }
 
-        impl RunPart {
-            pub(crate) const ALL: &[RunPart] = &[$(RunPart::$part),*];
+        impl $name {
+            pub(crate) const ALL: &[$name] = &[$($name::$variant),*];
         }
     };
 }
+pub(super) use enum_with_list;
 
-parts! {
+enum_with_list! {
+    /// A kind of thing that is stored for a run.
+    RunPart:
+
     /// The failed attempts of its open calls, their last `Err`, and the pause before the next one.
     Attempts,
     /// The places of its calls in the queues of limits.

@@ -1,14 +1,16 @@
 //! When a run with a long deadline is removed.
 //!
 //! A row gets its expiry when it is written, from the deadline. So in a database, a run that ends long before its deadline gets
-//! a *ticket*, whose timer has a sweep remove it. That happens as if the deadline had been six days after the end.
+//! a *ticket*, whose timer has a sweep remove it. That happens as if the deadline had been six days after the end,
+//! unless one of its [references](super::references) still needs it.
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    references::Need,
     rows::Rows,
-    runs::{EndOfHold, Run},
+    runs::Run,
     series::Member,
     timers::{Timer, Timers},
 };
@@ -61,18 +63,13 @@ impl<'r> Rows<'r> {
         self.now().saturating_add(AFTER_END_MS)
     }
 
-    /// When the last run of a key is removed, if it has a ticket. `None` while it is open, or something needs it.
-    pub(crate) async fn removal_time(self, run: &Run) -> Result<Option<Timestamp>, Fault> {
-        let Some(ended_at) = run.ended_at().filter(|_| run.has_ended()) else { return Ok(None) };
-
-        let holds_series = run.note.may_hold && run.is_aborted() && run.end_of_hold != Some(EndOfHold::Reset);
-        if holds_series || self.has_open_cleanup(run).await? || self.has_parent(run).await? {
-            return Ok(None);
-        }
+    /// When the last run of a key is removed, if it has a ticket and nothing needs it. `None` while it is open.
+    pub(crate) fn removal_time(self, run: &Run) -> Option<Timestamp> {
+        let ended_at = run.ended_at().filter(|_| run.has_ended())?;
 
         // This has the retention with which the run was started.
         let kept_ms = run.expires_at.saturating_sub(run.record.term.last_deadline());
-        Ok(Some(ended_at.saturating_add(AFTER_END_MS).saturating_add(kept_ms)))
+        Some(ended_at.saturating_add(AFTER_END_MS).saturating_add(kept_ms))
     }
 
     /// Whether a sweep may remove a run within a day. Then nothing may continue it.
@@ -87,7 +84,8 @@ impl<'r> Rows<'r> {
 
         let ticket = self.get(&RowKey::removal(&run.actor.origin())).await?;
         Ok(ticket.is_some_and(|ticket| ticket.check_at.is_some_and(|at| at < tomorrow))
-            && self.removal_time(run).await?.is_some_and(|at| at < tomorrow))
+            && self.removal_time(run).is_some_and(|at| at < tomorrow)
+            && self.need_of(run, Some(self.runtime)).await? == Need::None)
     }
 
     /// Leaves a small row in the place of a run that a workflow has started. Otherwise a frozen worker could start it again.
@@ -137,17 +135,5 @@ impl<'r> Rows<'r> {
                 .await
                 .map(drop)
         })
-    }
-
-    async fn has_open_cleanup(self, run: &Run) -> Result<bool, Fault> {
-        let Some(cleanup) = run.due_cleanup() else { return Ok(false) };
-
-        let id = RunId::derive(&cleanup.workflow, &run.cleanup_key());
-        Ok(run.awaits_cleanup() || self.latest(&id).await?.is_some_and(|cleanup| !cleanup.has_ended()))
-    }
-
-    async fn has_parent(self, run: &Run) -> Result<bool, Fault> {
-        let Some(parent) = &run.record.relations.parent else { return Ok(false) };
-        Ok(self.run_row(&parent.run).await?.is_some_and(|row| row.inc == Some(parent.started_at)))
     }
 }

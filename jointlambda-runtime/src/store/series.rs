@@ -13,10 +13,11 @@ use crate::{
     backend::NewRow,
     codec,
     error::{Fault, StoreError},
-    id::{Digest, MAX_KEY_BYTES, RowKey},
+    id::{Digest, MAX_KEY_BYTES, RowKey, split_key_of_series},
     random,
     runtime::Runtime,
     time::Timestamp,
+    wire::note::Note,
 };
 
 /// The longest key of a series. The keys of its runs are longer.
@@ -44,11 +45,8 @@ impl Member {
 
     /// The series and the member that the key of a run names.
     pub(crate) fn of(key: &str) -> Option<(&str, Self)> {
-        let (series, rest) = key.rsplit_once('@')?;
-        let (generation, number) = rest.split_once('.')?;
-        let member =
-            Member { generation: u32::from_str_radix(generation, 16).ok()?, number: number.parse().ok()? };
-        (member.key(series) == key).then_some((series, member))
+        let (series, generation, number) = split_key_of_series(key)?;
+        Some((series, Member { generation, number }))
     }
 
     pub(crate) fn key(self, series: &str) -> String {
@@ -107,9 +105,9 @@ pub(crate) async fn ids_of_unread_messages(runtime: &Runtime, run: &Run) -> Resu
         let first = reader.map_or(0, |reader| reader.position.saturating_sub(1));
         for from in (first..length).step_by(PAGE as usize) {
             let entries = messages.page(from, PAGE).await?;
-            keys.extend(
-                entries.iter().filter_map(Identified::id).map(|id| series.row_of_id(&id).to_string()),
-            );
+            let ids = entries.iter().filter_map(Identified::id);
+            let rows = ids.flat_map(|id| [series.row_of_id(&id), series.row_of_id_on(&topic.name, &id)]);
+            keys.extend(rows.map(|key| key.to_string()));
         }
     }
     Ok(keys)
@@ -156,13 +154,35 @@ impl SeriesRows<'_> {
         Err(StoreError::Throttled.into())
     }
 
-    /// The run at which the first sender of a message id began.
-    pub(crate) async fn first_try(self, id: &str, now: Member) -> Result<Member, Fault> {
+    /// The run at which the first sender of a message id on this topic began.
+    pub(crate) async fn first_try(self, topic: &str, id: &str, now: Member) -> Result<Member, Fault> {
+        let id = Digest::of(id.as_bytes());
+        let (member, first_topic) = self.record_id(&self.row_of_id(&id), topic, now).await?;
+
+        // An order's id may name a message on each of several topics. The run of the first one may be gone by now.
+        match first_topic {
+            Some(first) if !self.runtime.is_one_topic(&first, topic) => {
+                Ok(self.record_id(&self.row_of_id_on(topic, &id), topic, now).await?.0)
+            }
+            _ => Ok(member),
+        }
+    }
+
+    /// Creates the row of an id, unless it exists. Returns its run, and its topic, which earlier releases did not record.
+    async fn record_id(
+        self,
+        key: &RowKey,
+        topic: &str,
+        now: Member,
+    ) -> Result<(Member, Option<String>), Fault> {
         let rows = self.runtime.home_rows();
-        let key = self.row_of_id(&Digest::of(id.as_bytes()));
+        let decode = |body: &[u8]| {
+            Note::unpack(body, "the id of a message").map(|(member, note)| (member, note.topic))
+        };
+
         for old in self.runtime.old_rows() {
-            if let Some(body) = old.get(&key).await?.and_then(|row| row.body) {
-                return codec::unpack_row(&body, "the id of a message");
+            if let Some(body) = old.get(key).await?.and_then(|row| row.body) {
+                return decode(&body);
             }
         }
 
@@ -172,13 +192,20 @@ impl SeriesRows<'_> {
             false => rows.now().saturating_add(self.runtime.retention_ms()),
         };
 
-        let row = NewRow { body: codec::pack_row(&now), expires_at, ..NewRow::default() };
-        let earlier = rows.insert(&key, row, &[]).await?.0.and_then(|row| row.body);
-        earlier.map_or(Ok(now), |body| codec::unpack_row(&body, "the id of a message"))
+        let note = Note { topic: Some(topic.to_owned()), ..Note::default() };
+        let row = NewRow { body: note.after(codec::pack_row(&now)), expires_at, ..NewRow::default() };
+        let earlier = rows.insert(key, row, &[]).await?.0.and_then(|row| row.body);
+        earlier.map_or(Ok((now, note.topic)), |body| decode(&body))
     }
 
+    /// The row of an id for the topic on which it was sent first.
     fn row_of_id(self, id: &Digest) -> RowKey {
         RowKey::series(&Digest::of(self.name().as_bytes()), id)
+    }
+
+    /// The row of an id for any other topic.
+    fn row_of_id_on(self, topic: &str, id: &Digest) -> RowKey {
+        self.row_of_id(&Digest::of(format!("{id}\n{topic}").as_bytes()))
     }
 
     fn name(self) -> String {

@@ -120,9 +120,7 @@ pub async fn sweep_all(
     let until = (Instant::now() + pause).min(began + time / 100 * OTHERS_PERCENT);
     done = done.and(other_versions::sweep(served, until).await);
 
-    if let Some(first) = served.first() {
-        done = done.and(removals::sweep(first, Instant::now() + pause).await);
-    }
+    done = done.and(removals::sweep(served, Instant::now() + pause).await);
     done.map(|()| swept)
 }
 

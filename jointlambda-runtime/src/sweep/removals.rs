@@ -1,5 +1,5 @@
 //! Removes the runs whose [tickets](crate::store::removals) are due. That needs no definition, so any worker does it for all
-//! workflows.
+//! workflows. Only the runs of a series are left to the workers of their own workflow.
 
 use futures_util::{
     StreamExt as _, TryStreamExt as _,
@@ -17,6 +17,7 @@ use crate::{
     recovery::erase::erase,
     runtime::{Runtime, actor::Actor},
     store::{
+        references::Need,
         removals::RemovalTicket,
         rows::Rows,
         runs::{MAX_REDRIVES, Run},
@@ -37,8 +38,9 @@ struct Doomed {
     chain: Vec<Actor>,
 }
 
-pub(super) fn sweep(runtime: &Runtime, until: Instant) -> BoxFuture<'_, Result<(), Fault>> {
+pub(super) fn sweep(served: &[Runtime], until: Instant) -> BoxFuture<'_, Result<(), Fault>> {
     Box::pin(async move {
+        let Some(runtime) = served.first() else { return Ok(()) };
         let rows = runtime.home_rows();
         if !rows.removes_early() || runtime.is_clock_disputed() {
             return Ok(());
@@ -47,7 +49,7 @@ pub(super) fn sweep(runtime: &Runtime, until: Instant) -> BoxFuture<'_, Result<(
         let mut scan = rows.removals().scan(Band::Ended, usize::MAX, Some(until));
         while let Some(keys) = scan.next_page().await? {
             let tickets = keys.iter().zip(rows.get_each(&keys).await?);
-            let checks = Vec::from_iter(tickets.map(|(key, row)| check(runtime, key, row)));
+            let checks = Vec::from_iter(tickets.map(|(key, row)| check(served, key, row)));
             let checks = stream::iter(checks).buffer_unordered(AT_ONCE);
             let doomed: Vec<Doomed> = checks.filter_map(ready).collect().await;
 
@@ -62,9 +64,10 @@ pub(super) fn sweep(runtime: &Runtime, until: Instant) -> BoxFuture<'_, Result<(
 }
 
 /// A ticket that fails must not keep others from their turn.
-async fn check(runtime: &Runtime, key: &RowKey, row: Result<Option<Row>, Fault>) -> Option<Doomed> {
+async fn check(served: &[Runtime], key: &RowKey, row: Result<Option<Row>, Fault>) -> Option<Doomed> {
+    let runtime = &served[0];
     let checked = match row {
-        Ok(row) => decide(runtime, key, row?).await,
+        Ok(row) => decide(served, key, row?).await,
         Err(fault) => Err(fault),
     };
 
@@ -77,7 +80,8 @@ async fn check(runtime: &Runtime, key: &RowKey, row: Result<Option<Row>, Fault>)
 }
 
 /// Returns the runs of a ticket if their time has come. Otherwise it sets the timer again.
-async fn decide(runtime: &Runtime, key: &RowKey, row: Row) -> Result<Option<Doomed>, Fault> {
+async fn decide(served: &[Runtime], key: &RowKey, row: Row) -> Result<Option<Doomed>, Fault> {
+    let runtime = &served[0];
     let rows = runtime.home_rows();
     let Some(body) = &row.body else { return Ok(None) };
     let RemovalTicket { workflow, first } = codec::unpack_row(body, "the ticket for a removal")?;
@@ -93,17 +97,18 @@ async fn decide(runtime: &Runtime, key: &RowKey, row: Row) -> Result<Option<Doom
     let tomorrow = seen_at + DAY_MS;
     let chain: Vec<Run> = rows.chain(&first, MAX_REDRIVES).try_collect().await?;
     let is_its_run = |run: &&Run| RowKey::removal(&run.actor.of) == *key;
-    let Some((first, last)) = chain.first().filter(is_its_run).zip(chain.last()) else {
-        return rows.arrive(key, &Arrival::at(VOID, 1, tomorrow)).await.map(|_| None);
-    };
+    let void = async || rows.arrive(key, &Arrival::at(VOID, 1, tomorrow)).await.map(|_| None);
+    let Some((first, last)) = chain.first().filter(is_its_run).zip(chain.last()) else { return void().await };
 
-    match rows.removal_time(last).await? {
-        Some(at) if runtime.is_reached(at).await => {}
-        Some(at) => return postpone(rows, key, at).await.map(|()| None),
-        None if !last.has_ended() => {
-            return postpone(rows, key, rows.earliest_removal()).await.map(|()| None);
-        }
-        None => return postpone(rows, key, next_try(rows, last)).await.map(|()| None),
+    let Some(at) = rows.removal_time(last) else {
+        return postpone(rows, key, rows.earliest_removal()).await.map(|()| None);
+    };
+    let own = served.iter().find(|runtime| runtime.definition.name == workflow);
+    match rows.need_of(last, own).await? {
+        Need::None if runtime.is_reached(at).await => {}
+        Need::None => return postpone(rows, key, at).await.map(|()| None),
+        Need::ForNow => return postpone(rows, key, next_try(rows, last)).await.map(|()| None),
+        Need::UntilExpiry => return void().await,
     }
 
     rows.leave_tombstone(first, seen_at).await?;

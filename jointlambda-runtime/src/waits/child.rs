@@ -12,7 +12,7 @@ use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
     error::{Failed, Fault},
-    id::{RunId, check_key},
+    id::RunId,
     lang::child::{ChildOutcome, LAUNCH, Launch, MAX_DEPTH, key_is_taken, too_deep},
     protocol::{
         extensions::{children, delivery::sweepers::SweeperOf, late, max_calls::repetitions},
@@ -217,7 +217,7 @@ impl<'r> Gate<'r> {
             launch => launch?.input,
         };
         let key = self.child_key().await?.ok_or_else(|| gone(None))?;
-        check_key(&key).map_err(|error| Fault::Bound(error.to_string()))?;
+        self.check_chosen_key(&key)?;
         match self.create_run(&key, &input, Some(&parent), Tags::new(), begin).await? {
             Some(other) if !self.is_parent_of(&other).await? => Err(Fault::Bound(key_is_taken(name, &key))),
             created => Ok(created),

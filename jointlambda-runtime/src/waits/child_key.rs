@@ -5,7 +5,7 @@ use crate::{
     codec,
     error::{Fault, StoreError},
     id::{Incarnation, RunId},
-    lang::child::ChildOutcome,
+    lang::child::{ChildOutcome, check_key_of_child},
     protocol::extensions::children::keys::key_of,
     store::{payload::Values, runs::Run},
     wire::{
@@ -87,6 +87,11 @@ impl Gate<'_> {
             return Ok(true);
         }
         Ok(self.runtime.home_rows().lineage(self.actor).await?.iter().any(|(of, _)| *of == starter))
+    }
+
+    /// Refuses a key that the workflow's code cannot give to a child or a detached run.
+    pub(super) fn check_chosen_key(self, key: &str) -> Result<(), Fault> {
+        check_key_of_child(self.guest()?.code, key).map_err(Fault::Bound)
     }
 
     pub(super) fn awaited(self) -> AwaitedChild {

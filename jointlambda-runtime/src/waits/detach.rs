@@ -6,7 +6,7 @@ use super::Gate;
 use crate::{
     codec,
     error::Fault,
-    id::{Digest, check_key},
+    id::Digest,
     lang::child::{ChildOutcome, Launch},
     protocol::{
         extensions::delivery::sweepers::SweeperOf,
@@ -27,7 +27,10 @@ impl Gate<'_> {
     pub(super) async fn detach(self) -> Result<Option<Ending>, Fault> {
         let Launch { key, input } = self.launch().await?;
         let key = match key {
-            Some(key) => self.start_detached(&key, input, Tags::new()).await.map(|()| Some(key))?,
+            Some(key) => {
+                self.check_chosen_key(&key)?;
+                self.start_detached(&key, input, Tags::new()).await.map(|()| Some(key))?
+            }
             None => Box::pin(self.start_successor(input)).await?,
         };
         Ok(key.map(|key| self.returned(&ChildOutcome::Started(key), false)))
@@ -78,7 +81,6 @@ impl Gate<'_> {
     async fn start_detached(self, key: &str, input: Bytes, tags: Tags) -> Result<(), Fault> {
         let guest = self.guest()?;
         let refused = |error: StartError| Fault::Bound(error.to_string());
-        check_key(key).map_err(|error| refused(error.into()))?;
 
         match self.create_run(key, &input, None, tags, Begin::Now).await? {
             None => {}

@@ -62,6 +62,9 @@ pub(crate) struct Note {
     /// For a message: when it was stored.
     #[serde(rename = "t", skip_serializing_if = "Option::is_none")]
     pub(crate) stored_at: Option<Timestamp>,
+    /// For the row of a message id in a series: the topic of its first sender.
+    #[serde(rename = "o", skip_serializing_if = "Option::is_none")]
+    pub(crate) topic: Option<String>,
     /// For a compensation: the hash that the lock file has for the definition that has added it.
     #[serde(rename = "d", skip_serializing_if = "Option::is_none")]
     pub(crate) added_by: Option<u64>,

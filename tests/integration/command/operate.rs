@@ -321,3 +321,47 @@ fn runs_are_listed_newest_first_by_status_key_and_page() {
     let wrong = run(WORD_COUNT, &["list", "--store", store, "--since", "soon"]);
     assert!(wrong.error().contains("such as `2h`"), "{wrong:?}");
 }
+
+#[test]
+fn a_purge_leaves_no_text_of_its_run_in_the_file_of_the_store() {
+    const MARKER: &str = "zebediah";
+
+    let directory = tempfile::tempdir().unwrap();
+    let store = directory.path().join("runs");
+    let is_in_file = |text: &str| {
+        let file = std::fs::read(store.join("store.redb")).unwrap();
+        file.windows(text.len()).any(|window| window == text.as_bytes())
+    };
+    for word in [MARKER, "another"] {
+        let input = serde_json::json!({ "pages": [word, format!("{word} ").repeat(2_000)], "pause_ms": 0 });
+        assert_eq!(run(WORD_COUNT, &stored(&store, word, &input.to_string())).code, Some(0));
+    }
+
+    let purge = |flag| {
+        let words = ["purge", "--prefix", MARKER, "--json", flag, "--store", store.to_str().unwrap()];
+        let json = run(WORD_COUNT, &words).json();
+        (json["changed"].clone(), json["dry_run"].clone())
+    };
+    assert_eq!(purge("--dry-run"), (1.into(), true.into()));
+    assert!(is_in_file(MARKER));
+
+    assert_eq!(purge("--yes"), (1.into(), false.into()));
+    assert!(!is_in_file(MARKER));
+    assert!(run(WORD_COUNT, &of("result", &store, "another")).stdout.contains("another"));
+}
+
+#[test]
+fn a_local_run_has_the_timeouts_of_the_packages_settings() {
+    let package = tempfile::tempdir().unwrap();
+    let run_with_settings = |settings: &str| {
+        std::fs::write(package.path().join("jointlambda.toml"), settings).unwrap();
+        let words = ["run", "--input", r#"{"pages": ["a"], "pause_ms": 300}"#];
+        finish(spawn(command(WORD_COUNT).args(words).current_dir(&package)), b"")
+    };
+
+    let ran = run_with_settings("functions.split.timeout = '20ms'");
+    assert!(ran.code == Some(2) && ran.stderr.contains("split was still running after"), "{ran:?}");
+
+    let ran = run_with_settings("functions.split.timeout = '20 days'");
+    assert!(ran.code == Some(0) && ran.stderr.contains("are not applied: `split` may take"), "{ran:?}");
+}

@@ -1,9 +1,12 @@
 //! Timeouts and retries from the settings, and a dependency from `main`.
 
-use jointlambda::{Embedded, Workflow};
+use std::{cell::RefCell, time::Duration};
+
+use jointlambda::{Embedded, Status, Workflow};
 use jointlambda_deploy::{Deployed, check_app};
 use jointlambda_local::virtual_time;
 use jointlambda_runtime::{app::AnyApp, definition::Definition, untyped::AnyWorkflow};
+use jointlambda_settings::File;
 use jointlambda_testing::Conditions;
 
 use self::workflow::{Greeting, Order, Refund, Welcome};
@@ -116,4 +119,189 @@ fn main_provides_a_dependency_once_and_a_test_replaces_it() {
     assert_eq!(Conditions::default().init(Greeting("mocked")).run::<Welcome>(()).unwrap().unwrap(), "mocked");
 
     assert!(std::panic::catch_unwind(|| jointlambda::provide(Greeting("again"))).is_err());
+}
+
+mod billing {
+    #[jointlambda::function(retry(attempts = 2))]
+    pub(crate) async fn charge() -> Result<(), u32> {
+        Err(jointlambda::call().attempt())
+    }
+}
+
+mod mail {
+    #[jointlambda::function(retry(attempts = 1))]
+    pub(crate) async fn charge() -> Result<(), u32> {
+        Err(jointlambda::call().attempt())
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod renaming {
+    use jointlambda::prelude::*;
+
+    #[function]
+    use super::billing::charge as charge_card;
+
+    const AWS: Cloud = Cloud::aws("us-east-1");
+
+    #[workflow]
+    pub(crate) async fn renewal() -> Result<(), u32> {
+        charge_card().await
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod namesakes {
+    use jointlambda::prelude::*;
+
+    #[function]
+    use super::billing::charge as charge_card;
+
+    #[function]
+    use super::mail::charge;
+
+    const AWS: Cloud = Cloud::aws("us-east-1");
+
+    /// Returns how many attempts the card and the letter have had.
+    #[workflow]
+    pub(crate) async fn dunning() -> [Option<u32>; 2] {
+        [charge_card().await.err(), charge().await.err()]
+    }
+}
+
+#[test]
+fn a_policy_follows_its_function_under_another_name() {
+    let attempts = |settings| {
+        Conditions::default().settings(settings).run::<renaming::Renewal>(()).unwrap().unwrap_err()
+    };
+
+    assert_eq!(attempts("functions.charge.attempts = 5"), 5);
+    assert_eq!(attempts("functions.'billing::charge'.attempts = 4\nfunctions.charge.attempts = 5"), 4);
+    assert_eq!(attempts("functions.charge_card.attempts = 3\nfunctions.'billing::charge'.attempts = 4"), 3);
+    assert_eq!(attempts("functions.charge_card.timeout = '9s'\nfunctions.charge.attempts = 5"), 5);
+
+    let app = AnyApp::from(AnyWorkflow::of::<renaming::Renewal>());
+    check_app(&app, "functions.charge.attempts = 5").unwrap();
+    assert!(check_app(&app, "functions.'mail::charge'.attempts = 5").is_err());
+}
+
+#[test]
+fn an_ambiguous_name_keeps_its_function_and_gets_a_warning() {
+    let attempts = |settings| Conditions::default().settings(settings).run::<namesakes::Dunning>(()).unwrap();
+    let warnings = |settings| {
+        let called = [("dunning".to_owned(), namesakes::Dunning::definition().called())].into();
+        File::read(settings).unwrap().ambiguous_functions(&called)
+    };
+
+    let by_name = "functions.charge.attempts = 5";
+    assert_eq!(attempts(by_name), [Some(2), Some(5)]);
+    assert!(
+        matches!(&warnings(by_name)[..], [one] if one.contains("billing::charge") && one.contains("mail::charge"))
+    );
+
+    let by_path = "functions.'billing::charge'.attempts = 5";
+    assert_eq!(attempts(by_path), [Some(5), Some(1)]);
+    assert_eq!(warnings(by_path), [""; 0]);
+}
+
+thread_local! {
+    static EFFECTS: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
+}
+
+#[jointlambda::workflow_mod]
+mod booking {
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow(child)]
+    pub(crate) async fn booking() {
+        reserve().await;
+    }
+
+    #[function(timeout = "5s")]
+    async fn reserve() {
+        tokio::time::sleep(std::time::Duration::from_secs(200)).await;
+        super::EFFECTS.with_borrow_mut(|effects| effects.push("booked"));
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod saga {
+    use jointlambda::{Aborted, add_compensation, child, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow(cleanup = Untrip)]
+    pub(crate) async fn trip() {
+        add_compensation::<Untrip>(1).await;
+        child::<super::booking::Booking>(()).await;
+    }
+
+    #[workflow(child)]
+    pub(crate) async fn untrip(_aborted: Aborted<u32>) {
+        release().await;
+    }
+
+    #[function(timeout = "5s")]
+    async fn release() {
+        super::EFFECTS.with_borrow_mut(|effects| effects.push("undone"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_waits_for_the_timeout_that_the_settings_give_a_child() {
+    let settings = "clouds.HOME.database = 'postgres://localhost/runs'\nfunctions.reserve.timeout = '5m'";
+    let policies = jointlambda_deploy::Policies::read(settings).unwrap();
+    let options = jointlambda::Options::default()
+        .place_family(AnyWorkflow::of::<saga::Trip>(), &|name| policies.of(name));
+
+    let clouds = Embedded::<saga::Trip>::new(Embedded::<saga::Trip>::config(), options.unwrap()).unwrap();
+    let run = clouds.client().start("trip", ()).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    clouds.client().cancel(&run).await.unwrap();
+
+    tokio::time::sleep(Duration::from_hours(1)).await;
+    assert_eq!(clouds.client().status(&run).await.unwrap(), Status::Cancelled);
+    assert_eq!(EFFECTS.take(), ["booked", "undone"]);
+}
+
+#[jointlambda::workflow_mod]
+mod banking {
+    use std::sync::Arc;
+
+    use jointlambda::{prelude::*, state};
+
+    const HOME: Cloud = Cloud::server("home");
+
+    pub(crate) trait Bank: Send + Sync {}
+    pub(crate) struct Sandbox;
+    impl Bank for Sandbox {}
+
+    #[workflow]
+    pub(crate) async fn transfer() -> Result<()> {
+        debit().await
+    }
+
+    #[function]
+    async fn debit() -> Result<()> {
+        state::<Arc<dyn Bank>>().await.map(drop)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_without_a_dependency_leaves_the_call_open_and_names_the_type_that_it_has() {
+    use std::sync::Arc;
+
+    jointlambda::provide(Arc::new(banking::Sandbox));
+    let clouds = Embedded::<banking::Transfer>::in_memory();
+    let run = clouds.client().start("transfer", ()).await.unwrap();
+
+    tokio::time::sleep(Duration::from_hours(1)).await;
+    let report = clouds.client().inspect(&run, jointlambda::runs::ValuesOf::Nothing).await.unwrap();
+    let why = &report.instances[0].stalls[0].why;
+    assert!(why.contains("dyn ") && why.contains("banking::Sandbox>"), "{why}");
+
+    jointlambda::provide::<Arc<dyn banking::Bank>>(Arc::new(banking::Sandbox));
+    clouds.follow(&run).await.unwrap().unwrap();
 }

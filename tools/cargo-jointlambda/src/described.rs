@@ -134,14 +134,6 @@ impl Described {
         self
     }
 
-    /// The names of the functions of each workflow of the program.
-    pub(crate) fn functions_by_workflow(&self) -> BTreeMap<String, Vec<String>> {
-        let own = self.functions.iter().map(|function| function.function.clone()).collect();
-        self.app
-            .as_ref()
-            .map_or_else(|| [(self.definition.name.clone(), own)].into(), |app| app.functions.clone())
-    }
-
     /// The same description as another provider's program would give it.
     pub(crate) fn for_provider(mut self, provider: Provider) -> Self {
         self.provider = provider;

@@ -201,6 +201,7 @@ impl Programs {
         for (cloud, other) in known.iter().flat_map(Settings::same) {
             notes.push(format!("the cloud `{cloud}` is the same as `{other}`: {} says so", settings::FILE));
         }
+        notes.extend(known.iter().flat_map(|settings| settings.warnings.clone()));
         if let Some(first) = descriptions.first() {
             note_missing(first, &programs, &mut notes);
             note_regions(first, &mut notes);

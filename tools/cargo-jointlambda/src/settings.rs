@@ -59,6 +59,8 @@ pub(crate) struct Settings {
     workflow: Option<String>,
     /// What the settings say about its descendants, as compact JSON.
     children: Option<String>,
+    /// What the user should correct in the file, although it works.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Settings {
@@ -77,7 +79,8 @@ impl Settings {
         let workflows = app.map_or(vec![&**name], |app| app.workflows.iter().map(String::as_str).collect());
         file.check_workflows(&workflows)?;
         file.check_events(&workflows)?;
-        file.check_functions(&described.functions_by_workflow())?;
+        file.check_functions(&described.called)?;
+        let warnings = file.ambiguous_functions(&described.called);
         let (quorum, mut sections) = (file.written_quorum(), file.clouds);
         let buckets = given(buckets, described)?;
         let declared = described.all_declared();
@@ -149,6 +152,7 @@ impl Settings {
         events.retain(|_, section| section.workflow.as_ref().is_none_or(|workflow| workflow == name));
 
         let settings = Settings {
+            warnings,
             children: children::settings(&text, &described.descendants)?,
             text,
             sections,

@@ -85,10 +85,6 @@ pub(super) struct Times {
 }
 
 impl Times {
-    pub(super) fn options(&self) -> Options {
-        self.over(Options::default())
-    }
-
     /// The flags that set these times again, each with a blank before it.
     pub(super) fn words(&self) -> String {
         let word = |flag: &str, time: Option<Duration>| {
@@ -98,7 +94,7 @@ impl Times {
     }
 
     /// Puts these times into `options`, where they are given.
-    fn over(&self, options: Options) -> Options {
+    pub(super) fn over(&self, options: Options) -> Options {
         let options = self.deadline.into_iter().fold(options, Options::deadline);
         self.retention.into_iter().fold(options, Options::retention)
     }

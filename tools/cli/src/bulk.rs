@@ -47,6 +47,8 @@ struct BulkArgs {
 #[derive(Default, Serialize)]
 struct Outcome {
     action: &'static str,
+    /// Whether `changed` only counts the runs that the command would change.
+    dry_run: bool,
     matched: usize,
     truncated: bool,
     changed: usize,
@@ -155,8 +157,13 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
     if found.unreadable > 0 {
         say(format!("note: this version cannot read {} more", figures::count(found.unreadable as u64)));
     }
-    let mut outcome =
-        Outcome { action: verb, matched: keys.len(), truncated: found.truncated, ..Outcome::default() };
+    let mut outcome = Outcome {
+        action: verb,
+        dry_run: mode == RepairMode::DryRun,
+        matched: keys.len(),
+        truncated: found.truncated,
+        ..Outcome::default()
+    };
     let is_confirmed = keys.is_empty() || args.yes || mode == RepairMode::DryRun || confirms(verb);
     if is_confirmed {
         interrupt::on_interrupt(|| say("interrupted; the same command continues with the other runs"));

@@ -236,14 +236,16 @@ fn merged(each: &[(&Cli, Vec<Finding>)]) -> Vec<Finding> {
 }
 
 fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
-    let ask = async |client: &Client| Seen::by(client, args, cli).await.map(|seen| (seen, client.deadline()));
-    let definition = cli.definition();
+    let ask = async |client: &Client| {
+        Seen::by(client, args, cli).await.map(|seen| (seen, client.deadline(), client.drawn()))
+    };
     // The settings say which clouds to ask.
     let seen = runtime()?.block_on(args.at.ask(cli, Use::Look, ask))?;
-    let (seen, deadline) = seen.map_err(|error| Trouble::of(&error))?;
+    let (seen, deadline, definition) = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", cli.command_line("resume"), args.at.words().unwrap_or_default());
     let mut findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
     findings.extend(failover(args, cli)?);
+    findings.extend(ambiguous_functions(&args.at, cli));
     #[cfg(feature = "deployed")]
     findings.extend(runtime()?.block_on(crate::quorum::findings(&args.at.deployed, cli))?);
     #[cfg(feature = "deployed")]
@@ -255,6 +257,24 @@ fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     findings.extend(children_past_deadline(cli, deadline));
     findings.extend(runtime()?.block_on(crate::prerequisites::findings(cli, args.at.runs_here())));
     Ok(findings)
+}
+
+/// A note for each `[functions.NAME]` of the settings that fits several functions of the workflow and its descendants.
+#[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there is no deployment"))]
+fn ambiguous_functions(at: &At, cli: &Cli) -> Vec<Finding> {
+    #[cfg(feature = "deployed")]
+    let named = at.deployed.file().ok().and_then(|(_, text)| crate::plan::settings_of(cli, &text).ok());
+    #[cfg(not(feature = "deployed"))]
+    let named = None;
+    let Some(file) = named.or_else(|| crate::settings_file::of_workflow(cli).ok()) else { return Vec::new() };
+
+    let family = cli
+        .workflow
+        .family()
+        .into_iter()
+        .map(|one| (one.definition.name.to_owned(), one.definition.called()));
+    let warnings = file.ambiguous_functions(&family.collect()).into_iter();
+    warnings.map(|text| Finding::note(About::Settings, text, "correct the settings")).collect()
 }
 
 /// A note for each child that names a longer deadline than this one.

@@ -8,6 +8,7 @@ use super::{
     Cli,
     exit::Trouble,
     run::{check_existing, refused},
+    settings_file::local_options,
 };
 #[cfg(unix)]
 use jointlambda_local::embedded::tables_beside;
@@ -19,7 +20,6 @@ use jointlambda_runtime::{
     backend::StoreError,
     client::{Client, RunError},
     error::Fault,
-    runtime::Options,
     untyped::AnyWorkflow,
 };
 use jointlambda_text::typable;
@@ -254,7 +254,7 @@ fn config(owner: AnyWorkflow, storage: Storage) -> Config {
 }
 
 pub(super) fn open_store(owner: AnyWorkflow, storage: Storage) -> Result<Embedded, OpenError> {
-    Embedded::of(owner, config(owner, storage), Options::default())
+    Embedded::of(owner, config(owner, storage), local_options(owner))
 }
 
 /// A store that another process has open. `None` if no process answers.
@@ -263,7 +263,7 @@ async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<P
     match jointlambda_local::backends_in_use(&config(owner, Storage::Disk(store.to_owned()))).await {
         Ok(backends) => {
             let old = tables_beside(owner.definition, &backends);
-            let client = Client::of(owner, backends, Options::default()).moved_from(old);
+            let client = Client::of(owner, backends, local_options(owner)).moved_from(old);
             Ok(Some(Place::Elsewhere(Box::new(client))))
         }
         Err(OpenError::InUse { .. }) => Ok(None),
@@ -435,7 +435,10 @@ pub(super) mod deployed {
             let Some(only) = self.target.map(Target::provider) else { return Ok(None) };
             let (mut deployed, path) = match self.checked_database()? {
                 Some(address) => {
-                    let deployed = deployment::Deployed::on_database(address, cli.definition());
+                    let deployed =
+                        deployment::Deployed::on_database(address, cli.definition()).and_then(|deployed| {
+                            deployed.with_policies(cli.workflow, &settings_file::policies(cli.workflow))
+                        });
                     (deployed.map_err(|error| Trouble::of(&error))?, PathBuf::from(FILE))
                 }
                 None => self.read(cli)?,

@@ -29,7 +29,6 @@ use jointlambda_runtime::{
     RunReport, Status, Which,
     client::Client,
     definition::{CloudDef, CloudIndex, Definition, FunctionIndex, NodeIndex},
-    runtime::Options,
     untyped::AnyInput,
 };
 use jointlambda_settings::{FILE, File, Mistake, Placement, for_workflow, with_placement};
@@ -141,10 +140,11 @@ struct PlanFacts<'t> {
 
 /// Finds plans, and reports them.
 pub(super) fn plan(args: &PlanArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
-    // A plan chooses among the clouds that the source allows. Of the placement in the settings, only the state stays.
+    // A plan chooses among the clouds that the source allows. Of the placement in the settings, only the state and the policies stay.
     let settings = args.settings(cli)?;
-    let state = Placement { state: settings.state, ..Placement::default() };
-    let own = cli.definition().placed(&state).map_err(|error| Trouble::of(&error))?;
+    let Placement { state, policies, .. } = settings.placement_with_policies();
+    let kept = Placement { state, policies, ..Placement::default() };
+    let own = cli.definition().placed(&kept).map_err(|error| Trouble::of(&error))?;
 
     let text = args.input.as_ref().map(|argument| input::read(argument, io::stdin().lock())).transpose()?;
     let input = || (cli.parse)(text.as_deref().unwrap_or_default(), cli.workflow.parameters());
@@ -387,8 +387,8 @@ fn probe(cli: &Cli, input: &dyn Fn() -> Result<AnyInput, Trouble>) -> Result<Vec
     let inputs = (0..=PROBES).map(|_| input()).collect::<Result<Vec<_>, _>>()?;
     let config = config_of(cli.definition());
     runtime()?.block_on(async {
-        let clouds =
-            Embedded::of(cli.workflow, config, Options::default()).map_err(|error| Trouble::of(&error))?;
+        let clouds = Embedded::of(cli.workflow, config, crate::settings_file::local_options(cli.workflow))
+            .map_err(|error| Trouble::of(&error))?;
         let sample = clouds.sample_any(inputs, PROBES).await.map_err(|error| Trouble::of(&error))?;
         Ok(sample.reports)
     })

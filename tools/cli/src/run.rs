@@ -171,7 +171,7 @@ pub(super) async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Resul
             seed: random::rng().u64(..),
             ..config_of(owner.definition)
         };
-        match Embedded::of(owner, config, args.times.options()) {
+        match Embedded::of(owner, config, args.times.over(crate::settings_file::local_options(owner))) {
             Err(OpenError::InUse { .. }) if tries < TRIES => tokio::time::sleep(PAUSE).await,
             opened => return opened.map_err(|error| refused(&error)),
         }

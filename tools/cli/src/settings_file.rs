@@ -1,13 +1,19 @@
 //! Finds the settings file of a command, and the signing secret of the deployment that the file describes.
 
 use std::{
+    collections::BTreeMap,
     env, fs,
     path::{Path, PathBuf},
+    sync::{Mutex, Once, PoisonError},
 };
 
-use jointlambda_settings::{File, deploy::file_name};
+use jointlambda_runtime::{Options, untyped::AnyWorkflow};
+use jointlambda_settings::{FILE, File, Policies, deploy::file_name};
 
-use crate::{Cli, exit::Trouble};
+use crate::{
+    Cli,
+    exit::{Trouble, say},
+};
 
 /// The variable with the path of the settings, if no flag names them.
 const SETTINGS: &str = "JOINTLAMBDA_SETTINGS";
@@ -39,6 +45,44 @@ pub(crate) fn of_workflow(cli: &Cli) -> Result<File, Trouble> {
     let text = fs::read_to_string(&path)
         .map_err(|error| Trouble::new(format!("failed to read {}: {error}", path.display())))?;
     crate::plan::settings_of(cli, &text).map_err(|error| Trouble::of_settings(&error, &path))
+}
+
+/// The options of a workflow on embedded clouds. Its functions have the timeouts and retries of the package's settings.
+pub(crate) fn local_options(workflow: AnyWorkflow) -> Options {
+    local(workflow).1
+}
+
+/// The same timeouts and retries, for the database that `--database` names.
+#[cfg(feature = "deployed")]
+pub(crate) fn policies(workflow: AnyWorkflow) -> Policies {
+    local(workflow).0
+}
+
+/// Reads the package's policies, and applies them. A command that names no deployment needs no settings, so a mistake in them only
+/// gets a warning.
+fn local(workflow: AnyWorkflow) -> (Policies, Options) {
+    // A definition with policies is never freed, and the web UI opens a store for each request.
+    static APPLIED: Mutex<BTreeMap<&str, (Policies, Options)>> = Mutex::new(BTreeMap::new());
+    static WARNED: Once = Once::new();
+
+    let apply = || -> Result<_, String> {
+        let Some(path) = named(None, None).or_else(|| of_package(None)) else {
+            return Ok(Default::default());
+        };
+        let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
+        let policies = Policies::read(&text).map_err(|mistake| mistake.what)?;
+
+        let options = Options::default().place_family(workflow, &|name| policies.of(name));
+        Ok((policies, options.map_err(|error| error.to_string())?))
+    };
+    let without = |why| {
+        WARNED
+            .call_once(|| say(format!("warning: the timeouts and retries of {FILE} are not applied: {why}")));
+        Default::default()
+    };
+
+    let mut applied = APPLIED.lock().unwrap_or_else(PoisonError::into_inner);
+    applied.entry(workflow.type_name).or_insert_with(|| apply().unwrap_or_else(without)).clone()
 }
 
 /// Parses the value of `--stage`, which becomes part of a file's name.

@@ -5,20 +5,21 @@ use std::{error::Error as StdError, time::Duration};
 
 use futures_util::future::BoxFuture;
 use jointlambda_runtime::untyped::AnyWorkflow;
+use jointlambda_settings::Policies;
 use tokio::time::timeout;
 
 use super::{
     exit::{Trouble, one_line, say},
     place::deployed::Deployed,
 };
-use crate::Cli;
+use crate::{Cli, settings_file};
 
 /// How long the workers may take to stop before the command says why it waits.
 const QUIET_STOP: Duration = Duration::from_secs(1);
 
 /// Starts workers in this process that take all events of a workflow from the database at an address. Only
 /// programs with the feature `server` have this.
-pub type Start = fn(AnyWorkflow, String) -> Starting;
+pub type Start = fn(AnyWorkflow, String, Policies) -> Starting;
 
 /// Workers that are starting.
 pub type Starting = BoxFuture<'static, Result<Workers, Box<dyn StdError + Send + Sync>>>;
@@ -43,7 +44,9 @@ pub(super) async fn beside<I, T>(
     let (Some(address), Some(start)) = (place.checked_database()?, cli.workers) else {
         return what(input()?).await;
     };
-    let started = start(cli.workflow, address.to_owned()).await.map_err(|error| Trouble::of(&*error))?;
+    let started = start(cli.workflow, address.to_owned(), settings_file::policies(cli.workflow))
+        .await
+        .map_err(|error| Trouble::of(&*error))?;
     let Workers { ended, mut stop } = started;
     let input = input();
     let done = tokio::select! {

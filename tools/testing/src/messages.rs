@@ -21,6 +21,7 @@ use crate::{
     Conditions,
     harness::{CLIENT_TRIES, Harness},
     inboxes::Letter,
+    published::Collector,
 };
 
 /// The key of the test's run, unless it chooses another.
@@ -124,8 +125,8 @@ impl Conditions {
         self.messages.0.iter().cloned().map(letter).collect()
     }
 
-    /// Sends the messages of a run that has `begun`. A recipient that has not started delays no other. Returns the keys of
-    /// the runs of the `series` that have got any.
+    /// Sends the messages of a run that has `begun`. A recipient that has not started delays no other. The runs of the `series`
+    /// that get any are added to the collector.
     ///
     /// # Errors
     /// A run can never accept a message.
@@ -134,11 +135,10 @@ impl Conditions {
         workflow: AnyWorkflow,
         harness: &Harness,
         begun: Instant,
-        series: Option<&Series>,
-    ) -> Result<Vec<String>, String> {
+        series: Option<(&Series, &Collector)>,
+    ) -> Result<(), String> {
         let recipients: BTreeSet<_> = self.messages.0.iter().map(|message| &message.to).collect();
         let each = recipients.into_iter().map(async |to| {
-            let mut keys = Vec::new();
             for (id, message) in self.messages.0.iter().enumerate().filter(|(_, message)| message.to == *to) {
                 sleep_until(begun + message.after).await;
                 let client = Client::clone(&harness.client);
@@ -147,15 +147,17 @@ impl Conditions {
                         client.for_workflow(started(workflow, harness, key, message.topic).await),
                         key.clone(),
                     ),
-                    (None, Some(series)) => Recipient::Series(series.clone()),
+                    (None, Some((series, _))) => Recipient::Series(series.clone()),
                     (None, None) => Recipient::Run(client, self.run_key().to_owned()),
                 };
-                keys.extend(message.send(&recipient, &harness.faults, id).await?.filter(|_| to.is_none()));
+                let key = message.send(&recipient, &harness.faults, id).await?;
+                if let (Some(key), None, Some((_, collector))) = (key, to, series) {
+                    collector.add_run(&key);
+                }
             }
-            keys.dedup();
-            Ok::<_, String>(keys)
+            Ok::<_, String>(())
         });
-        Ok(try_join_all(each).await?.concat())
+        try_join_all(each).await.map(drop)
     }
 }
 

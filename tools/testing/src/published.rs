@@ -1,10 +1,10 @@
 //! What a run has shown the people in front of it: its replies and its streams.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    Client, FollowError, Travel,
+    Client, FollowError, Status, Travel,
     stream::Stream,
     testing::{decode_value, replies_of},
     topic::Topic,
@@ -45,30 +45,104 @@ pub(crate) struct Published {
     streams: BTreeMap<String, Vec<Vec<String>>>,
 }
 
-impl Published {
-    /// Reads the rows of some runs.
-    pub(crate) async fn of(
-        workflow: AnyWorkflow,
-        client: &Client,
-        keys: &[String],
-    ) -> Result<Self, FollowError> {
-        let mut published = Published::default();
-        for (run, key) in keys.iter().enumerate() {
-            for topic in workflow.topics_with_replies() {
-                for (position, reply) in replies_of(client, key, topic).await? {
-                    published.add_reply(topic, (run, position), reply);
+/// Collects what the runs of a test publish. A test may last for months, so a run may be gone before its end.
+#[derive(Default)]
+pub(crate) struct Collector {
+    /// The keys of the runs in order, each with what it has published, once that was read.
+    runs: RefCell<Vec<(String, Option<Published>)>>,
+}
+
+impl Collector {
+    /// Adds a run, unless it is known.
+    pub(crate) fn add_run(&self, key: &str) {
+        let mut runs = self.runs.borrow_mut();
+        if runs.iter().all(|(known, _)| known != key) {
+            runs.push((key.to_owned(), None));
+        }
+    }
+
+    pub(crate) fn last_key(&self) -> Option<String> {
+        self.runs.borrow().last().map(|(key, _)| key.clone())
+    }
+
+    /// Reads each run soon after its end. Returns only with an error.
+    pub(crate) async fn watch(&self, workflow: AnyWorkflow, client: &Client) -> FollowError {
+        /// The rows of a run stay for at least an hour after its end.
+        const EVERY: Duration = Duration::from_mins(50);
+
+        if workflow.topics_with_replies().chain(workflow.streams()).next().is_none() {
+            return std::future::pending().await;
+        }
+        loop {
+            tokio::time::sleep(EVERY).await;
+
+            for (at, key) in self.unread() {
+                let status = client.status(&client.run_id(&key)).await;
+                if status.is_ok_and(|status| !matches!(status, Status::Running | Status::Cancelling)) {
+                    match Published::of(workflow, client, &key).await {
+                        Ok(published) => self.runs.borrow_mut()[at].1 = Some(published),
+                        Err(error) => return error,
+                    }
                 }
             }
-            for stream in workflow.streams() {
-                let mut follower = client.follow_named::<Box<RawValue>>(key, stream, 0).await?;
-                let mut texts = BTreeMap::<_, Vec<_>>::new();
-                while let Some(part) = follower.try_next().await? {
-                    let text = texts.entry(part.call).or_default();
-                    text.retain(|_| !part.replaces);
-                    text.extend(part.chunks.iter().map(|chunk| chunk.get().to_owned()));
-                    if part.done {
-                        published.add_text(stream, text.clone());
-                    }
+        }
+    }
+
+    /// Reads the remaining runs, and returns what all have published.
+    pub(crate) async fn finish(
+        &self,
+        workflow: AnyWorkflow,
+        client: &Client,
+    ) -> Result<Published, FollowError> {
+        let mut all = Published::default();
+
+        for (run, (key, published)) in self.runs.take().into_iter().enumerate() {
+            let Published { replies, streams } = match published {
+                Some(published) => published,
+                None => Published::of(workflow, client, &key).await?,
+            };
+            for (topic, replies) in replies {
+                replies
+                    .into_iter()
+                    .for_each(|((_, position), reply)| all.add_reply(&topic, (run, position), reply));
+            }
+            streams
+                .into_iter()
+                .for_each(|(stream, texts)| all.streams.entry(stream).or_default().extend(texts));
+        }
+        Ok(all)
+    }
+
+    fn unread(&self) -> Vec<(usize, String)> {
+        let runs = self.runs.borrow();
+        runs.iter()
+            .enumerate()
+            .filter(|(_, (_, read))| read.is_none())
+            .map(|(at, (key, _))| (at, key.clone()))
+            .collect()
+    }
+}
+
+impl Published {
+    /// Reads the rows of one run.
+    async fn of(workflow: AnyWorkflow, client: &Client, key: &str) -> Result<Self, FollowError> {
+        let mut published = Published::default();
+
+        for topic in workflow.topics_with_replies() {
+            for (position, reply) in replies_of(client, key, topic).await? {
+                published.add_reply(topic, (0, position), reply);
+            }
+        }
+
+        for stream in workflow.streams() {
+            let mut follower = client.follow_named::<Box<RawValue>>(key, stream, 0).await?;
+            let mut texts = BTreeMap::<_, Vec<_>>::new();
+            while let Some(part) = follower.try_next().await? {
+                let text = texts.entry(part.call).or_default();
+                text.retain(|_| !part.replaces);
+                text.extend(part.chunks.iter().map(|chunk| chunk.get().to_owned()));
+                if part.done {
+                    published.add_text(stream, text.clone());
                 }
             }
         }

@@ -38,10 +38,9 @@ impl PureCalls {
 
     /// Repeats each call twice. Returns the names of the functions with different results for the same
     /// arguments.
-    pub(crate) async fn differing(self, workflow: AnyWorkflow) -> BTreeSet<&'static str> {
+    pub(crate) async fn differing(self, family: &[AnyWorkflow]) -> BTreeSet<&'static str> {
         let mut differing = BTreeSet::new();
         let calls = self.calls.take();
-        let family = workflow.family();
         for (of, function, args) in &calls {
             let Some(&workflow) = family.iter().find(|one| one.definition.name == *of) else { continue };
             let name = workflow.definition.functions[usize::from(*function)].name;

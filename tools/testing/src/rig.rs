@@ -44,9 +44,9 @@ static IO: LazyLock<Runtime> = LazyLock::new(|| {
 
 /// The rig of one run.
 pub(crate) struct Around {
-    /// The workflow and its descendants.
+    /// The workflow and its descendants, with the settings of the test.
     family: Vec<AnyWorkflow>,
-    /// Those of the workflow. Its descendants have the defaults.
+    /// The options of the workflow.
     options: Options,
     mocks: Mocks,
     inboxes: RefCell<Inboxes>,
@@ -74,9 +74,11 @@ impl Around {
     pub(crate) fn functions(conditions: &Conditions, workflow: AnyWorkflow) -> (Rc<Self>, Subscription) {
         let family = workflow.family();
         conditions.mocks.check(&family);
+        let options = conditions.options(&family);
+
         let around = Rc::new(Around {
-            options: conditions.options(&family),
-            family,
+            family: options.family_of(workflow),
+            options,
             inboxes: RefCell::new(Inboxes::new(conditions.address(workflow), conditions.letters(workflow))),
             delivered: Arc::default(),
             root: conditions.address(workflow),
@@ -97,12 +99,9 @@ impl Around {
 
     /// A function as the workflow or one of its descendants has it. They may import it under another name.
     fn definition_of(&self, function: &Known) -> Option<&'static FunctionDef> {
-        let path = (function.path)();
-        let mut functions = self.family.iter().flat_map(AnyWorkflow::functions_with_paths);
-        let is_it = |(def, imported): &(&FunctionDef, Option<&str>)| {
-            imported.map_or_else(|| name_in(def.name) == name_in(path), |imported| imported == path)
-        };
-        functions.find(is_it).map(|(def, _)| def)
+        let path = (function.path)().replace("r#", "");
+        let mut functions = self.family.iter().flat_map(|workflow| workflow.definition.functions);
+        functions.find(|def| def.path == path)
     }
 
     fn workflow_of(&self, run: &Address) -> Option<AnyWorkflow> {
@@ -111,7 +110,7 @@ impl Around {
 
     /// How long a store would keep a detached run.
     fn lifetime_of(&self, run: &Address) -> Option<Duration> {
-        let options = if run.0 == self.root.0 { &self.options } else { &Options::default() };
+        let options = if run.0 == self.root.0 { &self.options } else { &self.options.of_child(run.0) };
         Some(options.lifetime_of(self.workflow_of(run)?))
     }
 

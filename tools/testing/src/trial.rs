@@ -39,7 +39,7 @@ use crate::{
     cancel::{Canceller, When},
     harness::{Harness, Idle, LATEST, Parts, Release},
     losses::{Losses, position_of},
-    published::Published,
+    published::{Collector, Published},
     purity::PureCalls,
     rig::Around,
 };
@@ -254,7 +254,8 @@ impl<'c> Trials<'c> {
             let attempt = virtual_time(0, self.attempt(&self.conditions.schedule, self.conditions.cancel));
             let differing = virtual_time(0, async {
                 let _rig = Around::functions(self.conditions, self.workflow);
-                calls.differing(self.workflow).await
+                let options = self.conditions.options(&self.workflow.family());
+                calls.differing(&options.family_of(self.workflow)).await
             });
             (attempt, differing)
         });
@@ -335,28 +336,30 @@ impl<'c> Trials<'c> {
         };
         let (faults, starting) = (&harness.faults, Arc::default());
         let _answering = self.conditions.answers.by(&harness.client, faults, &starting);
+        let collector = Collector::default();
         let run = async {
             trial.losses.until_home_is_back(self.workflow.definition).await;
             match &self.begin {
-                Begin::Input(input) if self.conditions.is_series => self.run_series(&harness, input).await,
+                Begin::Input(input) if self.conditions.is_series => {
+                    self.run_series(&harness, input, &collector).await
+                }
                 _ => {
-                    let ended =
-                        self.run_once(&harness, starting.write().await, trial.canceller.clone()).await?;
-                    Ok((ended, vec![self.conditions.run_key().to_owned()]))
+                    collector.add_run(self.conditions.run_key());
+                    self.run_once(&harness, starting.write().await, trial.canceller.clone()).await
                 }
             }
         };
-        let (ended, keys) = tokio::select! {
+        let unread = |error| format!("failed to read what the run has published: {error}");
+        let ended = tokio::select! {
             biased;
             never = trial.losses.happen() => match never {},
             never = trial.release(&harness) => match never {},
             ended = run => ended?,
+            error = collector.watch(self.workflow, &harness.observer) => return Err(unread(error)),
         };
         let points = trial.canceller.as_ref().map_or(0, Canceller::points);
         harness.drain_events().await;
-        let published = Published::of(self.workflow, &harness.observer, &keys).await;
-        let published =
-            published.map_err(|error| format!("failed to read what the run has published: {error}"))?;
+        let published = collector.finish(self.workflow, &harness.observer).await.map_err(unread)?;
         let broken = |why| format!("the run broke a promise of jointlambda's: {why}");
         harness.check().map_err(broken)?;
         let mut calls = around.calls();
@@ -423,26 +426,28 @@ impl<'c> Trials<'c> {
         }
     }
 
-    /// Sends all messages to a series, and waits for the end of the run that has got the last one. Also returns the keys of
-    /// the runs that have got any.
+    /// Sends all messages to a series, and waits for the end of the run that has got the last one.
     async fn run_series(
         &self,
         harness: &Harness,
         input: &MakeInput,
-    ) -> Result<(Result<AnyOutput, RunError>, Vec<String>), String> {
+        collector: &Collector,
+    ) -> Result<Result<AnyOutput, RunError>, String> {
         let input = input.clone();
         let series = harness.client.series(self.conditions.run_key()).or_start_with(move || Ok(input()));
-        let keys = tokio::select! {
+        tokio::select! {
             biased;
-            keys = self.conditions.send_all(self.workflow, harness, Instant::now(), Some(&series)) => keys?,
+            sent = self.conditions.send_all(self.workflow, harness, Instant::now(), Some((&series, collector))) => sent?,
             never = harness.sweep_for_ever() => match never {},
-        };
-        let last = keys.last().ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
-        let ended = harness.any_ends_of(&[harness.client.run_id(last)]).await?.remove(0);
+        }
+        let last = collector
+            .last_key()
+            .ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
+        let ended = harness.any_ends_of(&[harness.client.run_id(&last)]).await?.remove(0);
         if self.workflow.cleanup().is_some() {
             _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
         }
-        Ok((ended, keys))
+        Ok(ended)
     }
 }
 

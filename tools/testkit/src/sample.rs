@@ -28,6 +28,7 @@ const fn function(name: &'static str, on: u16, doc: &'static str) -> FunctionDef
         image: false,
         is_limited: false,
         has_transaction: false,
+        path: "",
         line: None,
         batch: None,
     }

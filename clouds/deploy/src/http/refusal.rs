@@ -79,7 +79,9 @@ impl From<Unread> for Refusal {
 impl From<StartError> for Refusal {
     fn from(error: StartError) -> Self {
         let status = match error {
-            StartError::OtherInput { .. } | StartError::OtherDeployment { .. } => StatusCode::CONFLICT,
+            StartError::OtherInput { .. }
+            | StartError::OtherDeployment { .. }
+            | StartError::KeyOfSeries { .. } => StatusCode::CONFLICT,
             StartError::BadKey { .. } => StatusCode::NOT_FOUND,
             StartError::Fault(ref fault) if fault.is_damage() => return Refusal::damaged(),
             StartError::BadContext { .. } | StartError::Fault(Fault::Value { .. }) => {

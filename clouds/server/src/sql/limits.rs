@@ -31,6 +31,14 @@ delete from jl.limit_waiters where call = any(array(
     select w.call from unnest($1::text[]) p(prefix), lateral (
         select call from jl.limit_waiters where call >= prefix and call < prefix || chr(127) for update skip locked) w))";
 
+/// The waiter may have been invited already, and is then an event without a function.
+const TAKE_BACK: &str = "\
+with waiter as (delete from jl.limit_waiters where call = $1::text) delete from jl.events where function = ''";
+
+/// An old database that was made read-only runs no call.
+const IS_IN_USE: &str =
+    "select to_regproc('jl.limit_step') is not null and not current_setting('transaction_read_only')::bool";
+
 const HAS_TABLES: &str = "select to_regproc('jl.limit_step') is not null";
 
 macro_rules! loads {
@@ -121,6 +129,16 @@ pub(crate) async fn withdraw_all(pool: &Arc<Pool>, runs: Vec<String>) -> Result<
         pool.ask(WITHDRAW_ALL, values![runs]).await?;
     }
     Ok(())
+}
+
+/// Removes the waiter that a call of another database has left.
+pub(crate) async fn take_back(pool: &Arc<Pool>, call: String) -> Result<(), StoreError> {
+    Ok(pool.ask(TAKE_BACK, values![call]).await.map(drop)?)
+}
+
+/// Whether the database has limits, and can admit calls.
+pub(crate) async fn is_in_use(pool: &Arc<Pool>) -> Result<bool, StoreError> {
+    Ok(pool.ask(IS_IN_USE, Vec::new()).await?.first().is_some_and(|row| row.get(0)))
 }
 
 pub(crate) async fn has_tables(pool: &Arc<Pool>) -> Result<bool, StoreError> {

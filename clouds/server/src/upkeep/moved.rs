@@ -22,6 +22,7 @@ use jointlambda_settings::database::in_schema;
 const RECORD: &str = "\
 insert into jl.rows (key, looked_at, bytes, expires_at) values ($1::text, (extract(epoch from now()) * 1000)::int8 + $2::int8, 0, 0)
 on conflict do nothing";
+const IS_RECORDED: &str = "select 1 from jl.rows where key = $1::text";
 const FIND: &str = "\
 select to_char(to_timestamp(looked_at / 1000) at time zone 'UTC', 'YYYY-MM-DD') from jl.rows
 where key = $1::text and looked_at > (extract(epoch from now()) * 1000)::int8";
@@ -42,6 +43,11 @@ const FENCE_KEPT_FOR: Duration = Duration::from_hours(24);
 /// `kept` is how long the rows of a run stay after its start.
 pub(crate) async fn record(pool: &Arc<Pool>, names: &Names, kept: Duration) -> Result<(), StoreError> {
     Ok(pool.ask(RECORD, values![key(names), ms(kept)]).await.map(drop)?)
+}
+
+/// Whether workers have run here with `moved_from` before.
+pub(crate) async fn is_recorded(pool: &Arc<Pool>, names: &Names) -> Result<bool, StoreError> {
+    Ok(!pool.ask(IS_RECORDED, values![key(names)]).await?.is_empty())
 }
 
 /// The day until which an earlier database may have keys.

@@ -19,7 +19,8 @@ use jointlambda_deploy::{
 };
 use jointlambda_providers::{Provider, deployed::objects_kept};
 use jointlambda_runtime::{
-    Client, Fusion, app::AnyApp, definition::fusion_plan::Processes, runtime::Runtime, untyped::AnyWorkflow,
+    Client, Fusion, app::AnyApp, backend::StoreError, definition::fusion_plan::Processes, error::chain,
+    runtime::Runtime, untyped::AnyWorkflow,
 };
 use jointlambda_settings::database::{Url, urls};
 
@@ -88,7 +89,8 @@ impl Deployment {
                 let secret = urls.first().filter(|_| urls.iter().any(|url| url.has_password));
                 let public = secret
                     .map_or_else(|| address.clone(), |url| format!("postgres://localhost/{}", url.name));
-                (Deployed::on_database(&public, workflow.definition)?, secret.and(Some(address)))
+                let deployed = Deployed::on_database(&public, workflow.definition)?;
+                (deployed.with_policies(workflow, &settings.policies)?, secret.and(Some(address)))
             }
         })
     }
@@ -114,10 +116,16 @@ impl Deployment {
             return Ok(());
         }
 
-        match self.has_old_tables {
-            true => Ok(moved::record(&database.pool, names, self.upkeep.kept).await?),
-            false => Ok(moved::check(&database.pool, names).await?),
+        if !self.has_old_tables {
+            return Ok(moved::check(&database.pool, names).await?);
         }
+
+        // Later workers copy nothing, because an operator may have changed the rules since.
+        if self.own.shard() == 0 && !moved::is_recorded(&database.pool, names).await? {
+            let inherited = self.runtime.inherit_rules_of_limits().await;
+            inherited.map_err(|fault| StoreError::Unavailable(chain(&fault)))?;
+        }
+        Ok(moved::record(&database.pool, names, self.upkeep.kept).await?)
     }
 
     /// Checks that the descendants of the workflow find the rows that it writes for them.

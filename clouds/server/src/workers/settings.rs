@@ -3,7 +3,7 @@
 use std::{fmt, net::SocketAddr, time::Duration};
 
 use jointlambda_deploy::Platform;
-use jointlambda_settings::File;
+use jointlambda_settings::{File, Policies};
 
 use crate::{backend::PLATFORM, upkeep::schema::Durability};
 
@@ -23,6 +23,8 @@ const SHORTEST_LEASE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub(crate) source: Source,
+    /// The timeouts and retries, if the source is no settings file.
+    pub(crate) policies: Policies,
     pub(crate) platforms: Vec<Platform>,
     pub(crate) cloud: Option<String>,
     pub(crate) only: Vec<String>,
@@ -80,6 +82,7 @@ impl Settings {
     fn of(source: Source) -> Self {
         Settings {
             source,
+            policies: Policies::default(),
             platforms: vec![PLATFORM],
             cloud: None,
             only: Vec::new(),
@@ -103,6 +106,13 @@ impl Settings {
     #[must_use]
     pub fn without_schedules(self) -> Self {
         Settings { runs_schedules: false, ..self }
+    }
+
+    /// Gives the workers of [`database`](Self::database) the timeouts and retries of a settings file.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn policies(self, policies: Policies) -> Self {
+        Settings { policies, ..self }
     }
 
     /// The providers that the program can use. You need this if the workflow also has functions elsewhere.

@@ -87,7 +87,7 @@ impl<W> Client<W> {
                 ));
             }
         }
-        Ok(limits.limiter().change(name, key, change).await?)
+        Ok(limits.change(name, key, change).await?)
     }
 }
 

@@ -200,6 +200,17 @@ impl<'a> Message<'a> {
 }
 
 impl Accepted {
+    fn new(run: &Run, topic: &TopicRecord, position: u32, message: &Message<'_>, restarts: u64) -> Self {
+        Accepted {
+            key: run.record.key.clone(),
+            actor: run.actor.clone(),
+            topic: topic.name.clone(),
+            position,
+            id: Digest::of(message.id.as_bytes()),
+            restarts,
+        }
+    }
+
     /// Fails if a failover has lost the message. Another one may have its position now.
     pub(in crate::client) async fn check_is_kept(&self, core: &Core) -> Result<(), Fault> {
         if core.rows().restarts() == self.restarts {
@@ -265,14 +276,7 @@ impl Core {
             let (rows, run) = (self.rows(), self.run_id(key));
             let restarts = rows.restarts();
             let run = rows.latest(&run).await?.ok_or_else(|| SendError::NoSuchRun(key.to_owned()))?;
-            let accepted = |topic: &TopicRecord, position| Accepted {
-                key: run.record.key.clone(),
-                actor: run.actor.clone(),
-                topic: topic.name.clone(),
-                position,
-                id: Digest::of(message.id.as_bytes()),
-                restarts,
-            };
+            let accepted = |topic, position| Accepted::new(&run, topic, position, &message, restarts);
 
             let (known, shape) = (run.record.relations.topics.iter(), message.of_type.id());
             let topic = known.clone().find(|known| self.runtime.is_one_topic(&known.name, message.topic));
@@ -309,6 +313,30 @@ impl Core {
             let known = known.filter(|known| !known.shapes.is_empty()).map(|known| known.name.clone());
             Err(SendError::NoSuchTopic { topic: message.topic.to_owned(), known: known.collect() })
         })
+    }
+
+    /// Reads where a run in this client's table has stored a message, if it has.
+    pub(in crate::client) async fn find_message(
+        &self,
+        key: &str,
+        message: &Message<'_>,
+    ) -> Result<Option<Accepted>, SendError> {
+        let restarts = self.rows().restarts();
+        let Some(run) = self.rows().latest(&self.run_id(key)).await? else { return Ok(None) };
+        let mut topics = run.record.relations.topics.iter();
+        let Some(topic) = topics.find(|known| self.runtime.is_one_topic(&known.name, message.topic)) else {
+            return Ok(None);
+        };
+
+        let (entry, content) = message.entry();
+        match topics::messages(&self.runtime, &run.actor, &topic.name)
+            .find(&entry, content, topic.capacity)
+            .await?
+        {
+            Appended::At(position) => Ok(Some(Accepted::new(&run, topic, position, message, restarts))),
+            Appended::OtherContent(_) => Err(SendError::OtherMessage),
+            Appended::Closed | Appended::Full | Appended::Missing => Ok(None),
+        }
     }
 
     /// Stores a message, unless it is stored. Returns its position. If the run cannot read it, this only looks for it.

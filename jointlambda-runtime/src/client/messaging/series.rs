@@ -195,16 +195,17 @@ impl Sender<'_> {
             None => self.rows.current().await?.ok_or_else(|| self.no_open_run())?,
         };
         let (mut member, until) =
-            (self.rows.first_try(self.message.id, now).await?, Instant::now() + PATIENCE);
+            (self.rows.first_try(self.message.topic, self.message.id, now).await?, Instant::now() + PATIENCE);
         loop {
             let key = member.key(self.rows.key);
             let sent = self.core.send(&key, self.message.clone()).await;
             let was_ended = matches!(sent, Err(SendError::Ended(_)));
             let refusal = match sent {
-                Err(SendError::NoSuchRun(_)) if Instant::now() < until => {
-                    self.start(member).await?;
-                    continue;
-                }
+                Err(SendError::NoSuchRun(_)) if Instant::now() < until => match self.start(member).await {
+                    Ok(()) => continue,
+                    Err(SendError::Purged) => return self.find_after(member).await,
+                    Err(error) => return Err(error),
+                },
                 Err(SendError::NoSuchRun(_)) => return Err(SendError::Closing),
                 Err(refusal @ (SendError::NoSuchTopic { .. } | SendError::OtherType)) => Some(refusal),
                 Err(SendError::Ended(_) | SendError::Closed | SendError::Full { .. }) => None,
@@ -230,6 +231,14 @@ impl Sender<'_> {
                 Err(_) => member = member.next(),
             }
         }
+    }
+
+    /// Looks for the message in the run after one that is gone. An id names the run that was current when it was first sent. That run
+    /// may have ended long before, and so is removed while the id still counts.
+    async fn find_after(&self, gone: Member) -> Result<Accepted, SendError> {
+        let key = gone.next().key(self.rows.key);
+        let core = self.core.holding(&self.core.run_id(&key)).await?;
+        core.find_message(&key, &self.message).await?.ok_or(SendError::Purged)
     }
 
     /// Starts a missing run, with the message. If another sender is faster, its input counts.

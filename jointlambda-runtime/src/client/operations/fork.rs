@@ -54,6 +54,9 @@ impl Core {
         Box::pin(async move {
             repair.check().map_err(RepairError::Refused)?;
             check_key(key).map_err(|bad| RepairError::Refused(bad.to_string()))?;
+            if self.runtime.code.links.reserves_key(key) {
+                return refuse("the key of the fork belongs to a run of a series: use another key");
+            }
             if !repair.back_to.is_empty() {
                 return refuse("a fork begins at its own call, and goes back to no other");
             }

@@ -56,10 +56,7 @@ impl Core {
         repair: &Repair,
     ) -> Result<Option<(String, Entry)>, Fault> {
         let Some(cell) = self.last_repaired(run, repair).await? else { return Ok(None) };
-        let key: String = cell.value()?;
-        if key.is_empty() || key == run.record.key {
-            return Ok(None);
-        }
+        let Some(key) = key_in(&cell, run)?.filter(|key| *key != run.record.key) else { return Ok(None) };
 
         let Some(earlier) = self.rows().latest(&self.run_id(&key)).await? else { return Ok(None) };
         if !self.rows().has_begun_handover(&earlier).await? {
@@ -71,11 +68,14 @@ impl Core {
 
     /// Lets the later runs of a series find the one that is about to be repaired.
     pub(super) async fn note_repair(&self, run: &Run, repair: &Repair) -> Result<(), Fault> {
+        let Some((_, member)) = Member::of(&run.record.key) else { return Ok(()) };
+
         // The same repair may be in flight in another process.
         for _ in 0..2 {
             let Some(cell) = self.last_repaired(run, repair).await? else { return Ok(()) };
-            if cell.value::<String>()? == run.record.key
-                || cell.swap_until(&run.record.key, run.expires_at).await?
+            // No purge can delete a cell, so the value leaves out the key of the series.
+            if key_in(&cell, run)?.as_ref() == Some(&run.record.key)
+                || cell.swap_until(&member.key(""), run.expires_at).await?
             {
                 return Ok(());
             }
@@ -83,10 +83,18 @@ impl Core {
         Err(StoreError::Throttled.into())
     }
 
-    /// The cell with the key of the run for which a repair was last tried. `None` outside of a series.
+    /// The cell that names the run for which a repair was last tried. `None` outside of a series.
     async fn last_repaired(&self, run: &Run, repair: &Repair) -> Result<Option<Cell<'_>>, Fault> {
         let Some((series, _)) = Member::of(&run.record.key) else { return Ok(None) };
         let name = format!("repair\n{}\n{}\n{series}", repair.id(), self.runtime.definition.name);
         Cell::read(&self.runtime, &name).await.map(Some)
     }
+}
+
+/// The key of the run that such a cell names, in the series of `run`. The release 419de30 has stored the whole key.
+fn key_in(cell: &Cell<'_>, run: &Run) -> Result<Option<String>, Fault> {
+    let stored: String = cell.value()?;
+    Ok(Member::of(&run.record.key)
+        .zip(Member::of(&stored))
+        .map(|((series, _), (_, member))| member.key(series)))
 }

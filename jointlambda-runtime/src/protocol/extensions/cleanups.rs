@@ -2,11 +2,16 @@
 
 use super::{delivery::sweepers::SweeperOf, related_runs};
 use crate::{
-    error::Fault,
+    error::{Fault, chain},
+    id::RowKey,
     runtime::{Runtime, actor::Actor},
     store::runs::{Run, Stage},
+    time::DAY_MS,
     wire::envelope::{Ended, Ending, Task},
 };
+
+/// How long a cleanup run that has failed waits for an operator.
+const FAILED_KEPT_FOR_MS: u64 = 365 * DAY_MS;
 
 /// Reads whether a call must not begin, because the cleanup of its run or of an ancestor may no longer wait for it.
 pub(crate) async fn is_too_late_to_undo(runtime: &Runtime, actor: &Actor) -> Result<bool, Fault> {
@@ -52,4 +57,24 @@ pub(super) async fn ask_sweeper_to_start(runtime: &Runtime, run: &Run) -> Result
     }
 
     rows.check_by(run, rows.now()).await
+}
+
+/// Keeps a cleanup run that has failed beyond its retention, because `doctor` would otherwise pass although nothing was undone.
+/// Only a database can do that: on the clouds, it would take a scan of the whole table, which functions may not make.
+pub(super) async fn keep_if_failed(runtime: &Runtime, run: &Run) {
+    let rows = runtime.home_rows();
+    if !run.is_failed_cleanup() || !rows.removes_early() {
+        return;
+    }
+
+    let until = run.ended_at().unwrap_or_else(|| rows.now()).saturating_add(FAILED_KEPT_FOR_MS);
+    let keep = async {
+        // The key leads through all earlier runs, if this one is a redrive.
+        let history = rows.history(&run.actor.run).await?;
+        let of_run = |run: &Run| [RowKey::prefix(&run.actor.of), RowKey::run(&run.actor.run).to_string()];
+        rows.extend(&Vec::from_iter(history.iter().flat_map(of_run)), until).await
+    };
+    if let Err(fault) = Box::pin(keep).await {
+        tracing::warn!(run = %run.actor.run, fault = chain(&fault), "failed to keep a failed cleanup run beyond its retention");
+    }
 }

@@ -9,8 +9,9 @@ use tokio::time::Instant;
 
 use crate::{
     error::Fault,
+    id::ObjectsOf,
     runtime::{Runtime, actor::Actor, clocks::EVENTS_LEFT_FOR},
-    store::runs::RunState,
+    store::{payload::Values, runs::RunState},
     time::Timestamp,
 };
 
@@ -64,8 +65,20 @@ pub(crate) async fn has_missed_cancellation(runtime: &Runtime, actor: &Actor) ->
 
     let asked_at = Instant::now();
     let state = Box::pin(runtime.home_rows().state_of(actor)).await?;
-    let is_cancelled = state.is_cancelled() || matches!(state, RunState::Gone);
+    let is_gone = matches!(state, RunState::Gone);
+    if is_gone {
+        Box::pin(erase_late_values(runtime, actor)).await?;
+    }
 
+    let is_cancelled = state.is_cancelled() || is_gone;
     actor.confirm((!is_cancelled).then_some(asked_at));
     Ok(is_cancelled)
+}
+
+/// Deletes what an actor has stored for a run that was purged or removed meanwhile. Nobody else would look for these values.
+async fn erase_late_values(runtime: &Runtime, actor: &Actor) -> Result<(), Fault> {
+    Values::of(runtime).delete(&actor.of, ObjectsOf::Run, actor.stored()).await?;
+
+    let rows = runtime.home_rows();
+    if rows.removes_early() { rows.purge(&actor.run, actor.term.started_at).await } else { Ok(()) }
 }

@@ -869,6 +869,7 @@ pub(super) async fn on_cancellation(runtime: &Runtime, run: &Run) -> Result<(), 
 pub(super) async fn after_end(runtime: &Runtime, run: &Run, by: EndedBy) -> Result<(), Fault> {
     // The parent comes first, because it is waiting.
     children::notify_parent(runtime, run).await?;
+    cleanups::keep_if_failed(runtime, run).await;
 
     // Only the run's own workflow can record that its series is held.
     if by != EndedBy::OtherVersion {

@@ -59,6 +59,13 @@ pub enum StartError {
         /// The length of the key.
         bytes: usize,
     },
+    /// The key has the form of a run in a series, and there is no such run. Only its series can start one.
+    #[error("the key `{}` belongs to a run of a series: use another key, or send a message to the series", .key.escape_debug())]
+    #[non_exhaustive]
+    KeyOfSeries {
+        /// The key.
+        key: String,
+    },
     /// There are too many tags, or one is too long or has no name.
     #[error("a run has up to {MAX_TAGS} tags, each a `name=value` of up to {MAX_TAG_BYTES} bytes")]
     BadTags,

@@ -61,6 +61,11 @@ impl Run {
         self.due_cleanup().is_some() && !matches!(self.stage, Stage::Skipped | Stage::Started)
     }
 
+    /// Whether it is a cleanup run that has ended without a value, and that no operator has redriven or given up since.
+    pub(crate) fn is_failed_cleanup(&self) -> bool {
+        self.note.aborted.is_some() && self.is_aborted() && !self.state.is_cancelled()
+    }
+
     /// The key of its cleanup run. The runs before and after a move share their compensations, and both may fail.
     pub(crate) fn cleanup_key(&self) -> String {
         let redriven_as = self.note.cleanup.as_ref().and_then(|cleanup| cleanup.redriven_as);
@@ -88,12 +93,11 @@ impl Runtime {
 
     /// For how long a function of this workflow, or of a descendant, may run after the end of a run.
     pub(crate) fn busy_ms(&self) -> u64 {
-        let children = self.code.links.children.iter().flat_map(|site| (site.workflow)().family());
-        let of_children = children.flat_map(|child| child.definition.functions);
-        self.definition
-            .functions
-            .iter()
-            .chain(of_children)
+        let descendants = self.options.descendants(self.code.links.children.iter());
+        let definitions = descendants.iter().map(|child| child.definition).chain([self.definition]);
+
+        definitions
+            .flat_map(|definition| definition.functions)
             .map(|function| function.timeout_ms)
             .max()
             .unwrap_or(0)

@@ -261,3 +261,68 @@ fn an_entry_whose_variable_holds_the_current_database_is_refused() {
     let (_, said, code) = output(&mut command);
     assert!(code != Some(0) && said.contains("the old keys would be forgotten"), "{said}");
 }
+
+#[jointlambda::workflow_mod]
+mod limited {
+    use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+    use jointlambda::{Limit, prelude::*};
+
+    const HOME: Cloud = Cloud::server("home");
+    const BANK: Limit = Limit::named("bank").at_once(1);
+
+    /// Returns how many other calls were running.
+    #[workflow]
+    pub(super) async fn payment() -> u32 {
+        pay().await
+    }
+
+    #[function(limit = BANK)]
+    async fn pay() -> u32 {
+        static RUNNING: AtomicU32 = AtomicU32::new(0);
+
+        let others = RUNNING.fetch_add(1, SeqCst);
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        RUNNING.fetch_sub(1, SeqCst);
+        others
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_limit_keeps_its_pause_and_counts_the_calls_of_both_sides() {
+    use jointlambda::runs::LimitChange;
+    use limited::Payment;
+
+    let old = Postgres::shared();
+    let shards = [Postgres::shared(), Postgres::shared()];
+    let old_workers = serve::<Payment>(settings(&old.address())).await;
+    let before = client::<Payment>(&old.address());
+    before.change_limit("bank", None, LimitChange::Pause).await.unwrap();
+
+    let toml = settings_of_guide(&old, &shards);
+    let _new_workers = serve::<Payment>(of_tests(Settings::toml(&toml))).await;
+    let after = jointlambda::client::<Payment>(&toml).unwrap();
+
+    let mut runs = Vec::new();
+    for number in 0..6 {
+        runs.push((&before, start(&before, &format!("old {number}"), ()).await));
+        runs.push((&after, start(&after, &format!("new {number}"), ()).await));
+    }
+    for client in [&before, &after] {
+        let waiting = async || client.limit("bank", None).await.unwrap().keys.first().map(|key| key.waiting);
+        eventually("all calls to wait", async || waiting().await == Some(6)).await;
+    }
+
+    after.change_limit("bank", None, LimitChange::Resume).await.unwrap();
+    for (client, run) in runs {
+        assert_eq!(in_time(client.result(&run)).await.unwrap(), 0);
+    }
+    until(&old, "select not exists (select from jl.limit_waiters union all select from jl.limit_permits)")
+        .await;
+
+    // The limit does not need an old database that runs nothing any more.
+    old_workers.stop().await;
+    old.ask(&format!("alter database {} set default_transaction_read_only = on", old.name()));
+    old.ask("select pg_terminate_backend(pid) from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()");
+    assert_eq!(run(&after, "last", ()).await, 0);
+}

@@ -55,6 +55,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         image: false,
         is_limited: false,
         has_transaction: false,
+        path: "",
         line: None,
         batch: None,
     });

@@ -38,6 +38,7 @@ const fn function(name: &'static str, memory_mb: u32) -> FunctionDef {
         image: false,
         is_limited: false,
         has_transaction: false,
+        path: "",
         line: None,
         batch: None,
     }

@@ -31,6 +31,14 @@ impl Limiter for Sharded<Table> {
         self.of_key(&entry.holder.key).enter(entry).await
     }
 
+    async fn lends(&self) -> Result<bool, Fault> {
+        Ok(try_join_all(self.all.iter().map(Limiter::lends)).await?.into_iter().all(|lends| lends))
+    }
+
+    async fn lend(&self, entry: &Entry) -> Result<Admission, Fault> {
+        self.of_key(&entry.holder.key).lend(entry).await
+    }
+
     async fn renew(&self, holder: &Holder) -> Result<bool, Fault> {
         self.of_key(&holder.key).renew(holder).await
     }

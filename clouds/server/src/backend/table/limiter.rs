@@ -20,6 +20,18 @@ use jointlambda_runtime::{
 };
 
 impl Table {
+    /// Asks for a permit. `request` says how the call waits if it gets none.
+    async fn admit(&self, entry: &Entry, request: Request) -> Result<Admission, Fault> {
+        let lease = *lock(&self.database.limits.lease);
+        let request = Request { time: lease, numbers: Some(entry.numbers), cost: entry.cost, ..request };
+
+        Ok(match self.step(&entry.holder, request).await? {
+            Stepped { is_admitted: false, .. } => Admission::Queued,
+            Stepped { is_counted: true, .. } => Admission::Leased(lease),
+            Stepped { is_counted: false, .. } => Admission::Uncounted,
+        })
+    }
+
     async fn step(&self, holder: &Holder, request: Request) -> Result<Stepped, Fault> {
         let (key, call) =
             (self.stage.stored(holder.key.stored()).await?, self.stage.stored(&holder.call).await?);
@@ -35,12 +47,8 @@ impl Table {
 #[async_trait]
 impl Limiter for Table {
     async fn enter(&self, entry: &Entry) -> Result<Admission, Fault> {
-        let lease = *lock(&self.database.limits.lease);
         let request = Request {
             kind: if entry.is_invited { "invited" } else { "enter" },
-            time: lease,
-            numbers: Some(entry.numbers),
-            cost: entry.cost,
             priority: entry.priority.into(),
             lane: entry.lane.cast_signed(),
             workers: self.stage.stored(format!("w/{}", entry.invitation.deployment)).await?,
@@ -49,11 +57,20 @@ impl Limiter for Table {
             deliveries: DELIVERIES.try_get().unwrap_or_default(),
             ..Request::default()
         };
-        Ok(match self.step(&entry.holder, request).await? {
-            Stepped { is_admitted: false, .. } => Admission::Queued,
-            Stepped { is_counted: true, .. } => Admission::Leased(lease),
-            Stepped { is_counted: false, .. } => Admission::Uncounted,
-        })
+        self.admit(entry, request).await
+    }
+
+    async fn lends(&self) -> Result<bool, Fault> {
+        Ok(limits::is_in_use(&self.pool).await?)
+    }
+
+    async fn lend(&self, entry: &Entry) -> Result<Admission, Fault> {
+        // `limit_step` makes a waiter of each call that it refuses. This waiter has no function and no workers, so nobody would run it.
+        let admission = self.admit(entry, Request { kind: "enter", ..Request::default() }).await?;
+        if admission == Admission::Queued {
+            limits::take_back(&self.pool, self.stage.stored(&entry.holder.call).await?).await?;
+        }
+        Ok(admission)
     }
 
     async fn renew(&self, holder: &Holder) -> Result<bool, Fault> {

@@ -110,6 +110,7 @@ pub(crate) fn as_function(on: CloudIndex) -> &'static FunctionDef {
         image: false,
         is_limited: false,
         has_transaction: false,
+        path: "",
         line: None,
         batch: None,
     })

@@ -4,6 +4,7 @@
 mod cells;
 mod inboxes;
 mod key_state;
+mod old_databases;
 mod pages;
 mod permit;
 mod request;

@@ -107,7 +107,7 @@ impl<'r> Permit<'r> {
             // The limiter may admit it without a response.
             *self.state() = State { holder: Some(entry.holder.clone()), ..State::default() };
             let asked_at = Instant::now();
-            let admission = self.limits.limiter().enter(&entry).await?;
+            let admission = self.limits.enter(&entry).await?;
             let is_admitted = admission != Admission::Queued;
             let status = if is_admitted { "admitted" } else { "queued" };
             self.runtime.record(Measured::PermitAsked { limit: self.limited.limit.name(), status });
@@ -173,7 +173,7 @@ impl<'r> Permit<'r> {
             // The other half of the time is for what follows the call.
             let now = Instant::now();
             let until = now + (self.actor.ends.unwrap_or(now) + LEAVES_AFTER_END).duration_since(now) / 2;
-            let left = timeout_at(until, self.limits.limiter().leave(&holder, pause)).await;
+            let left = timeout_at(until, self.limits.leave(&holder, pause)).await;
             let why = match left {
                 Ok(Ok(())) => return true,
                 Ok(Err(fault)) => chain(&fault),
@@ -262,7 +262,7 @@ impl<'r> Permit<'r> {
                 backoff::pause((lease / RENEWALS).saturating_sub(asked_at.elapsed())).await;
                 loop {
                     let again_at = Instant::now();
-                    match self.limits.limiter().renew(holder).await {
+                    match self.limits.renew(holder).await {
                         Ok(is_held) => break is_held.then_some(again_at),
                         Err(_) => backoff::pause(lease / (10 * RENEWALS)).await,
                     }

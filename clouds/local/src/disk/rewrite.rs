@@ -1,0 +1,54 @@
+//! Rewrites the store's file after a purge.
+//!
+//! `redb` never overwrites a page in place, so the values of a purged run stay readable in its free pages. A new file with only the
+//! live entries has none of them.
+
+use std::{error::Error, fs, io, path::Path};
+
+use redb::{Database, ReadableDatabase as _, TableHandle as _};
+
+use super::{STORE_FILE, sync_directory};
+use crate::{
+    format,
+    layout::{self, Names},
+};
+
+/// Replaces the file in `directory` by a copy of `database`, which still has that file locked. A crash leaves the old file.
+pub(super) fn rewrite(database: &Database, directory: &Path) -> Result<(), Box<dyn Error>> {
+    let path = directory.join(STORE_FILE);
+    let new = tempfile::Builder::new().prefix(STORE_FILE).suffix(".new").tempfile_in(directory)?;
+    new.as_file().set_permissions(fs::metadata(&path)?.permissions())?;
+
+    let copy = Database::create(new.path())?;
+    let from = database.begin_read()?;
+    let to = copy.begin_write()?;
+    layout::copy_table(&from, &to, format::FACTS)?;
+    for table in from.list_tables()? {
+        // The file may also have the tables of clouds that the workflow no longer declares.
+        if let Some(cloud) = table.name().strip_suffix("/rows") {
+            Names::of(cloud).copy(&from, &to)?;
+        }
+    }
+    to.commit()?;
+    drop(copy);
+
+    new.as_file().sync_all()?;
+    new.persist(&path)?;
+    Ok(sync_directory(directory)?)
+}
+
+/// Whether `path` still names the file that this process has opened. Another process may have rewritten the store just before this
+/// one got the lock.
+pub(super) fn is_current(opened: &fs::Metadata, path: &Path) -> io::Result<bool> {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::MetadataExt as _;
+        Ok(fs::metadata(path)?.ino() == opened.ino())
+    }
+    // Elsewhere, a file that is open cannot be replaced.
+    #[cfg(not(unix))]
+    {
+        _ = (opened, path);
+        Ok(true)
+    }
+}

@@ -1,0 +1,113 @@
+//! Keeps a limit while a deployment grows into new databases, and the old one still finishes its runs.
+//!
+//! Each database counts the permits of its own calls, so together they would admit twice as many. The old workers may know nothing
+//! of the new databases. So a new call takes a permit in both places: its own, and one that the old database lends.
+
+use std::time::Duration;
+
+use super::Limits;
+use crate::{
+    backend::{Admission, Entry, Holder, LimitChange, Limiter},
+    definition::limit::LimitNumbers,
+    error::Fault,
+    random,
+    runtime::Runtime,
+};
+
+/// How long a key waits at most before it asks an old database again, in milliseconds.
+const ASKS_AGAIN_WITHIN_MS: u64 = 1_000;
+
+impl Limits<'_> {
+    /// Admits an execution, or makes its call a waiter.
+    pub(super) async fn enter(&self, entry: &Entry) -> Result<Admission, Fault> {
+        loop {
+            let admission = self.limiter().enter(entry).await?;
+            if admission == Admission::Queued || self.borrow(entry, admission).await? {
+                return Ok(admission);
+            }
+
+            // The pause makes the call a waiter here. It is random, because two databases may borrow from each other.
+            let pause = random::rng().u64(ASKS_AGAIN_WITHIN_MS / 5..ASKS_AGAIN_WITHIN_MS);
+            self.leave(&entry.holder, Duration::from_millis(pause)).await?;
+        }
+    }
+
+    /// Extends the lease of a permit. Returns `false` if it has lapsed.
+    pub(super) async fn renew(&self, holder: &Holder) -> Result<bool, Fault> {
+        // A borrowed permit that lapses stops nothing, because the old database may just have been made read-only.
+        for old in self.lenders().await.unwrap_or_default() {
+            _ = old.renew(holder).await;
+        }
+        self.limiter().renew(holder).await
+    }
+
+    /// Returns the permits of an execution. The key admits nobody for `pause`.
+    pub(super) async fn leave(&self, holder: &Holder, pause: Duration) -> Result<(), Fault> {
+        for old in self.lenders().await.unwrap_or_default() {
+            // A borrowed permit that is not returned lapses with its lease.
+            _ = old.leave(holder, Duration::ZERO).await;
+        }
+        self.limiter().leave(holder, pause).await
+    }
+
+    /// Changes a rule in all databases, because the rules of an old one also apply to the permits that it lends.
+    pub(crate) async fn change(
+        &self,
+        limit: &str,
+        key: Option<&str>,
+        change: LimitChange,
+    ) -> Result<(), Fault> {
+        for limiter in self.lenders().await?.into_iter().chain([self.limiter()]) {
+            limiter.change(limit, key, change).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether each old database has lent a permit. `own` is the admission in this database.
+    async fn borrow(&self, entry: &Entry, own: Admission) -> Result<bool, Fault> {
+        for old in self.lenders().await? {
+            match old.lend(entry).await? {
+                Admission::Queued => return Ok(false),
+                // An execution without a lease of its own would never return the permit.
+                Admission::Leased(_) if own == Admission::Uncounted => {
+                    old.leave(&entry.holder, Duration::ZERO).await?
+                }
+                Admission::Leased(_) | Admission::Uncounted => {}
+            }
+        }
+        Ok(true)
+    }
+
+    async fn lenders(&self) -> Result<Vec<&dyn Limiter>, Fault> {
+        let mut lenders = Vec::new();
+        for old in self.old() {
+            lenders.extend(old.lends().await?.then_some(old));
+        }
+        Ok(lenders)
+    }
+
+    fn old(&self) -> Vec<&dyn Limiter> {
+        self.0.runtime.old_tables.iter().filter_map(|old| old.table.limiter()).collect()
+    }
+}
+
+impl Runtime {
+    /// Copies the pauses and the numbers that operators have set in the old databases. The first workers of a new database do this.
+    #[doc(hidden)]
+    pub async fn inherit_rules_of_limits(&self) -> Result<(), Fault> {
+        let limits = Limits::of(self);
+
+        for limit in self.own_limits() {
+            for old in limits.old() {
+                for rule in old.rules(limit).await? {
+                    let set =
+                        (rule.numbers != LimitNumbers::default()).then_some(LimitChange::Set(rule.numbers));
+                    for change in set.into_iter().chain(rule.is_paused.then_some(LimitChange::Pause)) {
+                        limits.limiter().change(limit, rule.key.as_deref(), change).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
