@@ -379,6 +379,11 @@ macro_rules! serve {
     };
 }
 
+/// Inputs for a workflow with the key `events` that needs more than the payload of an event.
+pub mod events {
+    pub use jointlambda_runtime::events::{Enveloped, Upload};
+}
+
 /// What [`Client`] reports about runs, and its errors.
 pub mod runs {
     pub use jointlambda_runtime::{

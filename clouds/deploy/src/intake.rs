@@ -15,7 +15,7 @@ use jointlambda_providers::deployed::NO_RUN_STARTED;
 use jointlambda_runtime::{
     Cause, Client, RunError, StartError,
     error::{chain, message_of},
-    events::{self, Event, Message, Origin, ReadInput},
+    events::{self, Event, Message, Origin, ReadInput, Start},
     id::MAX_KEY_BYTES,
     tags::MAX_TAG_BYTES,
     untyped::AnyWorkflow,
@@ -228,24 +228,42 @@ impl Intake {
     }
 
     async fn try_start(&self, event: &Event, is_suspect: bool) -> Result<(), NoRun> {
-        if self.workflow.is_key_of_tick(&event.key) {
-            return Err(NoRun::bad("such keys belong to the ticks of the schedule: use another key"));
-        }
-
-        let input = match event.read(self.read_input, self.workflow.parameters()) {
-            Ok(input) => input,
+        let starts = match event.read(self.read_input, self.workflow.parameters()) {
+            Ok(starts) => starts,
             // The type of the input may have changed since the first delivery.
             Err(_) if !event.is_key_chosen && self.has_run(&event.key).await? => return Ok(()),
             Err(flaw) if event.flaw.is_some() => return Err(NoRun::bad(flaw)),
             Err(misfit) => return Err(NoRun::Bad(Reason { why: MISFIT.to_owned(), details: Some(misfit) })),
         };
 
-        match self.starter(event, is_suspect).await?.start_any(&event.key, input).await {
+        for start in starts {
+            self.start_run(start, is_suspect).await?;
+        }
+        Ok(())
+    }
+
+    async fn start_run(&self, start: Start, is_suspect: bool) -> Result<(), NoRun> {
+        let Start { key, is_key_chosen, object, input, ignored } = start;
+        if self.workflow.is_key_of_tick(&key) {
+            return Err(NoRun::bad("such keys belong to the ticks of the schedule: use another key"));
+        }
+        if !ignored.is_empty() {
+            let key = &key[..key.floor_char_boundary(MAX_KEY_BYTES)];
+            tracing::warn!(
+                key,
+                ?ignored,
+                "an event has fields that the input's type does not have, so they are ignored"
+            );
+        }
+
+        match self.starter(&key, object.as_deref(), is_suspect).await?.start_any(&key, input).await {
             Ok(_) | Err(StartError::OtherDeployment { .. }) => Ok(()),
-            Err(StartError::OtherInput { .. }) if !event.is_key_chosen => Ok(()),
-            Err(error @ (StartError::OtherInput { .. } | StartError::BadKey { .. })) => {
-                Err(NoRun::bad(chain(&error)))
-            }
+            Err(StartError::OtherInput { .. }) if !is_key_chosen => Ok(()),
+            Err(
+                error @ (StartError::OtherInput { .. }
+                | StartError::BadKey { .. }
+                | StartError::KeyOfSeries { .. }),
+            ) => Err(NoRun::bad(chain(&error))),
             Err(StartError::Fault(fault)) if fault.cause() != Cause::Surroundings => {
                 Err(NoRun::bad(chain(&fault)))
             }
@@ -254,8 +272,8 @@ impl Intake {
     }
 
     /// The client that starts an event's run.
-    async fn starter(&self, event: &Event, is_suspect: bool) -> Result<Client, NoRun> {
-        let client = match &event.object {
+    async fn starter(&self, key: &str, object: Option<&str>, is_suspect: bool) -> Result<Client, NoRun> {
+        let client = match object {
             Some(name) => self.client.tagged(OBJECT_TAG, end_of(name)),
             None => self.client.clone(),
         };
@@ -266,7 +284,7 @@ impl Intake {
         }
 
         // A start may run more code than a trial, such as that after a short sleep. So a sweep continues the run of a failed start.
-        Ok(if self.has_run(&event.key).await? { client.passive() } else { client })
+        Ok(if self.has_run(key).await? { client.passive() } else { client })
     }
 
     async fn has_run(&self, key: &str) -> Result<bool, NoRun> {

@@ -231,6 +231,14 @@ impl Misfit {
     }
 }
 
+/// The line and the column of an offset in a text. Both count from 1, and columns are in bytes.
+pub fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
+    let before = &text.as_bytes()[..offset.min(text.len())];
+    let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
+    let column = before.iter().rev().take_while(|&&byte| byte != b'\n').count().max(1);
+    (line, column)
+}
+
 pub(crate) fn without_mark(text: &str) -> &str {
     text.strip_prefix('\u{feff}').unwrap_or(text)
 }

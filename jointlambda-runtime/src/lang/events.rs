@@ -3,7 +3,10 @@
 //!
 //! The keys must never change: an event may be delivered again after a release.
 
+mod enveloped;
+mod inputs;
 mod queues;
+mod sns;
 mod uploads;
 
 use std::collections::BTreeMap;
@@ -11,12 +14,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-pub use self::uploads::Object;
-use super::{machine::Travel, untyped::AnyInput};
-use crate::codec::from_json::{self, Misfit, Parameters};
-
-/// Reads the input of a workflow from the JSON of an event.
-pub type ReadInput = fn(&str, Parameters) -> Result<AnyInput, Misfit>;
+pub use self::{
+    enveloped::Enveloped,
+    inputs::{ReadInput, Start, read_input},
+    uploads::{Object, Upload},
+};
+use crate::codec::from_json;
 
 /// A part of a delivery that the platform can deliver again by itself.
 #[derive(Debug)]
@@ -54,6 +57,12 @@ pub struct Event {
     /// The name of the object, if the event is an upload. The run's key is a digest, so lists show this name as a tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<String>,
+    /// What a service has put around the input, as JSON. It is the same in each delivery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub envelope: Option<String>,
+    /// Whether the input is the body of a message, which may be plain text.
+    #[serde(default)]
+    pub is_body: bool,
 }
 
 /// An event that brings its key. One that has started no run is kept in this form, so it can be sent again as it is.
@@ -65,6 +74,8 @@ struct Keyed<'j> {
     input: &'j RawValue,
     #[serde(default)]
     reason: Option<String>,
+    #[serde(default, borrow, skip_serializing_if = "Option::is_none")]
+    envelope: Option<&'j RawValue>,
 }
 
 /// The fields of a JSON object. Other JSON has none.
@@ -76,7 +87,7 @@ pub fn decode(payload: &[u8], request: &str) -> Vec<Message> {
     let invocation = |events| vec![Message { origin: Origin::Invocation, has_failed: false, events }];
 
     match from_json::text(payload) {
-        Ok(text) => queues::messages(&text).unwrap_or_else(|| invocation(events_of(&text, key))),
+        Ok(text) => queues::messages(&text).unwrap_or_else(|| invocation(events_of(Event::new(key, &text)))),
         Err(misfit) => {
             let event = Event::new(key, &String::from_utf8_lossy(payload));
             invocation(vec![event.flawed(format!("the event {misfit}"))])
@@ -84,50 +95,50 @@ pub fn decode(payload: &[u8], request: &str) -> Vec<Message> {
     }
 }
 
-/// The [`ReadInput`] of a workflow that takes an `I`.
-///
-/// # Errors
-/// The JSON does not fit the parameters.
-pub fn read_input<I: Travel>(json: &str, parameters: Parameters) -> Result<AnyInput, Misfit> {
-    // For a workflow without parameters, it only counts that something has happened.
-    let json = if parameters.names.is_empty() { "null" } else { json };
-    Ok(AnyInput::of::<I>(from_json::input(json, parameters)?.value).read_from(json))
-}
-
 fn key_of_invocation(request: &str) -> String {
     format!("invocation-{request}")
 }
 
-/// `key` is for JSON that has no identity of its own.
-fn events_of(json: &str, key: String) -> Vec<Event> {
-    // A queue passes on the text as its sender wrote it.
-    let json = from_json::without_mark(json);
-    let fields = Fields::of(json);
-    if let Some(events) = uploads::events_of(&fields, &key) {
+/// The events in the input of `outer`. If that input is no event of a service, and has no key of its own, this is `outer` itself.
+fn events_of(outer: Event) -> Vec<Event> {
+    let fields = Fields::of(&outer.input);
+    if let Some(events) = uploads::events_of(&fields, &outer.key) {
         return events;
     }
 
     if let (Some(id), Some(detail)) = (fields.get::<String>("id"), fields.json("detail"))
         && fields.json("detail-type").is_some()
     {
-        return vec![Event::new(format!("eventbridge-{id}"), detail)];
+        let envelope = Some(fields.without(&["detail"]));
+        return vec![Event { envelope, ..Event::new(format!("eventbridge-{id}"), detail) }];
     }
 
     if fields.json("key").and(fields.json("input")).is_none() {
-        return vec![Event::new(key, json)];
+        return vec![outer];
     }
 
     // To ignore a key would start a second run when the sender retries.
-    vec![match serde_json::from_str(json) {
-        Ok(Keyed { key, input, .. }) => Event { is_key_chosen: true, ..Event::new(key, input.get()) },
-        Err(_) => Event::new(key, json)
-            .flawed("an event with a `key` and an `input` needs a string as its key, and no other field"),
-    }]
+    let keyed = serde_json::from_str(&outer.input).map(|Keyed { key, input, envelope, .. }| Event {
+        is_key_chosen: true,
+        envelope: envelope.map(|envelope| envelope.get().to_owned()),
+        ..Event::new(key, input.get())
+    });
+    vec![keyed.unwrap_or_else(|_| {
+        outer.flawed("an event with a `key` and an `input` needs a string as its key, and no other field")
+    })]
 }
 
 impl Event {
-    fn new(key: String, input: &str) -> Self {
-        Event { key, is_key_chosen: false, input: input.to_owned(), flaw: None, object: None }
+    /// An event that is only this input.
+    pub fn new(key: String, input: &str) -> Self {
+        // A queue passes on the text as its sender wrote it.
+        let input = from_json::without_mark(input).to_owned();
+        Event { key, is_key_chosen: false, input, flaw: None, object: None, envelope: None, is_body: false }
+    }
+
+    /// The event of a message with this body.
+    fn of_message(key: String, body: &str, envelope: String) -> Self {
+        Event { envelope: Some(envelope), is_body: true, ..Event::new(key, body) }
     }
 
     fn flawed(self, why: impl Into<String>) -> Self {
@@ -139,25 +150,13 @@ impl Event {
         serde_json::from_str(&self.input).ok()
     }
 
-    /// The input of its run.
-    ///
-    /// # Errors
-    /// Why the event does not fit the workflow.
-    pub fn read(&self, read: ReadInput, parameters: Parameters) -> Result<AnyInput, String> {
-        match &self.flaw {
-            Some(flaw) => Err(flaw.clone()),
-            None => {
-                read(&self.input, parameters).map_err(|misfit| format!("the input of the event {misfit}"))
-            }
-        }
-    }
-
     /// The JSON in which it is kept, with the reason why it has started no run. An input that is no JSON becomes a string.
     pub fn kept(&self, reason: &str) -> String {
         let quoted = |_| serde_json::value::to_raw_value(&self.input).expect("a string is JSON");
         let input = RawValue::from_string(self.input.clone()).unwrap_or_else(quoted);
+        let envelope = self.envelope.as_deref().and_then(|envelope| serde_json::from_str(envelope).ok());
 
-        let keyed = Keyed { key: self.key.clone(), input: &input, reason: Some(reason.to_owned()) };
+        let keyed = Keyed { key: self.key.clone(), input: &input, reason: Some(reason.to_owned()), envelope };
         serde_json::to_string(&keyed).expect("it is JSON")
     }
 }
@@ -183,9 +182,23 @@ impl<'j> Fields<'j> {
         Fields::of(self.json(name).unwrap_or_default())
     }
 
+    /// Like [`get`](Self::get), with an error that names the field.
+    fn require<T: Deserialize<'j>>(&self, name: &str) -> Result<T, String> {
+        self.get(name).ok_or_else(|| format!("its `{name}` is missing, or has another type"))
+    }
+
+    /// The JSON of the object, without some fields.
+    fn without(&self, names: &[&str]) -> String {
+        let rest = BTreeMap::from_iter(self.0.iter().filter(|(name, _)| !names.contains(&name.as_str())));
+        serde_json::to_string(&rest).expect("it was JSON")
+    }
+
     /// The items of a list, if there are some and all come from this source.
     fn records(&self, name: &str, source: &str) -> Option<Vec<Self>> {
         let all = Vec::from_iter(self.get::<Vec<_>>(name)?.into_iter().map(Fields));
-        (!all.is_empty() && all.iter().all(|record| record.is("eventSource", source))).then_some(all)
+        // SNS alone writes the name with a capital.
+        let is_of_source =
+            |record: &Self| record.is("eventSource", source) || record.is("EventSource", source);
+        (!all.is_empty() && all.iter().all(is_of_source)).then_some(all)
     }
 }

@@ -98,3 +98,20 @@ fn an_event_needs_a_workflow_with_events_and_no_other_input() {
     let ran = run(WORD_COUNT, &["run", "--event", "{}"]);
     assert!(ran.error().contains("#[workflow(events)]"), "{ran:?}");
 }
+
+#[test]
+fn a_refusal_names_its_line_or_its_field_and_an_ignored_field_gets_a_warning() {
+    let said = |event: &str| run_with(GREETER, &["run", "--event", "-"], event.as_bytes()).stderr;
+
+    let stderr = said("{\n  \"name\": \"ada\",\n  \"times\" 1\n}");
+    assert!(stderr.contains("at line 3 column"), "{stderr}");
+
+    let object = json!({ "key": "a", "eTag": "1", "sequencer": "1" });
+    let part = json!({ "bucket": { "name": "b" }, "object": object });
+    let record = json!({ "eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": part });
+    let stderr = said(&json!({ "Records": [record] }).to_string());
+    assert!(stderr.contains("its `size` is missing"), "{stderr}");
+
+    let stderr = said(r#"{ "name": "ada", "times": 1, "dry_run": true }"#);
+    assert!(stderr.contains("warning: the input has `dry_run`"), "{stderr}");
+}

@@ -1,5 +1,6 @@
 //! Events start runs. The JSON has the forms that the guides of S3, SQS, EventBridge, Lambda, OSS and Function Compute show.
 
+mod forms;
 mod trials;
 
 use std::{
@@ -339,7 +340,11 @@ async fn a_bad_message_leaves_its_queue_and_holds_up_no_other() {
 fn a_kept_event_can_be_sent_again_with_its_key() {
     let [message] = &decode(batch(&[("a", "\"five\"")]).to_string().as_bytes(), "1")[..] else { panic!() };
     let mut kept: Value = serde_json::from_str(&message.events[0].kept("it is no number")).unwrap();
-    assert_eq!(kept, json!({ "key": "sqs-a", "input": "five", "reason": "it is no number" }));
+    let envelope = &kept["envelope"];
+    assert_eq!(
+        kept,
+        json!({ "key": "sqs-a", "input": "five", "reason": "it is no number", "envelope": envelope })
+    );
 
     kept["input"] = 5.into();
     assert_eq!(keys_of(&kept), ["sqs-a"]);

@@ -4,7 +4,7 @@ use std::{collections::HashMap, io, process::ExitCode};
 
 use jointlambda_runtime::{
     error::chain,
-    events::{self, Event, ReadInput},
+    events::{self, Start},
     id::Digest,
 };
 use jointlambda_text::typable;
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The input with which each key has started. Without a store, each run has its own clouds, which would not recognise a repetition.
-type Started<'e> = HashMap<&'e str, Digest>;
+type Started = HashMap<String, Digest>;
 
 /// Runs each event of the file in turn. The exit code is that of the first one that has not succeeded.
 pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, Trouble> {
@@ -28,53 +28,48 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
     // A plain invocation gets a fresh request id, as on a cloud.
     let messages = events::decode(&input::read(file, io::stdin().lock())?, &run::fresh_key());
     let events = Vec::from_iter(messages.into_iter().flat_map(|message| message.events));
-    if events.is_empty() {
+    let reads =
+        Vec::from_iter(events.iter().map(|event| (event, event.read(read_input, cli.workflow.parameters()))));
+    if reads.iter().all(|(_, read)| read.as_ref().is_ok_and(Vec::is_empty)) {
         say("note: this event starts no run");
     }
 
     let mut started = Started::new();
-    let mut code = ExitCode::SUCCESS;
+    let mut codes = Vec::new();
 
-    for event in &events {
-        args.id = Some(event.key.clone());
-
-        let ran = run_once(event, read_input, &mut started, &args, cli);
-        let own = ran.unwrap_or_else(|trouble| trouble.report());
-        if code == ExitCode::SUCCESS {
-            code = own;
+    for (event, read) in reads {
+        let starts = read.unwrap_or_else(|why| {
+            codes.push(refused(&event.key, &why).report());
+            Vec::new()
+        });
+        for start in starts {
+            args.id = Some(start.key.clone());
+            codes.push(run_once(start, &mut started, &args, cli).unwrap_or_else(|trouble| trouble.report()));
         }
     }
-    Ok(code)
+    Ok(codes.into_iter().find(|code| *code != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS))
 }
 
 /// Runs an event, unless an earlier one of the file has its key.
-fn run_once<'e>(
-    event: &'e Event,
-    read_input: ReadInput,
-    started: &mut Started<'e>,
-    args: &RunArgs,
-    cli: &Cli,
-) -> Result<ExitCode, Trouble> {
-    let refused = |why: &str| Trouble::new(format!("{} has no run: {why}", typable(&event.key)));
+fn run_once(start: Start, started: &mut Started, args: &RunArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let Start { key, is_key_chosen, input, ignored, .. } = start;
+    let digest = input.digest().map_err(|fault| refused(&key, &chain(&fault)))?;
 
-    // Only a sender's own key can come with another input.
-    let earlier = started.get(event.key.as_str());
-    if earlier.is_some() && !event.is_key_chosen {
-        return Ok(ExitCode::SUCCESS);
-    }
-
-    let input = event.read(read_input, cli.workflow.parameters()).map_err(|why| refused(&why))?;
-    let digest = input.digest().map_err(|fault| refused(&chain(&fault)))?;
-
-    match earlier {
-        Some(earlier) if *earlier == digest => Ok(ExitCode::SUCCESS),
+    match started.get(&key) {
+        // Only a sender's own key can come with another input.
+        Some(earlier) if *earlier == digest || !is_key_chosen => Ok(ExitCode::SUCCESS),
         // A store may have refused the earlier event, so it decides itself.
-        Some(_) if !has_store(args) => Err(refused("its key already names a run with another input")),
+        Some(_) if !has_store(args) => Err(refused(&key, "its key already names a run with another input")),
         _ => {
-            started.insert(&event.key, digest);
+            input::warn_of_ignored(&ignored);
+            started.insert(key, digest);
             run::run(args, || Ok(input), cli)
         }
     }
+}
+
+fn refused(key: &str, why: &str) -> Trouble {
+    Trouble::new(format!("{} has no run: {why}", typable(key)))
 }
 
 fn has_store(args: &RunArgs) -> bool {

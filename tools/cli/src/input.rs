@@ -71,14 +71,18 @@ pub(super) fn parse<I: DeserializeOwned + Serialize>(
 ) -> Result<I, Trouble> {
     let text = from_json::text(bytes).map_err(|misfit| trouble(&misfit, "", parameters))?;
     let read = from_json::input(&text, parameters).map_err(|misfit| trouble(&misfit, &text, parameters))?;
-    for path in read.ignored {
-        say(format_args!(
-            "warning: the input has `{}`, which its type does not have, so it is ignored",
-            one_line(&path)
-        ));
-    }
+    warn_of_ignored(&read.ignored);
     warn_of_rounding(&text, &read.value);
     Ok(read.value)
+}
+
+pub(super) fn warn_of_ignored(paths: &[String]) {
+    for path in paths {
+        say(format_args!(
+            "warning: the input has `{}`, which its type does not have, so it is ignored",
+            one_line(path)
+        ));
+    }
 }
 
 /// Warns of each integer that `input` has only rounded: a float or a `serde_json::Value` holds no more than 64 bits.
@@ -104,10 +108,8 @@ fn long_integers(json: &str) -> BTreeSet<&str> {
 /// Says where a misfit is, and what to do about it.
 fn trouble(misfit: &Misfit, text: &str, parameters: Parameters) -> Trouble {
     let place = |offset: usize| {
-        let before = &text.as_bytes()[..offset.min(text.len())];
-        let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
-        let column = before.iter().rev().take_while(|&&byte| byte != b'\n').count().max(1);
-        format!("line {line} column {column}, near `{}`", near(text.as_bytes(), before.len()))
+        let (line, column) = from_json::line_and_column(text, offset);
+        format!("line {line} column {column}, near `{}`", near(text.as_bytes(), offset.min(text.len())))
     };
     let error = format!("the input {misfit}");
     match *misfit {

@@ -25,10 +25,10 @@ pub fn events<W: Workflow>(json: &str) -> Vec<W::Input> {
 
     let mut inputs = Vec::new();
     for event in decode(json.as_bytes(), "test").into_iter().flat_map(|message| message.events) {
-        match event.read(read_input, workflow.parameters()) {
-            Ok(input) => inputs.push(input.downcast().expect("it was read as the input of `W`")),
-            Err(why) => panic!("{why}"),
-        }
+        let starts = event.read(read_input, workflow.parameters()).unwrap_or_else(|why| panic!("{why}"));
+        inputs.extend(
+            starts.into_iter().map(|start| start.input.downcast().expect("it was read as the input of `W`")),
+        );
     }
     inputs
 }

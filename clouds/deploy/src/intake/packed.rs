@@ -51,5 +51,5 @@ pub(super) fn unpack(json: &str) -> Option<Event> {
     let mut decoder = ZlibDecoder::new(&compressed[..]).take(MAX_INPUT_BYTES + 1);
     decoder.read_to_string(&mut input).ok()?;
 
-    (decoder.limit() > 0).then_some(Event { key, is_key_chosen: true, input, flaw: None, object: None })
+    (decoder.limit() > 0).then_some(Event { is_key_chosen: true, ..Event::new(key, &input) })
 }

@@ -119,8 +119,9 @@ pub fn serve(intake: Option<&Intake>) -> ExitCode {
         let event: Event = serde_json::from_str(&line).expect("the same binary has written it");
 
         _ = catch_unwind(AssertUnwindSafe(|| {
-            let input = event.read(intake.read_input, intake.workflow.parameters());
-            input.map(|input| intake.client.rehearse_start(&event.key, input))
+            for start in event.read(intake.read_input, intake.workflow.parameters()).unwrap_or_default() {
+                intake.client.rehearse_start(&start.key, start.input);
+            }
         }));
         black_box(&mut spare_stack);
     }

@@ -7,8 +7,9 @@
 //! "Asynchronous invocation" in the guide of Function Compute 3.0.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use serde_json::{json, value::RawValue};
 
-use super::{Fields, Message, Origin, events_of, key_of_invocation};
+use super::{Event, Fields, Message, Origin, events_of, key_of_invocation};
 
 /// The messages in some JSON, if a queue has delivered it.
 pub(super) fn messages(json: &str) -> Option<Vec<Message>> {
@@ -27,13 +28,24 @@ fn of_sqs(record: &Fields<'_>) -> Option<Message> {
 
     let is_own = |function: &str| function.split(':').nth(6) == queue.rsplit(':').next();
     let events = match failed_invocation(&Fields::of(&body), is_own) {
-        Some((payload, key)) => events_of(payload, key),
-        None => events_of(&body, format!("sqs-{id}")),
+        Some((payload, key)) => events_of(Event::new(key, payload)),
+        None => events_of(Event::of_message(format!("sqs-{id}"), &body, envelope_of_sqs(record))),
     };
 
     let deliveries: Option<String> = record.inside("attributes").get("ApproximateReceiveCount");
     let has_failed = deliveries.is_some_and(|count| count != "1");
     Some(Message { origin: Origin::Sqs(id), has_failed, events })
+}
+
+/// The fields of a record that are the same in each delivery.
+fn envelope_of_sqs(record: &Fields<'_>) -> String {
+    let attributes =
+        record.inside("attributes").without(&["ApproximateReceiveCount", "ApproximateFirstReceiveTimestamp"]);
+    let attributes: &RawValue = serde_json::from_str(&attributes).expect("it is JSON");
+
+    let mut fields = Fields(record.0.clone());
+    fields.0.insert("attributes".to_owned(), attributes);
+    fields.without(&["body", "receiptHandle"])
 }
 
 fn of_smq(item: &Fields<'_>) -> Option<Message> {
@@ -52,8 +64,11 @@ fn of_smq(item: &Fields<'_>) -> Option<Message> {
         queue.rsplit('/').next() == Some(&name)
     };
     let events = match failed_invocation(&record, is_own) {
-        Some((payload, key)) => events_of(&unquoted(payload), key),
-        None => events_of(&body, format!("smq-{id}")),
+        Some((payload, key)) => events_of(Event::new(key, &unquoted(payload))),
+        None => {
+            let envelope = json!({ "messageId": id, "subject": queue }).to_string();
+            events_of(Event::of_message(format!("smq-{id}"), &body, envelope))
+        }
     };
     Some(Message { origin: Origin::Smq(id), has_failed: true, events })
 }

@@ -18,8 +18,34 @@ pub struct Object {
     pub key: String,
     /// Its size, in bytes.
     pub size: u64,
-    /// Its entity tag, without quotes. A later upload with the same name may have replaced the object.
+    /// Its entity tag, without quotes. A later upload with the same name may have replaced the object: see [`Upload`].
     pub etag: String,
+}
+
+/// Like [`Object`], with the version of the object. A function that reads this version gets the content of this upload, although
+/// another upload may have replaced the object since.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Upload {
+    /// The name of the bucket.
+    pub bucket: String,
+    /// The name of the object, without any URL encoding.
+    pub key: String,
+    /// Its size, in bytes.
+    pub size: u64,
+    /// Its entity tag, without quotes.
+    pub etag: String,
+    /// Its version id. `None` if the event has none, as in a bucket without versioning.
+    // The field must be present, because that is how a type asks for it: see `inputs.rs`.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub version: Option<String>,
+}
+
+impl Upload {
+    /// An upload of this version of an object, for a test or a client.
+    pub fn new(Object { bucket, key, size, etag }: Object, version: Option<String>) -> Self {
+        Upload { bucket, key, size, etag, version }
+    }
 }
 
 impl Object {
@@ -34,14 +60,14 @@ impl Object {
     }
 
     /// Reads the part of an event that has `bucket` and `object`.
-    fn described_by(part: &Fields<'_>) -> Option<Self> {
+    fn described_by(part: &Fields<'_>) -> Result<Self, String> {
         let object = part.inside("object");
-        let etag: String = object.get("eTag").or_else(|| object.get("etag"))?;
+        let etag: String = object.require("etag").or_else(|_| object.require("eTag"))?;
 
-        Some(Object {
-            bucket: part.inside("bucket").get("name")?,
-            key: object.get("key")?,
-            size: object.get("size")?,
+        Ok(Object {
+            bucket: part.inside("bucket").require("name")?,
+            key: object.require("key")?,
+            size: object.require("size")?,
             etag: etag.trim_matches('"').to_owned(),
         })
     }
@@ -54,6 +80,16 @@ impl Object {
     }
 }
 
+/// The JSON of an [`Upload`], if the event is about a new object.
+pub(super) fn with_version(event: &Event) -> Option<String> {
+    let envelope = Fields::of(event.envelope.as_deref().unwrap_or_default());
+    let objects = ["s3", "detail", "oss"].map(|part| envelope.inside(part).inside("object"));
+    let version =
+        objects.iter().find_map(|object| object.get("versionId").or_else(|| object.get("version-id")));
+
+    serde_json::to_string(&Upload::new(event.upload()?, version)).ok()
+}
+
 /// The events in some JSON, if it comes from S3 or OSS. `key` is for those that cannot be read.
 pub(super) fn events_of(fields: &Fields<'_>, key: &str) -> Option<Vec<Event>> {
     // S3 sends this when notifications are turned on.
@@ -61,12 +97,14 @@ pub(super) fn events_of(fields: &Fields<'_>, key: &str) -> Option<Vec<Event>> {
         return Some(Vec::new());
     }
 
-    let each = |records: &[Fields<'_>], read: fn(&Fields<'_>) -> Option<Event>| {
+    let each = |records: &[Fields<'_>], read: fn(&Fields<'_>) -> Result<Event, String>| {
         let events = records.iter().enumerate().map(|(at, record)| {
-            read(record).unwrap_or_else(|| {
-                let json = serde_json::to_string(&record.0).expect("it was JSON");
-                Event::new(format!("{key}-{at}"), &json).flawed("the event describes no new object")
-            })
+            let json = record.without(&[]);
+            match read(record) {
+                Ok(event) => Event { envelope: Some(json), ..event },
+                Err(why) => Event::new(format!("{key}-{at}"), &json)
+                    .flawed(format!("the event describes no new object: {why}")),
+            }
         });
         Some(events.collect())
     };
@@ -84,33 +122,37 @@ pub(super) fn events_of(fields: &Fields<'_>, key: &str) -> Option<Vec<Event>> {
 }
 
 /// S3 encodes the name as a form would.
-fn of_notification(record: &Fields<'_>) -> Option<Event> {
+fn of_notification(record: &Fields<'_>) -> Result<Event, String> {
     let part = created(record, "s3")?;
     let object = Object::described_by(&part)?;
 
-    let object = Object { key: form_decoded(&object.key)?, ..object };
-    Some(object.into_event("s3", &part.inside("object").get::<String>("sequencer")?))
+    let object = Object { key: form_decoded(&object.key).ok_or("its `key` is not URL-encoded")?, ..object };
+    Ok(object.into_event("s3", &part.inside("object").require::<String>("sequencer")?))
 }
 
 /// The key is the same as for the notification of that upload.
-fn of_eventbridge(event: &Fields<'_>) -> Option<Event> {
+fn of_eventbridge(event: &Fields<'_>) -> Result<Event, String> {
     let detail = event.inside("detail");
-    let upload: String = detail.inside("object").get("sequencer").or_else(|| event.get("id"))?;
-    Some(Object::described_by(&detail)?.into_event("s3", &upload))
+    let upload: String = detail.inside("object").require("sequencer").or_else(|_| event.require("id"))?;
+    Ok(Object::described_by(&detail)?.into_event("s3", &upload))
 }
 
-fn of_oss(record: &Fields<'_>) -> Option<Event> {
-    let upload: String = record.inside("responseElements").get("requestId")?;
-    Some(Object::described_by(&created(record, "oss")?)?.into_event("oss", &upload))
+fn of_oss(record: &Fields<'_>) -> Result<Event, String> {
+    let upload: String = record.inside("responseElements").require("requestId")?;
+    Ok(Object::described_by(&created(record, "oss")?)?.into_event("oss", &upload))
 }
 
 /// A part of a record, if that is about a new object. OSS also reports the parts of an upload as created.
-fn created<'j>(record: &Fields<'j>, part: &str) -> Option<Fields<'j>> {
-    let name: String = record.get("eventName")?;
-    let (_, operation) = name.split_once("ObjectCreated:")?;
+fn created<'j>(record: &Fields<'j>, part: &str) -> Result<Fields<'j>, String> {
+    let name: String = record.require("eventName")?;
+    let operation = name.split_once("ObjectCreated:").map(|(_, operation)| operation);
 
-    let is_whole = !operation.starts_with("UploadPart") && operation != "InitiateMultipartUpload";
-    is_whole.then(|| record.inside(part))
+    let is_whole =
+        |operation: &str| !operation.starts_with("UploadPart") && operation != "InitiateMultipartUpload";
+    match operation.is_some_and(is_whole) {
+        true => Ok(record.inside(part)),
+        false => Err("its `eventName` is that of another operation".to_owned()),
+    }
 }
 
 fn form_decoded(text: &str) -> Option<String> {

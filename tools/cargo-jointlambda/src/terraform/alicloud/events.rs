@@ -176,7 +176,7 @@ fn objects(bucket: &str, prefix: &str) -> String {
 }
 
 fn reading(_region: &str, bucket: &str, prefix: &str) -> Statement {
-    (&["oss:GetObject"], vec![objects(bucket, prefix)])
+    (&["oss:GetObject", "oss:GetObjectVersion"], vec![objects(bucket, prefix)])
 }
 
 fn denial(_region: &str, source: &EventSource) -> Value {

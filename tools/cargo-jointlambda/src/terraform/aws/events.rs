@@ -134,7 +134,7 @@ fn objects(region: &str, bucket: &str, prefix: &str) -> String {
 }
 
 fn reading(region: &str, bucket: &str, prefix: &str) -> Statement {
-    (&["s3:GetObject"], vec![objects(region, bucket, prefix)])
+    (&["s3:GetObject", "s3:GetObjectVersion"], vec![objects(region, bucket, prefix)])
 }
 
 fn denial(region: &str, source: &EventSource) -> Value {
