@@ -154,7 +154,8 @@ impl Move<'_> {
         let new = &self.target().sites[to];
         // The same edit may have reworded a condition.
         let needed = &self.old().site(&new.id).map_or(new, |before| &old[before]).when;
-        needed.is_empty() || (unformatted(&old[at].when) + ";").starts_with(&(unformatted(needed) + ";"))
+        let conditions = |when: &str| Vec::from_iter(when.split(';').map(unformatted));
+        needed.is_empty() || conditions(&old[at].when).starts_with(&conditions(needed))
     }
 
     /// Refuses a detour that repeats a step or skips one, unless the user has accepted that.
