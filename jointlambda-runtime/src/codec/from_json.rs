@@ -26,7 +26,7 @@ use self::{
 /// Messages of serde quote the JSON.
 const MAX_QUOTED_BYTES: usize = 200;
 /// How many ignored fields are reported.
-const MAX_IGNORED: usize = 10;
+pub(crate) const MAX_IGNORED: usize = 10;
 /// A larger text is checked before its value is built, which may take many times as much memory.
 const CHECKED_FROM_BYTES: usize = 256 * 1024;
 

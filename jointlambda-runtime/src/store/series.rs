@@ -157,12 +157,20 @@ impl SeriesRows<'_> {
     /// The run at which the first sender of a message id on this topic began.
     pub(crate) async fn first_try(self, topic: &str, id: &str, now: Member) -> Result<Member, Fault> {
         let id = Digest::of(id.as_bytes());
-        let (member, first_topic) = self.record_id(&self.row_of_id(&id), topic, now).await?;
+        let of_topic = self.row_of_id_on(topic, &id);
 
-        // An order's id may name a message on each of several topics. The run of the first one may be gone by now.
+        // An order's id may name a message on each of several topics. The first topic has the row of the id, and each later one
+        // has a row of its own, which may outlast the first.
+        if self.runtime.code.links.topics.len() > 1
+            && self.runtime.home_rows().get(&of_topic).await?.is_some()
+        {
+            return Ok(self.record_id(&of_topic, topic, now).await?.0);
+        }
+
+        let (member, first_topic) = self.record_id(&self.row_of_id(&id), topic, now).await?;
         match first_topic {
             Some(first) if !self.runtime.is_one_topic(&first, topic) => {
-                Ok(self.record_id(&self.row_of_id_on(topic, &id), topic, now).await?.0)
+                Ok(self.record_id(&of_topic, topic, now).await?.0)
             }
             _ => Ok(member),
         }

@@ -302,6 +302,19 @@ async fn an_id_counts_for_the_retention_although_the_run_before_its_own_is_remov
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_id_on_a_second_topic_counts_after_that_on_the_first_has_expired() {
+    let (database, client) = Database::new::<restarting::Account>();
+    let ada = client.series("ada").or_start(0);
+    assert_eq!(ada.ask(&restarting::EARN, "order", 100).await.unwrap(), 100);
+
+    database.pass_days(9).await;
+    assert_eq!(ada.ask(&restarting::REFUND, "order", 30).await.unwrap(), 70);
+
+    database.pass_days(2).await;
+    assert_eq!(ada.ask(&restarting::REFUND, "order", 30).await.unwrap(), 70);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_run_that_began_before_its_workflow_adopted_hold_keeps_its_state() {
     for fails_before_release in [false, true] {
         let (mut database, before) = Database::new::<restarting::Account>();

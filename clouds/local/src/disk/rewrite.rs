@@ -16,7 +16,11 @@ use crate::{
 /// Replaces the file in `directory` by a copy of `database`, which still has that file locked. A crash leaves the old file.
 pub(super) fn rewrite(database: &Database, directory: &Path) -> Result<(), Box<dyn Error>> {
     let path = directory.join(STORE_FILE);
-    let new = tempfile::Builder::new().prefix(STORE_FILE).suffix(".new").tempfile_in(directory)?;
+
+    // A process that was killed here has left its copy, with the values of runs that may have been purged since.
+    _ = fs::remove_file(directory.join(format!("{STORE_FILE}.new")));
+    let new =
+        tempfile::Builder::new().prefix(STORE_FILE).rand_bytes(0).suffix(".new").tempfile_in(directory)?;
     new.as_file().set_permissions(fs::metadata(&path)?.permissions())?;
 
     let copy = Database::create(new.path())?;

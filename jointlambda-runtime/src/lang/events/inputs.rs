@@ -132,19 +132,27 @@ impl Reader {
     /// serde does not report the fields that a type with `flatten` ignores. So this compares the input with that of an empty object,
     /// and with that of an object whose fields have nonsense as their values.
     fn ignores_all(&self, json: &str, input: &AnyInput, event: &Event) -> bool {
-        let gives_the_same = |other: &str| {
-            self.try_json(other, event).is_ok_and(|other| other.value.digest().ok() == input.digest().ok())
-        };
+        let fields = Fields::of(json).0.into_keys();
+        let nonsense = BTreeMap::from_iter(fields.map(|name| (name, json!([[{ "": 0 }]]))));
         if self.parameters.names.is_empty()
             || !json.trim_ascii_start().starts_with('{')
-            || !gives_the_same("{}")
+            || nonsense.is_empty()
         {
             return false;
         }
 
-        let nonsense =
-            BTreeMap::from_iter(Fields::of(json).0.into_keys().map(|name| (name, json!([[{ "": 0 }]]))));
-        !nonsense.is_empty() && gives_the_same(&json!(nonsense).to_string())
+        let read = |other: &str| self.try_json(other, event).ok();
+        let Some(of_nonsense) = read(&json!(nonsense).to_string()) else { return false };
+        let defaults = || read("{}").map(|input| input.value.digest().ok());
+
+        match defaults() {
+            None => false,
+            // A default such as a new id differs each time, so only serde's report can tell.
+            first if first != defaults() => {
+                of_nonsense.ignored.len() >= nonsense.len().min(from_json::MAX_IGNORED)
+            }
+            Some(defaults) => [input, &of_nonsense.value].iter().all(|input| input.digest().ok() == defaults),
+        }
     }
 
     /// Reads the body of a message as a string. A type that takes any JSON does not get it, because that would hide broken JSON.

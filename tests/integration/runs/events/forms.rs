@@ -28,6 +28,23 @@ mod workflows {
     }
 
     #[derive(Debug, Serialize, Deserialize)]
+    pub(super) struct Numbered {
+        customer: Option<String>,
+        #[serde(default = "next_number")]
+        number: u64,
+    }
+
+    fn next_number() -> u64 {
+        static NEXT: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
+        NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
+    }
+
+    #[workflow(events)]
+    pub(super) async fn erase_numbered(request: Numbered) -> bool {
+        request.customer.is_some()
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
     pub(super) struct Flattened {
         #[serde(flatten)]
         pub(super) request: Request,
@@ -173,7 +190,9 @@ fn nothing_unknown_starts_a_run_with_default_values() {
             in_sns,
             unknown,
         ] {
-            for read in [keys_for::<Erase>, keys_for::<EraseFlattened>, keys_for::<Audit>] {
+            for read in
+                [keys_for::<Erase>, keys_for::<EraseFlattened>, keys_for::<EraseNumbered>, keys_for::<Audit>]
+            {
                 assert!(read(&delivery).unwrap_err().contains("only default values"), "{delivery}");
             }
         }

@@ -5,6 +5,11 @@
 
 use std::time::Duration;
 
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, join_all},
+};
+
 use super::Limits;
 use crate::{
     backend::{Admission, Entry, Holder, LimitChange, Limiter},
@@ -16,6 +21,9 @@ use crate::{
 
 /// How long a key waits at most before it asks an old database again, in milliseconds.
 const ASKS_AGAIN_WITHIN_MS: u64 = 1_000;
+
+/// How long the renewal or the return of a borrowed permit may take.
+const WAITS_FOR_LENDERS: Duration = Duration::from_secs(1);
 
 impl Limits<'_> {
     /// Admits an execution, or makes its call a waiter.
@@ -34,20 +42,28 @@ impl Limits<'_> {
 
     /// Extends the lease of a permit. Returns `false` if it has lapsed.
     pub(super) async fn renew(&self, holder: &Holder) -> Result<bool, Fault> {
+        let is_held = self.limiter().renew(holder).await;
+
         // A borrowed permit that lapses stops nothing, because the old database may just have been made read-only.
-        for old in self.lenders().await.unwrap_or_default() {
-            _ = old.renew(holder).await;
-        }
-        self.limiter().renew(holder).await
+        self.tell_lenders(|old| old.renew(holder).map(drop).boxed()).await;
+        is_held
     }
 
     /// Returns the permits of an execution. The key admits nobody for `pause`.
     pub(super) async fn leave(&self, holder: &Holder, pause: Duration) -> Result<(), Fault> {
-        for old in self.lenders().await.unwrap_or_default() {
-            // A borrowed permit that is not returned lapses with its lease.
-            _ = old.leave(holder, Duration::ZERO).await;
-        }
+        // A borrowed permit that is not returned lapses with its lease.
+        self.tell_lenders(|old| old.leave(holder, Duration::ZERO).map(drop).boxed()).await;
         self.limiter().leave(holder, pause).await
+    }
+
+    /// Sends a request whose failure does no harm to each old database. One that hangs must not cost a call its own permit.
+    async fn tell_lenders<'s>(&'s self, request: impl Fn(&'s dyn Limiter) -> BoxFuture<'s, ()>) {
+        if self.old().is_empty() {
+            return;
+        }
+
+        let all = async { join_all(self.lenders().await.unwrap_or_default().into_iter().map(request)).await };
+        _ = tokio::time::timeout(WAITS_FOR_LENDERS, all).await;
     }
 
     /// Changes a rule in all databases, because the rules of an old one also apply to the permits that it lends.
