@@ -38,15 +38,12 @@ impl<W: Workflow> Command for W {
 #[macro_export]
 macro_rules! __program {
     ($of:ty) => {{
-        #[allow(unused_imports)]
         use $crate::private::cli::show::{
             ShowError as _, ShowText as _, ShowValue as _,
             summary::{SummariseNothing as _, SummariseResult as _, SummariseValue as _},
         };
         let probe = $crate::private::Probe::<<$of as $crate::private::Command>::Outcome>::new();
-        #[allow(clippy::needless_borrow)]
         let show = (&&&probe).show();
-        #[allow(clippy::needless_borrow)]
         let summarise = (&&&probe).summarise();
         <$of as $crate::private::Command>::program(show, summarise)
     }};

@@ -10,7 +10,7 @@ pub use jointlambda_aliyun as aliyun;
 pub use jointlambda_aws as aws;
 #[cfg(feature = "cli")]
 pub use jointlambda_cli as cli;
-pub use jointlambda_macros::__link as link;
+pub use jointlambda_macros::{__decided as decided, __link as link};
 pub use jointlambda_runtime::{app::AnyApp, private::*, untyped::AnyWorkflow};
 #[cfg(feature = "server")]
 pub use jointlambda_server as server;

@@ -408,7 +408,7 @@ fn entries(
             }
             [TokenTree::Punct(eq), value @ ..] if eq.as_char() == '=' => match value {
                 [] => Shape::Bare,
-                value => Shape::Value(value.iter().cloned().collect()),
+                value => Shape::Value(crate::fragments::alone(value.to_vec()).into_iter().collect()),
             },
             after => {
                 let after: TokenStream = after.iter().cloned().collect();

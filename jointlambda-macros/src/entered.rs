@@ -4,12 +4,16 @@
 //!
 //! The statements are located in their function. Otherwise rustc would check all functions again after an edit of one.
 
-use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
+use std::collections::HashSet;
+
+use proc_macro2::{Ident, Span, TokenStream, TokenTree};
 use quote::{ToTokens, format_ident, quote, quote_spanned};
 use syn::{FnArg, LitStr, Pat, Type, ext::IdentExt as _, parse_quote};
 
 use crate::{
     attr::FunctionArgs,
+    fragments,
+    lower::captures,
     params,
     source::{FnItem, Role},
     subroutines::has_word,
@@ -17,7 +21,9 @@ use crate::{
 
 /// The tokens of a function, with these statements.
 pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
-    let (Role::Function(keys), Some(body)) = (&item.role, &item.body) else { return item.tokens.clone() };
+    let (Role::Function(keys), Some(body)) = (&item.role, &item.body) else {
+        return fragments::protect(item.tokens.clone());
+    };
     let here = Span::call_site().located_at(body.span_open());
     let (mut sig, mut params, mut patterns) = (item.sig.clone(), Vec::new(), Vec::new());
     for (at, input) in sig.inputs.iter_mut().enumerate() {
@@ -50,11 +56,10 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
         ::jointlambda::private::in_tests! {
             let #running = match ::jointlambda::private::enter({
                 use ::jointlambda::private::{Known as __Known, inventory as __inventory};
-                const __KNOWN: __Known = __Known { path: || ::core::any::type_name_of_val(&#callee), is_shared: #is_shared };
+                const __KNOWN: __Known = __Known { path: || __Known::path_around(&|| ()), is_shared: #is_shared };
                 __inventory::submit! { __KNOWN }
                 &__KNOWN
             }, &|| {
-                #[allow(unused_imports)]
                 use ::jointlambda::private::AnyArgs as _;
                 ::jointlambda::private::Args((#(#args,)*)).encoded()
             }) {
@@ -63,16 +68,24 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
             };
         }
     };
-    let tokens: Vec<TokenTree> = body.stream().into_iter().collect();
+    let unused = unused_parameters(item, keys, here);
+    let statements =
+        after_inner_attributes(fragments::protect(body.stream()), &quote!(#first #(#patterns)* #unused));
+    let new = fragments::regrouped(body, statements);
+    let sig = fragments::protect_all(sig.into_token_stream());
+    let (attributes, vis) = (&item.attributes, &item.vis);
+    quote!(#attributes #vis #sig #new #alias)
+}
+
+/// Puts some statements at the beginning of a body.
+pub(crate) fn after_inner_attributes(body: TokenStream, first: &TokenStream) -> TokenStream {
+    let tokens = Vec::from_iter(body);
     let is_inner = |attribute: &&[TokenTree]| match attribute {
         [TokenTree::Punct(pound), TokenTree::Punct(_), _] => pound.as_char() == '#',
         _ => false,
     };
     let (inner, rest) = tokens.split_at(3 * tokens.chunks(3).take_while(is_inner).count());
-    let mut new = Group::new(body.delimiter(), quote!(#(#inner)* #first #(#patterns)* #(#rest)*));
-    new.set_span(body.span());
-    let (attributes, vis) = (&item.attributes, &item.vis);
-    quote!(#attributes #vis #sig #new #alias)
+    quote!(#(#inner)* #first #(#rest)*)
 }
 
 /// A name for the function inside its own body. If its name has another meaning there, this also returns the import of
@@ -88,7 +101,7 @@ fn own_name(item: &FnItem, here: Span) -> (Ident, Option<TokenStream>) {
         return (own, None);
     }
     let callee = format_ident!("__{}", own.unraw(), span = here);
-    let alias = quote!(#[allow(unused_imports)] use #own as #callee;);
+    let alias = quote!(use #own as #callee;);
     (callee, Some(alias))
 }
 
@@ -100,32 +113,53 @@ fn unless_nested(
     params: &[(Ident, Type)],
     here: Span,
 ) -> TokenStream {
-    let (text, body) = (item.sig.ident.to_string(), item.body.to_token_stream());
+    let text = item.sig.ident.to_string();
     let guarantee = match keys.guarantee().map(|key| LitStr::new(key, here)) {
         Some(key) => quote_spanned!(here=> ::core::option::Option::Some(#key)),
         None => quote_spanned!(here=> ::core::option::Option::None),
     };
     let (names, text) = (params.iter().map(|(name, _)| name), LitStr::new(&text, here));
     let [level, nested] = ["_level", "nested"].map(|name| private(name, here));
-    // That call uses all parameters. rustc shall still warn of one that neither the body nor the limit uses.
-    let of_limit = keys.limit.iter().flat_map(|limit| &limit.methods).map(|(_, argument)| argument);
-    let (written, inputs) = (quote!(#body #(#of_limit)*).to_string(), item.sig.inputs.iter());
-    let unused = inputs.filter_map(|input| match input {
-        FnArg::Typed(syn::PatType { pat, attrs, .. }) if let Pat::Ident(pat) = &**pat => {
-            let name = &pat.ident;
-            let is_unused =
-                !name.to_string().starts_with('_') && !written.contains(&name.unraw().to_string());
-            (is_unused && attrs.is_empty() && pat.by_ref.is_none())
-                .then(|| quote_spanned!(here=> let #name = #name;))
-        }
-        _ => None,
-    });
     quote_spanned! {here=>
         let #level = match ::jointlambda::private::begin(&::jointlambda::private::Declared { name: #text, guarantee: #guarantee }) {
             ::core::ops::ControlFlow::Break(#nested) => return #nested.run(#callee(#(#names),*)).await,
             ::core::ops::ControlFlow::Continue(#level) => #level,
         };
-        #(#unused)*
+    }
+}
+
+/// Binds each parameter again that neither the body nor the limit uses. Our statements use them all, and rustc shall still warn.
+fn unused_parameters(item: &FnItem, keys: &FunctionArgs, here: Span) -> TokenStream {
+    let body = &item.body;
+    let of_limit = keys.limit.iter().flat_map(|limit| &limit.methods).map(|(_, argument)| argument);
+    let (mut used, inputs) = (HashSet::new(), item.sig.inputs.iter());
+    add_names(quote!(#body #(#of_limit)*), &mut used);
+
+    let unused = inputs.filter_map(|input| match input {
+        FnArg::Typed(syn::PatType { pat, attrs, .. }) if let Pat::Ident(pat) = &**pat => {
+            let name = &pat.ident;
+            let is_unused = !name.to_string().starts_with('_') && !used.contains(&name.unraw().to_string());
+            (is_unused && attrs.is_empty() && pat.by_ref.is_none())
+                .then(|| quote_spanned!(here=> let #name = #name;))
+        }
+        _ => None,
+    });
+    unused.collect()
+}
+
+/// Adds the names that may be variables. Those of fields and methods are left out.
+fn add_names(tokens: TokenStream, names: &mut HashSet<String>) {
+    let mut dots = 0;
+    for token in tokens {
+        match &token {
+            TokenTree::Ident(name) if dots != 1 => _ = names.insert(name.unraw().to_string()),
+            TokenTree::Group(group) => add_names(group.stream(), names),
+            TokenTree::Literal(text) => {
+                names.extend(captures(&text.to_string()).into_iter().map(|(_, name)| name.to_owned()))
+            }
+            _ => {}
+        }
+        dots = if crate::positions::is(&token, '.') { dots + 1 } else { 0 };
     }
 }
 
@@ -147,7 +181,6 @@ fn call_of_mock(mocked: &Ident, params: &[(Ident, Type)], here: Span) -> TokenSt
     let (types, sent) = (params.iter().map(|(_, ty)| ty), params.iter().map(|(_, ty)| params::sent(ty)));
     let copied = params.iter().any(|(_, ty)| borrows(ty)).then(|| {
         quote_spanned! {here=>
-            #[allow(unused_imports)]
             use ::jointlambda::private::AnyArgs as _;
             let #copies = ::jointlambda::private::Encoded::<(#(#sent,)*)>::new(&#mocked.args).decoded();
             let #copies = #mocked.leak(#copies.expect("the arguments can be decoded"));

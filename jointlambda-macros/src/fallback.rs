@@ -144,7 +144,9 @@ pub(crate) fn empty_impl(ident: &Ident, input: &dyn ToTokens, output: &dyn ToTok
         impl ::jointlambda::Workflow for #ident {
             type Input = #input;
             type Output = #output;
-            fn definition() -> &'static ::jointlambda::private::Definition { loop {} }
+            fn definition() -> &'static ::jointlambda::private::Definition {
+                ::core::unreachable!("rustc has accepted a workflow that jointlambda cannot read; please report its source")
+            }
             fn shapes(_: &mut ::jointlambda::private::Shapes) {}
             fn code() -> &'static ::jointlambda::private::Code { loop {} }
             fn plain(_: Self::Input) -> ::jointlambda::private::LocalBoxFuture<'static, Self::Output> { loop {} }

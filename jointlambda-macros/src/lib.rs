@@ -2,7 +2,7 @@
 //!
 //! `scan` and `parse` give a `Source`, `validate` checks it against the rules, `resolve` makes the `Model`,
 //! and `lower` and `expand` turn that into tables and glue. Each step finishes before the next begins, so
-//! `expand` cannot fail. `shared` adds the functions and clouds of other modules to the source. Nothing here does IO.
+//! `expand` cannot fail. `shared` adds the functions and clouds of other modules to the source. Only `crate_name` reads a file.
 
 use std::{
     collections::HashSet,
@@ -13,10 +13,13 @@ use proc_macro2::{Delimiter, Group, Span, TokenStream, TokenTree};
 use quote::quote;
 
 mod attr;
+mod conditions;
+mod crate_name;
 mod diagnostics;
 mod entered;
 mod expand;
 mod fallback;
+mod fragments;
 mod hash;
 mod init;
 mod lower;
@@ -24,6 +27,7 @@ mod model;
 mod params;
 mod parse;
 mod plain;
+mod positions;
 mod resolve;
 mod scan;
 mod shared;
@@ -37,6 +41,7 @@ mod value;
 #[cfg(test)]
 mod tests;
 
+use conditions::{Conditions, Macro};
 use diagnostics::Diagnostics;
 use source::Source;
 use validate::Scope;
@@ -59,19 +64,25 @@ pub fn workflow(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
 /// Marks the function that creates the one value of its type in a process.
 #[proc_macro_attribute]
 pub fn init(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
-    init::expand(&args.into(), item.into()).into()
+    guarded(item.into(), |item| init::expand(&args.into(), item)).into()
 }
 
 /// Marks a function that runs separately, and exports it to the workflows of other modules.
 #[proc_macro_attribute]
 pub fn function(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let args = TokenStream::from(args);
-    let expand = |item| {
-        let mut diagnostics = Diagnostics::new();
-        let source = parse::parse(quote!(#[function(#args)] #item), &mut diagnostics);
-        shared::library(source, diagnostics)
+    guarded(item.into(), |item| expand_function(quote!(#[function(#args)] #item), Conditions::Unknown)).into()
+}
+
+/// Expands items again, after rustc has evaluated their `cfg`s.
+#[doc(hidden)]
+#[proc_macro]
+pub fn __decided(arguments: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    let expand = |_| match conditions::decided(arguments.into()) {
+        (Macro::Workflow, conditions, items) => expand_items(items, conditions, Diagnostics::new()),
+        (Macro::Function, conditions, item) => expand_function(item, conditions),
     };
-    guarded(item.into(), expand).into()
+    guarded(TokenStream::new(), expand).into()
 }
 
 /// The last macro of the chain by which a workflow learns about the functions of other modules.
@@ -92,17 +103,27 @@ pub(crate) enum Form {
 /// The whole expansion. Tests call it without a compiler.
 pub(crate) fn expand_block(input: TokenStream, form: Form) -> TokenStream {
     guarded(input, |input| match form {
-        Form::Items => expand_items(input, Diagnostics::new()),
+        Form::Items => expand_items(input, Conditions::Unknown, Diagnostics::new()),
         Form::Module { args } => expand_module(input, &args),
     })
 }
 
 /// Turns a panic of `expand` into an error beside the input as written.
 fn guarded(input: TokenStream, expand: impl FnOnce(TokenStream) -> TokenStream) -> TokenStream {
-    catch_unwind(AssertUnwindSafe(|| expand(input.clone()))).unwrap_or_else(|panic| {
-        let errors = internal_error(&*panic).into_errors();
-        quote!(#input #(#errors)*)
+    crate_name::expand(|| {
+        catch_unwind(AssertUnwindSafe(|| expand(input.clone()))).unwrap_or_else(|panic| {
+            let errors = internal_error(&*panic).into_errors();
+            quote!(#input #(#errors)*)
+        })
     })
+}
+
+fn expand_function(input: TokenStream, conditions: Conditions) -> TokenStream {
+    let mut diagnostics = Diagnostics::new();
+    let source = parse::parse(input.clone(), &mut diagnostics);
+    conditions
+        .check(Macro::Function, &input, &source, &mut diagnostics)
+        .unwrap_or_else(|| shared::library(source, diagnostics))
 }
 
 fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
@@ -115,7 +136,10 @@ fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
     }
     match scan::module(&input) {
         Some((head, content)) => {
-            let mut module = Group::new(Delimiter::Brace, expand_items(content.stream(), diagnostics));
+            let mut module = Group::new(
+                Delimiter::Brace,
+                expand_items(content.stream(), Conditions::Unknown, diagnostics),
+            );
             module.set_span(content.span());
             quote!(#head #module)
         }
@@ -128,7 +152,7 @@ fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
     }
 }
 
-fn expand_items(input: TokenStream, mut diagnostics: Diagnostics) -> TokenStream {
+fn expand_items(input: TokenStream, conditions: Conditions, mut diagnostics: Diagnostics) -> TokenStream {
     if let Some(at) = too_deep(input.clone(), MAX_NESTING) {
         diagnostics.error(
             at,
@@ -139,6 +163,9 @@ fn expand_items(input: TokenStream, mut diagnostics: Diagnostics) -> TokenStream
     }
 
     let mut source = parse::parse(input.clone(), &mut diagnostics);
+    if let Some(calls) = conditions.check(Macro::Workflow, &input, &source, &mut diagnostics) {
+        return calls;
+    }
     if shared::is_library(&source) {
         return shared::library(source, diagnostics);
     }
@@ -188,6 +215,7 @@ fn expand_valid(source: &Source) -> Result<TokenStream, Diagnostics> {
             Err(more) => errors.get_or_insert_default().add(more),
         }
     }
+    let generated = if source.has_fragments { fragments::protect_all(generated) } else { generated };
     errors.map_or(Ok(generated), Err)
 }
 

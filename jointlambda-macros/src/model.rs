@@ -45,8 +45,8 @@ pub(crate) struct Model {
     pub(crate) reading_methods: BTreeSet<String>,
     /// The methods that are declared in the block, and advance an iterator in a field.
     pub(crate) advancing_methods: BTreeSet<String>,
-    /// The names of macros that are imported, and are not jointlambda's as one would think.
-    pub(crate) foreign_macros: Vec<String>,
+    /// The macros that the module imports or declares.
+    pub(crate) macros: crate::lower::ImportedMacros,
     /// The `async` functions without an attribute, and the `async` methods.
     pub(crate) declared: Vec<crate::subroutines::Declared>,
     /// Those of them that the workflow function calls by their names alone.
@@ -191,6 +191,7 @@ pub(crate) struct Workflow {
     pub(crate) type_ident: Ident,
     /// The first line of the doc comment; empty when there is none.
     pub(crate) doc: String,
+    pub(crate) attributes: Vec<syn::Attribute>,
     pub(crate) sig: Signature,
     pub(crate) params: Vec<Param>,
     /// `()` when the signature gives none.

@@ -13,8 +13,11 @@ use syn::{
 use jointlambda_providers::Provider;
 
 use crate::{
-    attr,
+    attr, crate_name,
     diagnostics::Diagnostics,
+    fragments,
+    lower::unwrapped,
+    params,
     scan::{self, Head, RawAttribute, RawItem},
     shared::Marked,
     source::{BrokenItem, BrokenKind, CloudItem, Declares, FnItem, Item, OtherItem, Role, Source},
@@ -23,8 +26,9 @@ use crate::{
 };
 
 pub(crate) fn parse(tokens: TokenStream, diagnostics: &mut Diagnostics) -> Source {
+    let has_fragments = fragments::are_in(tokens.clone());
     let items = scan::split(tokens).into_iter().map(|raw| item(raw, diagnostics)).collect();
-    let source = Source { items, declared: Vec::new(), missing: Vec::new() };
+    let source = Source { items, declared: Vec::new(), missing: Vec::new(), has_fragments };
     Source { declared: crate::subroutines::find(&source), ..source }
 }
 
@@ -77,13 +81,10 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
 /// Whether an attribute is `#[function]` inside `cfg_attr`, or with a path.
 fn is_left_to_rustc(attribute: &RawAttribute) -> bool {
     let is_function = |tokens: &[TokenTree]| {
-        let path: String = tokens
-            .iter()
-            .take_while(|token| !matches!(token, TokenTree::Group(_)))
-            .map(ToString::to_string)
-            .collect();
-        path == "function"
-            || path.trim_start_matches("::").starts_with("jointlambda::") && path.ends_with("::function")
+        let names = tokens.iter().take_while(|token| !matches!(token, TokenTree::Group(_)));
+        let names = Vec::from_iter(names.filter_map(scan::ident));
+        names.last().is_some_and(|last| *last == "function")
+            && (names.len() == 1 || crate_name::is_ours(names[0]))
     };
 
     match &attribute.content.stream().into_iter().collect::<Vec<_>>()[..] {
@@ -240,7 +241,7 @@ fn constant(raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
     let Ok((vis, ident, ty, rest)) = head.parse2(raw.rest.iter().cloned().collect()) else {
         return Item::Other(other(raw, diagnostics));
     };
-    if !matches!(&ty, Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "Cloud"))
+    if !matches!(params::unwrapped(&ty), Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "Cloud"))
     {
         return Item::Other(other(raw, diagnostics));
     }
@@ -256,7 +257,7 @@ fn constant(raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
         return Item::Broken(BrokenItem { kind: BrokenKind::Cloud, ident: Some(ident), tokens });
     };
 
-    let alias = match &value {
+    let alias = match unwrapped(&value) {
         Expr::Path(path) if path.qself.is_none() && is_shared_constant(&path.path) => Some(path.path.clone()),
         _ => None,
     };
@@ -319,11 +320,11 @@ fn cloud_value(value: &Expr, diagnostics: &mut Diagnostics) -> (Option<(Provider
 
 /// `aws` and the arguments of `path::Cloud::aws(…)`.
 fn constructor(value: &Expr) -> Option<(Ident, Vec<&Expr>)> {
-    let Expr::Call(call) = value else { return None };
-    let Expr::Path(function) = &*call.func else { return None };
+    let Expr::Call(call) = unwrapped(value) else { return None };
+    let Expr::Path(function) = unwrapped(&call.func) else { return None };
     let mut segments = function.path.segments.iter().rev();
     let (name, ty) = (segments.next()?, segments.next()?);
-    (ty.ident == "Cloud").then(|| (name.ident.clone(), call.args.iter().collect()))
+    (ty.ident == "Cloud").then(|| (name.ident.clone(), call.args.iter().map(unwrapped).collect()))
 }
 
 /// The first line of the doc comment.

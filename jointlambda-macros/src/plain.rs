@@ -1,19 +1,22 @@
 //! Rewrites some calls in the emitted workflow function and its subroutines. A batch function takes a `Vec`, so `f(t)`
-//! becomes a call with a `Vec` of one element. The argument of `sleep_until` is converted, and `try_join_all` becomes one
-//! that means the same at any width. Everything else stays as written, token for token.
+//! becomes a call with a `Vec` of one element. The argument of `sleep_until` is converted, an awaited `try_join_all` becomes one
+//! that means the same at any width, and `buffer_unordered` keeps the order of its list. Everything else stays as written, token for token.
 //!
 //! This module works on tokens. So it finds calls inside `join!` and other macros, too, and keeps the spans. It reports
 //! nothing.
 
 mod returned;
 mod signals;
+mod unordered;
 
-use std::collections::HashSet;
+use std::{cell::Cell, collections::HashSet};
 
 use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
 use quote::{ToTokens as _, quote, quote_spanned};
 
 use crate::{
+    fragments::{self, regrouped},
+    positions::{Place, is_word},
     shared::Direct,
     source::{Declares, Item, OtherItem, Role, Source},
     subroutines::{is_call, reachable_from},
@@ -25,10 +28,13 @@ pub(crate) fn rewrite(source: &mut Source, direct: &Direct) {
     let batches = source.functions().filter(|(_, args)| args.batch.is_some());
     let declared =
         source.fns().map(|item| &item.sig.ident).chain(source.declared.iter().map(|one| &one.sig.ident));
+    let declared = declared
+        .chain(source.others().filter_map(|other| other.marked.as_ref()).flat_map(|marked| &marked.names));
     let rewriter = Rewriter {
         batches: batches.map(|(item, _)| item.sig.ident.to_string()).collect(),
         has_own_try_join_all: declared.into_iter().any(|name| name == TRY_JOIN_ALL),
         direct,
+        orders_stream: Cell::new(false),
     };
 
     let inlined = source.workflows().flat_map(|(item, _)| reachable_from(&source.declared, item));
@@ -62,7 +68,7 @@ pub(crate) fn rewrite(source: &mut Source, direct: &Direct) {
 
 /// Rewrites the bodies of the methods in an `impl` or a trait that are `inlined`.
 fn in_methods(items: TokenStream, inlined: &HashSet<(bool, String)>, rewriter: &Rewriter<'_>) -> TokenStream {
-    let trees: Vec<TokenTree> = items.into_iter().collect();
+    let trees = Vec::from_iter(fragments::protect(items.into_iter().map(fragments::block)));
     let mut rewritten = TokenStream::new();
     let mut is_inlined = false;
 
@@ -90,17 +96,13 @@ fn in_methods(items: TokenStream, inlined: &HashSet<(bool, String)>, rewriter: &
 /// The argument of `sleep_until`, converted into the type that it takes.
 pub(crate) fn converted(time: &TokenStream) -> TokenStream {
     let span = syn::spanned::Spanned::span(time);
-    quote_spanned!(span=> {
-        #[allow(unused_imports)]
+    let import = quote!(
         use ::jointlambda::private::AnyTime as _;
+    );
+    quote_spanned!(span=> {
+        #import
         ::jointlambda::private::Time(#time).converted()
     })
-}
-
-fn regrouped(group: &Group, content: TokenStream) -> Group {
-    let mut new = Group::new(group.delimiter(), content);
-    new.set_span(group.span());
-    new
 }
 
 const TRY_JOIN_ALL: &str = "try_join_all";
@@ -110,6 +112,8 @@ struct Rewriter<'a> {
     batches: HashSet<String>,
     has_own_try_join_all: bool,
     direct: &'a Direct,
+    /// Whether the body that is being rewritten has a `buffer_unordered`.
+    orders_stream: Cell<bool>,
 }
 
 impl Rewriter<'_> {
@@ -122,15 +126,26 @@ impl Rewriter<'_> {
             Err(_) => (TokenStream::new(), body.stream()),
         };
 
-        let body = regrouped(body, self.code(statements));
+        let statements = self.code(statements, Some(Place::Code));
+        let statements = match self.orders_stream.take() {
+            true => crate::entered::after_inner_attributes(statements, &unordered::import()),
+            false => statements,
+        };
+
+        let body = regrouped(body, statements);
         quote!(#bounds #body)
     }
 
-    fn code(&self, tokens: TokenStream) -> TokenStream {
-        let tokens: Vec<TokenTree> = tokens.into_iter().collect();
+    /// Rewrites the tokens in one pair of brackets. They have no place inside a nested function, which is no part of the workflow.
+    fn code(&self, tokens: TokenStream, place: Option<Place>) -> TokenStream {
+        let tokens = with_plain_callees(tokens);
         let mut out = Vec::with_capacity(tokens.len());
+        let mut is_in_function = false;
 
         for (at, token) in tokens.iter().enumerate() {
+            let (before, after) = (&tokens[..at], &tokens[at + 1..]);
+            is_in_function |= is_word(token, "fn") && matches!(after.first(), Some(TokenTree::Ident(_)));
+
             match token {
                 TokenTree::Ident(name)
                     if self.batches.contains(&name.to_string()) && is_call(&tokens, at) =>
@@ -141,43 +156,73 @@ impl Rewriter<'_> {
                     );
                 }
                 TokenTree::Group(group) => {
-                    let mut content = self.code(group.stream());
+                    let inner = place
+                        .filter(|_| !is_in_function)
+                        .map(|place| place.inside(group, before, after, &|_| false));
+                    is_in_function &= group.delimiter() != Delimiter::Brace;
+
+                    let mut content = self.code(group.stream(), inner);
                     if group.delimiter() == Delimiter::Parenthesis
                         && between_commas(content.clone()).len() == 1
                     {
-                        if is_sleep_until(&tokens[..at]) {
+                        if is_sleep_until(before) {
                             content = converted(&content);
                         }
-                        self.replace_callee(&mut out, group);
+                        let is_awaited =
+                            |start| place.is_some_and(|place| place.awaits(&tokens[..start], after, true));
+                        self.replace_callee(&mut out, group, start_of_path(before).is_some_and(is_awaited));
                     }
                     out.push(regrouped(group, content).into());
                 }
                 other => out.push(other.clone()),
             }
         }
-        out.into_iter().collect()
+
+        if place.is_some() && unordered::keep_order(&mut out) {
+            self.orders_stream.set(true);
+        }
+        fragments::protect_rebuilt(out).into_iter().collect()
     }
 
-    /// Replaces the path at the end of the tokens, which is called with one argument.
-    fn replace_callee(&self, tokens: &mut Vec<TokenTree>, arguments: &Group) {
+    /// Replaces the path at the end of the tokens, which is called with one argument. A `try_join_all` that the workflow does not
+    /// wait for may be any function. For one that it waits for, the glue checks that it is the one of `futures`.
+    fn replace_callee(&self, tokens: &mut Vec<TokenTree>, arguments: &Group, is_awaited: bool) {
         let Some(start) = start_of_path(tokens) else { return };
         let path = &tokens[start..];
         let Some(TokenTree::Ident(name)) = path.last() else { return };
 
-        if name == TRY_JOIN_ALL && !(self.has_own_try_join_all && path.len() == 1) {
+        if name == TRY_JOIN_ALL && is_awaited && !(self.has_own_try_join_all && path.len() == 1) {
+            // clippy gets no glue, so only this call uses the import there.
             let ours = quote_spanned!(name.span()=> ::jointlambda::private::futures::#name);
-            tokens.splice(start.., ours);
+            let callee = quote!(::core::cfg_select! { clippy => { #(#path)* } _ => { #ours } });
+            tokens.splice(start.., quote!((#callee)));
         } else if let Some(callee) = self.direct.callee(path, arguments) {
             tokens.splice(start.., callee);
         }
     }
 }
 
+/// The tokens, with the content of each `$step:path` that is called.
+fn with_plain_callees(tokens: TokenStream) -> Vec<TokenTree> {
+    let mut plain: Vec<TokenTree> = Vec::new();
+    for token in tokens {
+        if matches!(&token, TokenTree::Group(group) if group.delimiter() == Delimiter::Parenthesis)
+            && let Some(path) =
+                plain.last().and_then(fragments::content).filter(|path| start_of_path(path) == Some(0))
+        {
+            plain.pop();
+            plain.extend(path);
+        }
+        plain.push(token);
+    }
+    plain
+}
+
 /// Where the path of a function begins that ends the tokens. `None` for a method, or the name in a declaration.
 pub(crate) fn start_of_path(tokens: &[TokenTree]) -> Option<usize> {
     let is = |token: &TokenTree, char| matches!(token, TokenTree::Punct(punct) if punct.as_char() == char);
     let is_segment = |name: &Ident| {
-        ["crate", "self", "super"].iter().any(|root| name == root)
+        ["crate", "$crate", "self", "super"].iter().any(|root| name == root)
             || syn::parse2::<Ident>(name.to_token_stream()).is_ok()
     };
 
@@ -218,9 +263,13 @@ mod tests {
     #[test]
     fn only_calls_by_the_bare_name_are_rewritten() {
         let direct = &Direct::default();
-        let rewriter =
-            Rewriter { batches: HashSet::from(["f".to_owned()]), has_own_try_join_all: false, direct };
-        let rewritten = |text: &str| rewriter.code(text.parse().unwrap()).to_string();
+        let rewriter = Rewriter {
+            batches: HashSet::from(["f".to_owned()]),
+            has_own_try_join_all: false,
+            direct,
+            orders_stream: Cell::default(),
+        };
+        let rewritten = |text: &str| rewriter.code(text.parse().unwrap(), Some(Place::Code)).to_string();
         let call = ":: jointlambda :: private :: one_of_batch (\"f\" , f) . call";
         for (written, calls) in [
             ("f(x).await", 1),

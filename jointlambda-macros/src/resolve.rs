@@ -11,7 +11,8 @@ use syn::{Block, FnArg, ReturnType, Signature, Type, ext::IdentExt, parse_quote}
 
 use crate::{
     attr::{Choices, FunctionArgs, RetryArgs, WorkflowArgs},
-    lower::{advancing_methods, downcasting, imported_foreign_macros, reading_methods},
+    crate_name,
+    lower::{ImportedMacros, advancing_methods, downcasting, reading_methods},
     model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Workflow},
     shared,
     source::{CloudItem, Declares, FnItem, OtherItem, Source, camel_case},
@@ -49,7 +50,7 @@ pub(crate) fn resolve(
     let used = used.filter(|(at, cloud)| is_home(*at) || keeps_all || clouds_named.contains(&cloud.ident));
     let clouds = used.map(|(_, item)| cloud(item)).collect::<Option<Vec<_>>>()?;
     let functions = placed().map(|(item, args)| function(item, args, &clouds)).collect::<Option<Vec<_>>>()?;
-    let workflow = workflow(item, args, &clouds)?;
+    let workflow = workflow(source, item, args, &clouds)?;
     let by_name = placed()
         .enumerate()
         .flat_map(|(at, (item, _))| item.paths().into_iter().map(move |path| (path, at)))
@@ -71,15 +72,17 @@ pub(crate) fn resolve(
     });
     let others = source.others().map(|other| other.tokens.clone());
     let reading_methods = reading_methods(others.chain([workflow.body.to_token_stream()]));
-    let (mut foreign_macros, mut imports_child) = (Vec::new(), false);
-    for other in source.others().filter(|other| other.declares.is_none()) {
-        if let Ok(import) = syn::parse2::<syn::ItemUse>(other.tokens.clone()) {
-            imported_foreign_macros(&import.tree, &mut foreign_macros);
-            let text = import.tree.to_token_stream().to_string();
-            let has = |word| {
-                text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').any(|part| part == word)
-            };
-            imports_child |= has("jointlambda") && has("child");
+    let (mut macros, mut imports_child) = (ImportedMacros::default(), false);
+    for other in source.others() {
+        if let Some(Declares::Macro(name)) = &other.declares {
+            macros.declare(name);
+        } else if other.declares.is_none()
+            && let Ok(import) = syn::parse2::<syn::ItemUse>(other.tokens.clone())
+        {
+            macros.import(&import.tree);
+            let is_of_ours = |token| matches!(token, TokenTree::Ident(root) if crate_name::is_ours(&root));
+            let tree = import.tree.to_token_stream();
+            imports_child |= subroutines::has_word(&tree, &["child"]) && has_token(tree, &is_of_ours);
         }
     }
 
@@ -100,7 +103,7 @@ pub(crate) fn resolve(
         imports_child,
         helpers: helpers.collect(),
         workflows: source.workflows().map(|(item, _)| item.sig.ident.to_string()).collect(),
-        foreign_macros,
+        macros,
         reading_methods,
         declared: source.declared.clone(),
         named: subroutines::named_by(&source.declared, item),
@@ -114,19 +117,22 @@ pub(crate) fn resolve(
 
 /// Whether functions that a workflow does not call name a stream, and nothing else in the module does.
 fn is_of_others(stream: &Ident, source: &Source, left_out: &HashSet<Ident>) -> bool {
-    fn names(tokens: TokenStream, stream: &Ident) -> bool {
-        tokens.into_iter().any(|token| match token {
-            TokenTree::Ident(name) => name == *stream,
-            TokenTree::Group(group) => names(group.stream(), stream),
-            _ => false,
-        })
-    }
+    let names = |tokens, stream: &Ident| {
+        has_token(tokens, &|token| matches!(token, TokenTree::Ident(name) if name == *stream))
+    };
 
     let mut writers = source.fns().filter(|item| names(item.body.to_token_stream(), stream)).peekable();
     let mut others = source.others().filter(|other| !other.is_stream);
     writers.peek().is_some()
         && writers.all(|item| left_out.contains(&item.sig.ident))
         && !others.any(|other| names(other.tokens.clone(), stream))
+}
+
+fn has_token(tokens: TokenStream, is_it: &dyn Fn(TokenTree) -> bool) -> bool {
+    tokens.into_iter().any(|token| match token {
+        TokenTree::Group(group) => has_token(group.stream(), is_it),
+        other => is_it(other),
+    })
 }
 
 pub(crate) fn function(item: &FnItem, args: &FunctionArgs, clouds: &[Cloud]) -> Option<Function> {
@@ -159,11 +165,13 @@ fn cloud(item: &CloudItem) -> Option<Cloud> {
     Some(Cloud { ident: item.ident.clone(), provider, region })
 }
 
-fn workflow(item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Workflow> {
-    let body: Block = syn::parse2(item.body.to_token_stream()).ok()?;
+fn workflow(source: &Source, item: &FnItem, args: &WorkflowArgs, clouds: &[Cloud]) -> Option<Workflow> {
+    let body: Block = syn::parse2(source.for_syn(item.body.to_token_stream())).ok()?;
     Some(Workflow {
         ident: item.sig.ident.clone(),
         type_ident: camel_case(&item.sig.ident),
+        attributes: syn::parse::Parser::parse2(syn::Attribute::parse_outer, item.attributes.clone())
+            .unwrap_or_default(),
         doc: item.doc.clone(),
         sig: item.sig.clone(),
         params: params(&item.sig),

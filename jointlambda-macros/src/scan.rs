@@ -7,6 +7,8 @@
 use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
 use quote::ToTokens;
 
+use crate::fragments;
+
 /// An item as written: its outer attributes, and everything after them.
 pub(crate) struct RawItem {
     pub(crate) attributes: Vec<RawAttribute>,
@@ -48,6 +50,18 @@ impl ToTokens for RawItem {
 }
 
 impl RawAttribute {
+    fn new(pound: TokenTree, content: &Group) -> Self {
+        let meta = match &Vec::from_iter(content.stream())[..] {
+            [one] => fragments::content(one),
+            _ => None,
+        };
+        let content = meta.map_or_else(
+            || content.clone(),
+            |meta| fragments::regrouped(content, meta.into_iter().collect()),
+        );
+        RawAttribute { pound, content }
+    }
+
     /// The attribute's name when it is a single word: `doc`, `cfg`, `function` …
     pub(crate) fn name(&self) -> Option<Ident> {
         match self.content.stream().into_iter().next() {
@@ -109,7 +123,7 @@ impl RawItem {
 
 /// Splits the content of a `workflow!` into items, in source order.
 pub(crate) fn split(tokens: TokenStream) -> Vec<RawItem> {
-    let mut tokens = tokens.into_iter().collect::<Vec<_>>();
+    let mut tokens = Vec::from_iter(tokens.into_iter().map(fragments::block));
     let mut items = Vec::new();
     while !tokens.is_empty() {
         let mut attributes = Vec::new();
@@ -117,7 +131,7 @@ pub(crate) fn split(tokens: TokenStream) -> Vec<RawItem> {
             open_invisible_group(&mut tokens);
             match tokens.as_slice() {
                 [pound, TokenTree::Group(content), ..] if is_attribute(pound, content) => {
-                    attributes.push(RawAttribute { pound: pound.clone(), content: content.clone() });
+                    attributes.push(RawAttribute::new(pound.clone(), content));
                     tokens.drain(..2);
                 }
                 _ => break,
@@ -148,7 +162,7 @@ fn open_invisible_group(tokens: &mut Vec<TokenTree>) {
         && group.delimiter() == Delimiter::None
     {
         let content = group.stream();
-        tokens.splice(..1, content);
+        tokens.splice(..1, content.into_iter().map(fragments::block));
     }
 }
 
@@ -216,7 +230,7 @@ fn after_visibility(tokens: &[TokenTree]) -> &[TokenTree] {
     }
 }
 
-fn ident(token: &TokenTree) -> Option<&Ident> {
+pub(crate) fn ident(token: &TokenTree) -> Option<&Ident> {
     match token {
         TokenTree::Ident(ident) => Some(ident),
         _ => None,

@@ -8,6 +8,7 @@ mod answers;
 mod awaited;
 mod chain;
 mod export;
+mod lookups;
 mod questions;
 mod types;
 

@@ -3,13 +3,14 @@
 //! Data, and ways to walk through it in source order. Nothing here is checked: names may repeat, or be
 //! unknown.
 
-use proc_macro2::{Group, Ident, Span, TokenStream};
+use proc_macro2::{Group, Ident, TokenStream};
 use syn::{LitStr, Path, Signature, Type, Visibility, ext::IdentExt};
 
 use jointlambda_providers::Provider;
 
 use crate::{
     attr::{self, FunctionArgs, WorkflowArgs},
+    fragments,
     shared::{self, Import, Marked},
 };
 
@@ -20,6 +21,8 @@ pub(crate) struct Source {
     pub(crate) declared: Vec<crate::subroutines::Declared>,
     /// The paths that were asked for, and are no shared functions.
     pub(crate) missing: Vec<String>,
+    /// Whether a `macro_rules!` has written a part of it: see [`fragments`].
+    pub(crate) has_fragments: bool,
 }
 
 pub(crate) enum Item {
@@ -139,6 +142,11 @@ pub(crate) enum BrokenKind {
 }
 
 impl Source {
+    /// Prepares some of its tokens for parsing.
+    pub(crate) fn for_syn(&self, tokens: TokenStream) -> TokenStream {
+        if self.has_fragments { fragments::for_syn(tokens) } else { tokens }
+    }
+
     pub(crate) fn clouds(&self) -> impl Iterator<Item = &CloudItem> {
         self.items.iter().filter_map(|item| match item {
             Item::Cloud(cloud) => Some(cloud),
@@ -192,17 +200,15 @@ impl Source {
 }
 
 impl Item {
-    /// The item as it is emitted. We require functions to be `async`, so clippy must not complain about one
-    /// that awaits nothing.
+    /// The item as it is emitted.
     pub(crate) fn emitted(&self) -> TokenStream {
         match self {
             Item::Function(item) => {
                 let tokens = crate::entered::with_first_statement(item);
-                let here = Span::call_site().located_at(item.sig.fn_token.span);
                 let exported = item.shared().map(|args| shared::export(item, args));
-                quote::quote_spanned!(here=> #[allow(clippy::unused_async)] #tokens #exported)
+                quote::quote!(#tokens #exported)
             }
-            other => other.tokens().clone(),
+            other => fragments::protect(other.tokens().clone()),
         }
     }
 

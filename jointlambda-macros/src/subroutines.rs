@@ -17,6 +17,8 @@ use crate::{
 pub(crate) struct Declared {
     pub(crate) sig: Signature,
     pub(crate) body: Block,
+    /// The attributes of a function. Those of a method are left out.
+    pub(crate) attributes: Vec<syn::Attribute>,
     /// Set for what is in an `impl`.
     pub(crate) owner: Option<Owner>,
     /// Whether it makes calls or waits. Only such a one can be inlined.
@@ -52,9 +54,15 @@ struct Callees {
 pub(crate) fn find(source: &Source) -> Vec<Declared> {
     let functions =
         source.others().filter(|other| matches!(other.declares, Some(Declares::Fn { is_async: true, .. })));
-    let functions = functions.filter_map(|other| syn::parse2::<ItemFn>(other.tokens.clone()).ok());
+    let functions =
+        functions.filter_map(|other| syn::parse2::<ItemFn>(source.for_syn(other.tokens.clone())).ok());
     let functions: BTreeMap<_, _> = functions
-        .map(|item| (item.sig.ident.to_string(), Declared::new(item.sig, *item.block, None)))
+        .map(|item| {
+            (
+                item.sig.ident.to_string(),
+                Declared { attributes: item.attrs, ..Declared::new(item.sig, *item.block, None) },
+            )
+        })
         .collect();
     let mut all: Vec<_> = functions.into_values().chain(methods(source)).collect();
     let (named, has_topics) = (
@@ -125,7 +133,7 @@ fn implementations(source: &Source) -> impl Iterator<Item = ItemImpl> {
     source
         .others()
         .filter(|other| other.declares.is_none())
-        .filter_map(|other| syn::parse2(other.tokens.clone()).ok())
+        .filter_map(|other| syn::parse2(source.for_syn(other.tokens.clone())).ok())
 }
 
 /// The functions that the trait of an `impl` declares, if it is in this module.
@@ -205,10 +213,17 @@ pub(crate) fn type_name(ty: &Type) -> Option<&Ident> {
 
 impl Declared {
     fn new(sig: Signature, body: Block, owner: Option<Owner>) -> Self {
-        Declared { callees: Callees::of(&body.to_token_stream()), sig, body, owner, suspends: false }
+        Declared {
+            attributes: Vec::new(),
+            callees: Callees::of(&body.to_token_stream()),
+            sig,
+            body,
+            owner,
+            suspends: false,
+        }
     }
 
-    fn tokens(&self) -> TokenStream {
+    pub(crate) fn tokens(&self) -> TokenStream {
         let Declared { sig, body, .. } = self;
         quote::quote!(#sig #body)
     }
@@ -229,7 +244,7 @@ impl Callees {
     }
 
     fn add(&mut self, tokens: &TokenStream, are_arguments: bool) {
-        let tokens: Vec<TokenTree> = tokens.clone().into_iter().collect();
+        let tokens = crate::fragments::flattened(tokens.clone());
         let is = |at: usize, one_of: &str| matches!(tokens.get(at), Some(TokenTree::Punct(there)) if one_of.contains(there.as_char()));
         for (at, token) in tokens.iter().enumerate() {
             let has_arguments = matches!(tokens.get(at + 1), Some(TokenTree::Group(group)) if group.delimiter() == Delimiter::Parenthesis);
@@ -282,7 +297,7 @@ pub(crate) fn has_word(tokens: &TokenStream, words: &[&str]) -> bool {
 
 /// The names that are called by themselves.
 pub(crate) fn called(tokens: &TokenStream) -> BTreeSet<String> {
-    let tokens: Vec<TokenTree> = tokens.clone().into_iter().collect();
+    let tokens = crate::fragments::flattened(tokens.clone());
     let mut names = BTreeSet::new();
     for (at, token) in tokens.iter().enumerate() {
         match token {

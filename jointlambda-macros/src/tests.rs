@@ -42,6 +42,15 @@ fn as_written(output: TokenStream) -> TokenStream {
     if let (Some(level), Some(in_tests)) = (position("_level"), position("in_tests")) {
         // From `let _level` to the end of `in_tests! { … }`.
         tokens.drain(level - 1..in_tests + 3);
+
+        // Then each unused parameter is bound again.
+        while let [TokenTree::Ident(word), TokenTree::Ident(name), _, TokenTree::Ident(value), _, ..] =
+            &tokens[level - 1..]
+            && word == "let"
+            && name == value
+        {
+            tokens.drain(level - 1..level + 4);
+        }
     }
     let inside = |token| match token {
         TokenTree::Group(group) => Group::new(group.delimiter(), as_written(group.stream())).into(),

@@ -8,6 +8,8 @@ use std::{fmt::Display, str::FromStr};
 use proc_macro2::{Delimiter, Ident, Span, TokenStream, TokenTree};
 use syn::Lit;
 
+use crate::fragments;
+
 /// A value and where it is written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WithSpan<T> {
@@ -91,7 +93,7 @@ pub(crate) fn list(token: &TokenTree) -> Option<TokenStream> {
 }
 
 /// The tokens between commas. A comma at the end adds nothing. After two commas in a row, the second is a
-/// part of its own.
+/// part of its own. A part that is one fragment of a `macro_rules!` is replaced by its content.
 pub(crate) fn between_commas(tokens: TokenStream) -> Vec<Vec<TokenTree>> {
     let mut parts = Vec::new();
     let mut part = Vec::new();
@@ -101,14 +103,14 @@ pub(crate) fn between_commas(tokens: TokenStream) -> Vec<Vec<TokenTree>> {
                 if part.is_empty() {
                     parts.push(vec![token]);
                 } else {
-                    parts.push(std::mem::take(&mut part));
+                    parts.push(fragments::alone(std::mem::take(&mut part)));
                 }
             }
             _ => part.push(token),
         }
     }
     if !part.is_empty() {
-        parts.push(part);
+        parts.push(fragments::alone(part));
     }
     parts
 }

@@ -8,6 +8,7 @@ mod chunks;
 mod current;
 mod everyday;
 mod fail_fast;
+mod guests;
 mod imports;
 mod joins;
 mod losers;

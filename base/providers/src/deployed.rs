@@ -106,6 +106,9 @@ pub struct Called {
 impl Called {
     /// Whether `key` is the end of the function's path, as `charge` and `billing::charge` are of `shop::billing::charge`.
     pub fn is_declared_as(&self, key: &str) -> bool {
+        if let Some(in_crate) = key.strip_prefix("crate::") {
+            return self.path.split_once("::").is_some_and(|(_, path)| path == in_crate);
+        }
         self.path.strip_suffix(key).is_some_and(|before| before.is_empty() || before.ends_with("::"))
     }
 

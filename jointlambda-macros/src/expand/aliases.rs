@@ -32,7 +32,6 @@ impl<'m> Aliases<'m> {
                     let name = format_ident!("__Type{}", names.len());
                     items.extend(quote! {
                         #[cfg(not(rust_analyzer))]
-                        #[allow(warnings, unused, unused_qualifications, clippy::all, clippy::pedantic, clippy::nursery, clippy::restriction)]
                         type #name = #ty;
                     });
                     names.insert(ty, name);

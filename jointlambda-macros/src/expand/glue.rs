@@ -31,7 +31,7 @@ use crate::{
     lower::{
         Arm, Bound, JumpId, List, Lowered, NodeId, Op, Outcomes, Over, RegionId, SeqId, StateId, Target,
         Turns, Var, VarId, VarSet, advanced, arm_of, declared_by, downcast, held, mentioned_in, of_fork,
-        of_region, read_again, restored_names,
+        of_region, read_again, restored_names, used_again,
     },
     model::Model,
     params,
@@ -163,14 +163,20 @@ impl<'a> Glue<'a> {
         let advanced = advanced(self.lowered, &self.model.advancing_methods);
         let advanced =
             advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
+        let used_again = used_again(self.lowered)
+            .into_iter()
+            .filter(|var| self.hoisted.contains(var) && self.lowered.vars[*var].user.is_some())
+            .map(|var| self.index(var));
+        let allowed = super::lints::allowed_in_glue(self.model, self.lowered);
         let (downcasts, shown, stored) = (self.downcasts(&copies), self.shown(), self.stored_types());
         let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
-            #[cfg(not(rust_analyzer))]
-            #[allow(
-                warnings, nonstandard_style, unused, unused_results, unused_qualifications, unit_bindings,
-                clippy::all, clippy::pedantic, clippy::nursery, clippy::restriction
-            )]
+            #[cfg(all(clippy, not(rust_analyzer)))]
+            fn __glue(#m: &mut __private::Machine) -> ::core::result::Result<__private::Step, __private::Fault> {
+                #m.unknown_state()
+            }
+            #[cfg(not(any(clippy, rust_analyzer)))]
+            #allowed
             fn __glue(#m: &mut __private::Machine) -> ::core::result::Result<__private::Step, __private::Fault> {
                 #(#items)*
                 #names
@@ -181,7 +187,6 @@ impl<'a> Glue<'a> {
                 #(#returns)*
                 #waits
                 #(let #likes = __private::like();)*
-                #[allow(unused)]
                 use __private::{
                     AnyArgs as _, AnyBoth as _, AnyFuture as _, AnyGiven as _, AnyKind as _, AnyPlace as _, NeverErr as _,
                 };
@@ -195,7 +200,7 @@ impl<'a> Glue<'a> {
                         #(#marks.mark_texts(); #marks.mark();)*
                         #(#kinds)*
                         #downcasts
-                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, waits: #forms, advanced: &[#(#advanced),*] };
+                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, waits: #forms, advanced: &[#(#advanced),*], used_again: &[#(#used_again),*] };
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
                     #shown
@@ -483,8 +488,10 @@ impl<'a> Context<'a> {
                 let #step = #label: { #body };
                 #m.branch_begins_with(#step)?;
             };
-            match self.glue.lowered.regions[region].fails_fast {
-                true => quote!(if !#m.has_failed_fast() { #start }),
+            // The arms of a `select!` are ordered when they start.
+            let region = &self.glue.lowered.regions[region];
+            match region.awaits_ok && region.only_sleeps.is_none() {
+                true => quote!(if !#m.is_decided() { #start }),
                 false => start,
             }
         };

@@ -32,7 +32,6 @@ pub(super) fn expand(model: &Model) -> Option<TokenStream> {
     });
     Some(quote!({
         #agree
-        #[allow(unused, clippy::all)]
         const __LIMITED: &[__private::Limited] = &[#(#each),*];
         __LIMITED
     }))
@@ -47,7 +46,7 @@ pub(super) fn claim(function: &Function, limit: &Limit) -> TokenStream {
     let types = function.params.iter().map(|param| params::sent(&param.ty));
     let parameters = function.params.iter().zip(&sent).map(|(Param { pat, ty }, sent)| {
         let received = params::received(ty, sent);
-        quote!(let #pat: #ty = #received;)
+        quote!(#[allow(unused_mut, unused_variables)] let #pat: #ty = #received;)
     });
     let methods = limit.methods.iter().map(|(method, argument)| quote!(.#method(#argument)));
     quote_spanned!(span=> |__args| {

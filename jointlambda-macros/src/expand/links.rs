@@ -159,7 +159,6 @@ fn http(Model { workflow, streams, foreign_streams, .. }: &Model, lowered: &Lowe
     let topics = &lowered.topics;
     let types = workflow.params.iter().map(|param| params::sent(&param.ty));
     quote!({
-        #[allow(unused_imports)]
         use __private::{AnySchema as _, IsResult as _};
         const __PARAMS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::<#types>::TYPE.schema(__all)),*];
         const __TOPICS: &[__private::Schema] = &[#(|__all| __private::SchemaOf::topic(&#topics).schema(__all)),*];

@@ -9,6 +9,7 @@ mod editor;
 mod glue;
 mod limits;
 mod links;
+mod lints;
 mod names;
 mod policies;
 mod rewrite;
@@ -44,7 +45,7 @@ pub(crate) fn declare(source: &Source, item: &FnItem, args: &WorkflowArgs) -> To
     let vis = &item.vis;
     let ident = camel_case(&item.sig.ident);
     let name = item.sig.ident.to_string();
-    let doc = format!("The workflow [`{name}`] to deploy, start and draw.");
+    let doc = format!("The workflow [`{name}`](fn@{name}) to deploy, start and draw.");
 
     let context = args.has_context.then(|| {
         quote!(
@@ -65,7 +66,7 @@ pub(crate) fn declare(source: &Source, item: &FnItem, args: &WorkflowArgs) -> To
         #[doc = #doc]
         #[derive(Clone, Copy, Debug)]
         #vis struct #ident {}
-        #[allow(unexpected_cfgs, unused_imports)]
+        #[allow(unexpected_cfgs)]
         const _: () = {
             use ::jointlambda::private as __private;
             #editor
@@ -127,7 +128,6 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
         #[allow(unexpected_cfgs)]
         const _: () = {
             use ::jointlambda::private as __private;
-            #[allow(unused_imports)]
             use __private::{AnyArgs as _, AnyExcerpt as _, AnyGiven as _, Excerpt as _, NeverErr as _};
             #same_clouds
             #aliases
@@ -155,7 +155,6 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 values: #values,
             };
             #[cfg(not(rust_analyzer))]
-            #[allow(warnings, clippy::all, trivial_casts)]
             const __COMPILES: bool = #(#compile)&*;
             #glue_fn
             #implementation
@@ -193,7 +192,6 @@ fn expand_checks(model: &Model) -> TokenStream {
         .map(|ty| quote_spanned!(ty.span()=> __private::sends::<#ty, _>();));
     quote! {
         #[cfg(not(rust_analyzer))]
-        #[allow(warnings, unused, clippy::all)]
         fn __travel() -> [fn(&mut __private::Shapes); #count] {
             #(#strict)*
             [#(#checks),*]
@@ -255,11 +253,7 @@ fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) 
 fn expand_function(function: &Function) -> TokenStream {
     let (ident, output) = (&function.ident, &function.output);
     let types: Vec<Type> = function.params.iter().map(|param| params::sent(&param.ty)).collect();
-    let is_err = quote_spanned! {ident.span()=> {
-        #[allow(unused)]
-        use __private::NeverErr as _;
-        __private::Probe::<#output>::new().is_err()
-    }};
+    let is_err = quote_spanned!(ident.span()=> __private::Probe::<#output>::new().is_err());
     if function.placement.batch.is_some() {
         return quote_spanned! {ident.span()=>
             __private::Start::Batch(|__args| {

@@ -80,8 +80,23 @@ pub(super) fn expand_checks(model: &Model, lowered: &Lowered) -> TokenStream {
         })
         .collect();
     let paths = super::shared::check_paths(model);
-    if words.is_empty() && constants.is_empty() && paths.is_empty() {
+    let macros: TokenStream = lowered.assumed_macros.iter().map(check_macro).collect();
+    if words.is_empty() && constants.is_empty() && paths.is_empty() && macros.is_empty() {
         return TokenStream::new();
     }
-    quote!(fn __names() { #(#words)* #paths #(#constants)* })
+    quote!(fn __names() { #(#words)* #paths #macros #(#constants)* })
+}
+
+/// Code that compiles only if a path names our macro. rustc calls a name ambiguous if a glob import hides another macro.
+fn check_macro(path: &syn::Path) -> TokenStream {
+    let name = path.segments.last().map(|last| &last.ident);
+    let import = path.get_ident().is_none().then(|| quote!(use #path;));
+    quote!({
+        #import
+        _ = async {
+            mod __ours { pub(super) use ::jointlambda::prelude::#name; }
+            use __ours::*;
+            #name!(::core::future::ready(::core::result::Result::<(), ()>::Ok(())))
+        };
+    })
 }

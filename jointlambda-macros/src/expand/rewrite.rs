@@ -9,7 +9,7 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use crate::lower::{JUMP, JumpId, Lowered, Word, is_compound, is_sleep, jump_of};
+use crate::lower::{Guard, JUMP, JumpId, Lowered, Word, is_compound, is_sleep, jump_of};
 
 /// How a piece of glue leaves its state.
 pub(super) trait Exits {
@@ -76,8 +76,10 @@ fn assigned(expr: &Expr) -> Option<&Expr> {
 impl VisitMut for Rewriter<'_> {
     fn visit_stmt_mut(&mut self, stmt: &mut Stmt) {
         let guarded = self.exits.iter().flat_map(|exits| &exits.lowered().guarded);
-        let variables: Vec<_> =
-            guarded.filter(|given| given.is_in(stmt)).map(|given| given.variable.clone()).collect();
+        let variables: Vec<_> = guarded
+            .filter(|(given, guard)| **guard == Guard::Refuse && given.is_in(stmt))
+            .map(|(given, _)| given.variable.clone())
+            .collect();
         visit_mut::visit_stmt_mut(self, stmt);
 
         if !variables.is_empty() {

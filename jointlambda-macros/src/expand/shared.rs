@@ -35,12 +35,12 @@ pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArg
 
     let names = editor::names(&clouds, [args]);
     quote! {
-        #[allow(warnings, unexpected_cfgs, unused, clippy::all)]
+        #[allow(unexpected_cfgs)]
         const _: () = {
             use ::jointlambda::private as __private;
             use __private::{AnyArgs as _, NeverErr as _};
             #names
-            #[cfg(not(rust_analyzer))]
+            #[cfg(not(any(doc, rust_analyzer)))]
             #[doc(hidden)]
             impl #owner {
                 pub const START: __private::Start = #start;

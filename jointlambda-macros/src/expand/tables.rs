@@ -17,7 +17,6 @@ use crate::{
 
 /// The names that the text of the tables uses.
 const IMPORTS: &str = "
-    #[allow(unused_imports)]
     use __private::{
         BatchDef, CloudIndex, FunctionDef, FunctionIndex, LineDef, NodeDef, NodeIndex, NodeKind, Outline, RetryDef,
         StateIndex, WaitKind,

@@ -70,6 +70,11 @@ pub(super) fn used_by(lowered: &Lowered, op: &Op) -> VarSet {
     mentions
 }
 
+/// The variables that the code of an operation mentions.
+pub(super) fn mentioned_by(lowered: &Lowered, op: &Op) -> VarSet {
+    mentions_and_needs(lowered, op).0
+}
+
 /// The variables that an operation hands on to the states that follow.
 pub(super) fn needed_after(lowered: &Lowered, op: &Op) -> VarSet {
     mentions_and_needs(lowered, op).1

@@ -1,10 +1,9 @@
 //! The constructs of the language, by name: fan-outs over a list, fan-outs into different branches, and
 //! waits.
 
-use proc_macro2::Ident;
 use syn::{
     Block, Expr, ExprCall, ExprIf, ExprMacro, ExprMatch, GenericArgument, Item, PathArguments, PathSegment,
-    Stmt, Type, UseTree,
+    Stmt, Type,
     visit::{self, Visit},
 };
 
@@ -146,7 +145,8 @@ pub(super) fn is_glue(word: &str) -> bool {
 pub(super) fn named(function: &Expr) -> Option<&PathSegment> {
     let Expr::Path(path) = unwrapped(function) else { return None };
     let segments = &path.path.segments;
-    let is_ours = segments.len() == 1 || segments.first().is_some_and(|first| first.ident == "jointlambda");
+    let is_ours =
+        segments.len() == 1 || segments.first().is_some_and(|first| crate::crate_name::is_ours(&first.ident));
     segments.last().filter(|_| is_ours)
 }
 
@@ -364,40 +364,5 @@ pub(super) fn join_named(path: &syn::Path) -> Option<Join> {
         "race" => Some(Join::Race),
         "select" => Some(Join::Select),
         _ => None,
-    }
-}
-
-/// Crates whose `try_join!` returns the first error at once, and drops the other branches.
-const FOREIGN_CRATES: [&str; 5] = ["tokio", "futures", "futures_util", "futures_lite", "async_std"];
-
-/// Whether a macro of such a crate differs from ours. tokio's `select!` does not.
-fn is_leaving(of: &Ident, name: &Ident) -> bool {
-    name == "try_join" || name == "race" || name == "select_biased" || (name == "select" && of != "tokio")
-}
-
-/// Whether the path of a macro names a `try_join!` or `race!` of the crates in `FOREIGN_CRATES`.
-pub(super) fn is_foreign_macro(path: &syn::Path) -> bool {
-    let (first, last) = (path.segments.first(), path.segments.last());
-    first.zip(last).is_some_and(|(first, last)| {
-        FOREIGN_CRATES.iter().any(|other| first.ident == *other) && is_leaving(&first.ident, &last.ident)
-    })
-}
-
-/// Adds the names of `try_join!` and `race!` if a `use` imports them from the crates in `FOREIGN_CRATES`.
-pub(crate) fn imported_foreign_macros(tree: &UseTree, names: &mut Vec<String>) {
-    fn within(of: &Ident, tree: &UseTree, names: &mut Vec<String>) {
-        match tree {
-            UseTree::Path(path) => within(of, &path.tree, names),
-            UseTree::Group(group) => group.items.iter().for_each(|tree| within(of, tree, names)),
-            UseTree::Name(name) if is_leaving(of, &name.ident) => names.push(name.ident.to_string()),
-            _ => {}
-        }
-    }
-    match tree {
-        UseTree::Path(path) if FOREIGN_CRATES.iter().any(|other| path.ident == *other) => {
-            within(&path.ident, &path.tree, names)
-        }
-        UseTree::Group(group) => group.items.iter().for_each(|tree| imported_foreign_macros(tree, names)),
-        _ => {}
     }
 }

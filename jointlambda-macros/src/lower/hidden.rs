@@ -12,9 +12,10 @@ use syn::{Block, Fields, Item, Pat, UseTree, visit::Visit};
 use super::{
     constructs::is_word,
     format::{evaluates, unraw},
+    imported::is_known_crate,
     rename::{self, Misnamed},
 };
-use crate::diagnostics::Diagnostics;
+use crate::{crate_name::is_ours, diagnostics::Diagnostics};
 
 /// Refuses bindings and items that hide one of the `callees`.
 pub(super) fn check(
@@ -53,7 +54,11 @@ pub(super) fn check_names(
 
 fn message(ident: &Ident, what: &str) -> String {
     let name = unraw(ident);
-    let whose = if is_word(&name) { "of jointlambda" } else { "of this workflow" };
+    let whose = match &*name {
+        "join_all" | "try_join_all" => "of `futures`",
+        name if is_word(name) => "of jointlambda",
+        _ => "of this workflow",
+    };
     format!(
         "{what} hides the function `{name}` {whose}, which is called by that name\nhelp: give one of the two another name"
     )
@@ -73,9 +78,14 @@ impl Items<'_> {
         }
     }
 
+    /// Whether a crate is where the callees come from.
+    fn is_exempt(&self, root: &Ident) -> bool {
+        is_ours(root) || is_known_crate(root) && self.callees.iter().all(|name| name.ends_with("join_all"))
+    }
+
     fn import(&mut self, tree: &UseTree, within: Option<&Ident>) {
         match tree {
-            UseTree::Path(path) if within.is_none() && path.ident == "jointlambda" => {}
+            UseTree::Path(path) if within.is_none() && self.is_exempt(&path.ident) => {}
             UseTree::Path(path) => self.import(&path.tree, Some(&path.ident)),
             UseTree::Name(name) => self.value(&name.ident),
             UseTree::Rename(name) => self.value(&name.rename),

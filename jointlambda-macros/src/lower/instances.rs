@@ -111,7 +111,19 @@ struct Resolver<'a> {
 impl Resolver<'_> {
     fn body(&mut self, params: &[Pat], body: &mut Block) {
         rules::parse_macros(self.model, body, self.diagnostics);
+        let (written, known) = (body.clone(), self.found.words.len());
         sugar::rewrite(self.model, body, &mut self.found.words);
+
+        // The calls of these names are gone now, so the general check would miss what hides them.
+        let joining = self.found.words[known..]
+            .iter()
+            .filter(|(word, _)| matches!(word, Word::JoinAll | Word::TryJoinAll));
+        let joining: BTreeSet<_> =
+            joining.filter_map(|(_, path)| super::path_ident(path)).map(unraw).collect();
+        if !joining.is_empty() {
+            hidden::check_names(params, &written, &joining, self.diagnostics);
+        }
+
         // Their calls get other names, so the general check would miss these.
         let generic =
             self.model.declared.iter().filter(|one| one.suspends && one.owner.is_none() && one.is_generic());

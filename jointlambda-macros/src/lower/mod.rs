@@ -22,6 +22,7 @@ mod flow;
 mod format;
 mod hidden;
 mod ids;
+mod imported;
 mod instances;
 mod items;
 mod lines;
@@ -40,26 +41,27 @@ mod sugar;
 mod topics;
 pub(crate) mod values;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proc_macro2::{Ident, Span};
 use syn::{Expr, Item, Local, Pat, Stmt, Type};
 
 pub(crate) use arm::{Arm, arm_of, declared_by, mentioned_in};
 pub(crate) use children::is_result_of_child;
-pub(crate) use constructs::{Bound, Wait, Word, imported_foreign_macros, is_sleep, is_word, slept};
+pub(crate) use constructs::{Bound, Wait, Word, is_sleep, is_word, slept};
 pub(crate) use downcasts::{downcast, downcasting};
-pub(crate) use format::{captures, evaluates};
+pub(crate) use format::{captures, evaluates, is_of_std};
 pub(crate) use ids::{JumpId, List, NodeId, RegionId, SeqId, StateId, VarId};
+pub(crate) use imported::ImportedMacros;
 pub(crate) use lines::{Needs, needs};
 pub(crate) use live::{of_fork, of_region};
 pub(crate) use loans::held;
 pub(crate) use mentions::jump_of;
 pub(crate) use methods::reading_methods;
-pub(crate) use orders::{advanced, advancing_methods, read_again};
+pub(crate) use orders::{advanced, advancing_methods, read_again, used_again};
 pub(crate) use parts::partly_moved;
 pub(crate) use restore::restored_names;
-pub(crate) use shadows::Given;
+pub(crate) use shadows::{Given, Guard};
 
 use self::{
     instances::Subroutine,
@@ -89,6 +91,8 @@ pub(crate) struct Lowered {
     lists: Vec<Expr>,
     /// The words of the language as they are written in the body.
     pub(crate) words: Vec<(Word, Expr)>,
+    /// The paths of `race!` and `try_join!` that were taken for ours, although the imports do not say so.
+    pub(crate) assumed_macros: Vec<syn::Path>,
     /// The types of the answers from outside, each once.
     pub(crate) answers: Vec<Type>,
     /// The workflow that each child's node starts.
@@ -109,8 +113,8 @@ pub(crate) struct Lowered {
     pub(crate) shown: VarSet,
     /// The results of children that a function returns as they are. It may have another type of error.
     pub(crate) returned: BTreeSet<Ident>,
-    /// The variables that macros get, and must not declare again.
-    pub(crate) guarded: BTreeSet<Given>,
+    /// The variables that macros get, and may declare again.
+    pub(crate) guarded: BTreeMap<Given, Guard>,
     /// For a lock file.
     pub(crate) labels: build::Labels,
     /// The longest wait that is written as a literal, in milliseconds.

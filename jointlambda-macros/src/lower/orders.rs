@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use proc_macro2::TokenStream;
 use quote::ToTokens;
 use syn::{
-    Expr, ExprForLoop, ExprMethodCall, Item,
+    Expr, ExprCall, ExprForLoop, ExprMethodCall, Item,
     visit::{self, Visit},
 };
 
-use super::{Lowered, Op, Over, SeqId, StateId, VarId, VarSet, flow::jumps_of, unwrapped};
+use super::{List, Lowered, Op, Over, SeqId, StateId, VarId, VarSet, flow::jumps_of, unwrapped};
 
 /// Methods that go through all elements.
 const IN_ORDER: &[&str] = &[
@@ -30,18 +30,55 @@ const IN_ORDER: &[&str] = &[
 
 /// The variables that may be read both before and after a call.
 pub(crate) fn read_again(lowered: &Lowered) -> VarSet {
+    before_and_after(lowered, |reading| reading.vars.clone(), |reading| reading.vars.clone())
+}
+
+/// Methods whose result does not depend on the order of a map or a set.
+const BY_KEY: &[&str] = &[
+    "clone",
+    "contains",
+    "contains_key",
+    "entry",
+    "extend",
+    "get",
+    "get_mut",
+    "insert",
+    "is_empty",
+    "len",
+    "remove",
+];
+
+/// The variables that a method or a helper gets after a call, and that one of these or a function has got before. The macro cannot see
+/// whether such code goes through a `HashMap` in them.
+pub(crate) fn used_again(lowered: &Lowered) -> VarSet {
+    before_and_after(lowered, |reading| &reading.passed | &reading.sent, |reading| reading.passed.clone())
+}
+
+fn before_and_after(
+    lowered: &Lowered,
+    before: fn(&Reading<'_>) -> VarSet,
+    after: fn(&Reading<'_>) -> VarSet,
+) -> VarSet {
     let states = lowered.states.map(|state| {
         let mut reading = Reading::of(lowered);
         reading.seq(state.seq);
         reading
     });
     let mut again = VarSet::new();
-    for first in states.iter().filter(|first| !first.vars.is_empty()) {
+    let later = lowered.states.ids().map(|state| &after(&states[state]) & &lowered.states[state].live_in);
+    let later: List<StateId, VarSet> = later.collect();
+    let candidates: VarSet = later.iter().flatten().copied().collect();
+
+    for first in states.iter() {
+        let earlier = &before(first) & &candidates;
+        if earlier.is_subset(&again) {
+            continue;
+        }
+
         let (mut seen, mut todo) = (BTreeSet::new(), first.next.clone());
         while let Some(state) = todo.pop_first() {
             if seen.insert(state) {
-                let read = states[state].vars.intersection(&first.vars);
-                again.extend(read.filter(|var| lowered.states[state].live_in.contains(var)));
+                again.extend(later[state].intersection(&earlier));
                 todo.extend(&states[state].next);
             }
         }
@@ -101,6 +138,10 @@ pub(crate) fn advancing_methods(items: impl Iterator<Item = TokenStream>) -> BTr
 struct Reading<'a> {
     lowered: &'a Lowered,
     vars: VarSet,
+    /// The variables that code outside of the workflow function gets, or whose fields are read in order.
+    passed: VarSet,
+    /// The variables that a `#[function]` gets.
+    sent: VarSet,
     next: BTreeSet<StateId>,
     /// The variables that methods are called on, or on their fields. A `for` over `&mut` counts as `next`.
     receivers: Vec<(VarId, String)>,
@@ -108,7 +149,14 @@ struct Reading<'a> {
 
 impl<'a> Reading<'a> {
     fn of(lowered: &'a Lowered) -> Self {
-        Reading { lowered, vars: VarSet::new(), next: BTreeSet::new(), receivers: Vec::new() }
+        Reading {
+            lowered,
+            vars: VarSet::new(),
+            passed: VarSet::new(),
+            sent: VarSet::new(),
+            next: BTreeSet::new(),
+            receivers: Vec::new(),
+        }
     }
 
     fn receives(&mut self, place: &Expr, method: String) {
@@ -147,6 +195,7 @@ impl<'a> Reading<'a> {
             Op::Goto(target) => _ = self.next.insert(target.state),
             Op::Call { args, resume, .. } => {
                 args.iter().for_each(|arg| self.visit_expr(arg));
+                self.sent.extend(args.iter().filter_map(|arg| whole(self.lowered, arg)));
                 self.next.insert(*resume);
             }
             Op::Wait { on, resume, .. } => {
@@ -174,6 +223,21 @@ impl<'a> Reading<'a> {
             other => other,
         };
         self.vars.extend(self.lowered.names.of_path(expr));
+
+        let mut root = expr;
+        while let Expr::Field(field) = root {
+            root = unwrapped(&field.base);
+        }
+        self.passed.extend(self.lowered.names.of_path(root));
+    }
+}
+
+/// The variable that an argument is, borrows or clones.
+fn whole(lowered: &Lowered, argument: &Expr) -> Option<VarId> {
+    match unwrapped(argument) {
+        Expr::Reference(reference) => whole(lowered, &reference.expr),
+        Expr::MethodCall(call) if call.method == "clone" => whole(lowered, &call.receiver),
+        other => lowered.names.of_path(other),
     }
 }
 
@@ -182,8 +246,19 @@ impl<'ast> Visit<'ast> for Reading<'_> {
         self.receives(&call.receiver, call.method.to_string());
         if IN_ORDER.iter().any(|name| call.method == name) {
             self.read(&call.receiver);
+        } else if !BY_KEY.iter().any(|name| call.method == name) {
+            self.passed.extend(whole(self.lowered, &call.receiver));
         }
         visit::visit_expr_method_call(self, call);
+    }
+
+    fn visit_expr_call(&mut self, call: &'ast ExprCall) {
+        // A macro is parsed as a call, and `Ok` or `Some` only wraps a value.
+        if matches!(&*call.func, Expr::Path(path) if path.path.segments.last().is_some_and(|last| last.ident.to_string().starts_with(char::is_lowercase)))
+        {
+            self.passed.extend(call.args.iter().filter_map(|arg| whole(self.lowered, arg)));
+        }
+        visit::visit_expr_call(self, call);
     }
 
     fn visit_expr_for_loop(&mut self, looped: &'ast ExprForLoop) {

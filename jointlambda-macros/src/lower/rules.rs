@@ -26,6 +26,7 @@ mod jumps;
 mod lists;
 mod lowered;
 mod macros;
+mod namesakes;
 mod patterns;
 mod select;
 mod transactions;
@@ -253,6 +254,19 @@ impl Checker<'_> {
         self.within(Place::Inside(place), |this| this.visit_expr_mut(&mut closure.body));
     }
 
+    /// Whether a call has the name of a fan-out, but another path than jointlambda's and no `async` closure.
+    fn is_own_by_path(call: &ExprCall) -> bool {
+        let has_branch =
+            call.args.iter().any(|arg| matches!(arg, Expr::Closure(closure) if closure.asyncness.is_some()));
+        is_fan_out(&call.func).is_some() && super::constructs::named(&call.func).is_none() && !has_branch
+    }
+
+    /// The name of a fan-out or a sleep, if the module imports it from somewhere else than jointlambda.
+    fn imported_namesake<'c>(&self, call: &'c ExprCall) -> Option<&'c proc_macro2::Ident> {
+        let is_word = is_fan_out(&call.func).is_some() || is_sleep(&call.func).is_some();
+        super::path_ident(&call.func).filter(|name| is_word && self.model.macros.is_from_elsewhere(name))
+    }
+
     /// Checks a call that is not awaited.
     fn call_expr(&mut self, call: &mut ExprCall) {
         if let Some(name) = macro_name(call) {
@@ -277,6 +291,15 @@ impl Checker<'_> {
             if let Place::Inside(place) = self.place {
                 self.error(&call.func, no_calls_in(place));
             }
+        } else if Self::is_own_by_path(call) {
+            // `util::fan_out(…)` is the user's own, and stays in the glue.
+        } else if let Some(name) = self.imported_namesake(call) {
+            self.holds_future = true;
+            self.error(
+                &call.func,
+                format!("in a workflow `{name}` means jointlambda's function, and this call is not awaited\n\
+                    help: write `{name}(…).await`; call a function of your own by its path, or import it under another name"),
+            );
         } else if let Some(each) = is_fan_out(&call.func) {
             let name = each.name();
             self.error(&call.func, format!("`{name}` is not awaited\nhelp: write `{name}(…).await`"));

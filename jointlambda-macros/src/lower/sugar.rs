@@ -138,6 +138,39 @@ impl Rewriter<'_> {
     }
 }
 
+/// Takes futures, and the closures of a fan-out, out of the invisible groups in which a `macro_rules!` has passed them.
+fn open_fragments(expr: &mut Expr) {
+    for_each_future(expr, &mut open_future);
+    open_call(expr);
+}
+
+fn open_future(future: &mut Expr) {
+    while let Expr::Group(group) = future
+        && matches!(
+            unwrapped(&group.expr),
+            Expr::Async(_) | Expr::Call(_) | Expr::Closure(_) | Expr::MethodCall(_)
+        )
+    {
+        *future = (*group.expr).clone();
+    }
+
+    match future {
+        Expr::MethodCall(bound) => open_future(&mut bound.receiver),
+        call => open_call(call),
+    }
+}
+
+fn open_call(expr: &mut Expr) {
+    let Expr::Call(call) = expr else { return };
+
+    call.args.iter_mut().filter(|arg| matches!(unwrapped(arg), Expr::Closure(_))).for_each(open_future);
+    while let Expr::Group(group) = &*call.func
+        && matches!(unwrapped(&group.expr), Expr::Path(_))
+    {
+        call.func = group.expr.clone();
+    }
+}
+
 fn ours(name: &Ident) -> Expr {
     parse_quote_spanned!(name.span()=> ::jointlambda::prelude::#name)
 }
@@ -177,6 +210,7 @@ impl VisitMut for Rewriter<'_> {
 
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
         chains::split(expr);
+        open_fragments(expr);
         if let Expr::Await(awaited) = expr
             && let Some(block) = self.as_block(&awaited.base)
         {

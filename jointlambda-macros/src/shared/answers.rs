@@ -19,6 +19,7 @@ use crate::{
     diagnostics::Diagnostics,
     source::{CloudItem, FnItem, Item, Role, Source},
     subroutines,
+    value::between_commas,
 };
 
 enum Answer {
@@ -36,6 +37,24 @@ struct Described {
     doc: String,
     keys: TokenStream,
     sig: Signature,
+}
+
+impl Described {
+    /// Whether a marked `use` gives one of its keys another value. A function without `on` runs on the first cloud.
+    fn is_changed_by(&self, marked: &Marked, first_cloud: Option<&Ident>) -> bool {
+        let texts = |keys: &TokenStream| -> Vec<String> {
+            let text = |key: Vec<TokenTree>| {
+                key.iter().map(ToString::to_string).collect::<String>().replace(' ', "")
+            };
+            between_commas(keys.clone()).into_iter().map(text).collect()
+        };
+
+        let mut own = texts(&self.keys);
+        if !attr::names(&self.keys).iter().any(|key| key == "on") {
+            own.extend(first_cloud.map(|cloud| format!("on={cloud}")));
+        }
+        texts(&marked.keys).iter().any(|key| !own.contains(key))
+    }
 }
 
 impl Parse for Answer {
@@ -99,6 +118,7 @@ impl Answers<'_> {
     fn add_functions(&self, source: &mut Source, diagnostics: &mut Diagnostics) {
         // Where each function is among the items, by its id.
         let mut positions: HashMap<&Ident, usize> = HashMap::new();
+        let first_cloud = source.clouds().next().map(|cloud| cloud.ident.clone());
         for item in std::mem::take(&mut source.items) {
             if let Item::Other(other) = &item
                 && let Some(marked) = &other.marked
@@ -109,7 +129,11 @@ impl Answers<'_> {
                         self.refuse(&path, NO_FUNCTION, diagnostics);
                         continue;
                     };
-                    positions.entry(&described.id).or_insert(source.items.len());
+                    // A call by another path names neither this alias nor its keys, so it stays a function of its own.
+                    if *name == described.sig.ident || !described.is_changed_by(marked, first_cloud.as_ref())
+                    {
+                        positions.entry(&described.id).or_insert(source.items.len());
+                    }
                     source.items.push(imported(described, handle, path, Some(marked), diagnostics));
                 }
             }

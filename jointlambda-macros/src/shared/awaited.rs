@@ -3,16 +3,14 @@
 
 use std::collections::HashSet;
 
-use proc_macro2::{Delimiter, Group, Spacing, TokenStream, TokenTree};
+use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use syn::Path;
 
-use crate::plain::start_of_path;
-
-/// The macros and functions whose arguments are futures.
-const TAKE_FUTURES: [&str; 5] = ["join", "try_join", "race", "select", "catch"];
-/// The functions that take a `map` of futures, and the methods that follow one.
-const TAKE_MAPS: [&str; 2] = ["join_all", "try_join_all"];
-const FOLLOW_MAPS: [&str; 2] = ["buffered", "buffer_unordered"];
+use crate::{
+    fragments,
+    plain::start_of_path,
+    positions::{Place, after_collect, begins, is, is_map, is_whole, is_word},
+};
 
 #[derive(Default)]
 pub(super) struct Awaited {
@@ -20,19 +18,6 @@ pub(super) struct Awaited {
     pub(super) called: Vec<Path>,
     /// The names of the body's closures and items.
     pub(super) own: HashSet<String>,
-}
-
-/// What the tokens in some brackets are.
-#[derive(Clone, Copy, PartialEq)]
-enum Place {
-    Code,
-    Futures,
-    /// The argument of `join_all`.
-    Map,
-    /// Arguments that may be functions or closures which return futures.
-    Closures,
-    /// The block of such a closure.
-    Closure,
 }
 
 struct Finder<'a> {
@@ -73,13 +58,13 @@ impl<'a> Finder<'a> {
     }
 
     fn scan(&mut self, tokens: TokenStream, place: Place) {
-        let tokens: Vec<TokenTree> = tokens.into_iter().collect();
+        let tokens = fragments::flattened(tokens);
         for (at, token) in tokens.iter().enumerate() {
             let before = &tokens[..at];
             let after = &tokens[at + 1..];
             match token {
                 TokenTree::Group(group) => {
-                    self.scan(group.stream(), self.place_of(group, before, after, place));
+                    self.scan(group.stream(), place.inside(group, before, after, self.takes_closures));
                     if is_map(before) {
                         self.stored_map(group, variable_of(before, after_collect(after)));
                     }
@@ -92,23 +77,6 @@ impl<'a> Finder<'a> {
                 }
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
             }
-        }
-    }
-
-    fn place_of(&self, group: &Group, before: &[TokenTree], after: &[TokenTree], around: Place) -> Place {
-        let is_buffered = matches!(after, [dot, next, ..] if is(dot, '.') && FOLLOW_MAPS.iter().any(|name| is_word(next, name)));
-        let is_joined = around == Place::Map && after_collect(after).iter().all(|token| is(token, ','));
-        if is_map(before) && (is_buffered || is_joined) {
-            return Place::Closures;
-        }
-
-        match callee(group, before).as_deref() {
-            Some(name) if TAKE_FUTURES.contains(&name) && !is_method(before) => Place::Futures,
-            Some(name) if TAKE_MAPS.contains(&name) => Place::Map,
-            Some(name) if (self.takes_closures)(name) => Place::Closures,
-            None if group.delimiter() != Delimiter::Brace && is_await(after) => Place::Futures,
-            None if around == Place::Closures && ends_with_plain_closure(before) => Place::Closure,
-            _ => Place::Code,
         }
     }
 
@@ -153,41 +121,20 @@ impl<'a> Finder<'a> {
             _ => (false, after),
         };
 
-        let begins = before.last().is_none_or(|last| is(last, ',') || is(last, ';') || is(last, '='));
-        let ends = after.first().is_none_or(|next| is(next, ',') || is_arrow(after));
-        let is_awaited = is_await(after)
-            || match place {
-                Place::Code => false,
-                Place::Futures => begins && ends,
-                Place::Map => begins && ends && !is_called,
-                Place::Closures => is_called && ends && ends_with_plain_closure(before),
-                Place::Closure => is_called && after.is_empty(),
-            };
-
         let path = || syn::parse2::<Path>(tokens.iter().cloned().collect()).ok();
-        match (is_called, is_awaited) {
+        match (is_called, place.awaits(before, after, is_called)) {
             (true, true) => self.found.called.extend(path()),
             (true, false) => {
-                let variable = variable_of(before, after).filter(|_| begins);
+                let variable = variable_of(before, after).filter(|_| begins(before));
                 self.lets.extend(variable.and_then(|name| Some((name, path()?))));
             }
             (false, true) => _ = self.awaited.insert(tokens[0].to_string()),
-            (false, false) if place == Place::Closures && begins && ends => self.given.extend(path()),
+            (false, false) if place == Place::Closures && is_whole(before, after) => {
+                self.given.extend(path())
+            }
             (false, false) if tokens.len() == 1 => _ = self.variables.insert(tokens[0].to_string()),
             (false, false) => {}
         }
-    }
-}
-
-/// The name of the function or macro whose arguments a group holds. A function may have a turbofish.
-fn callee(group: &Group, before: &[TokenTree]) -> Option<String> {
-    let turbofish = before.windows(2).rposition(|pair| is(&pair[0], ':') && is(&pair[1], '<'));
-    match before {
-        [.., TokenTree::Ident(name), bang] if is(bang, '!') => Some(name.to_string()),
-        _ if group.delimiter() != Delimiter::Parenthesis => None,
-        [.., TokenTree::Ident(name)] => Some(name.to_string()),
-        [.., end] if is(end, '>') => Some(before.get(turbofish?.checked_sub(2)?)?.to_string()),
-        _ => None,
     }
 }
 
@@ -201,49 +148,4 @@ fn variable_of(before: &[TokenTree], after: &[TokenTree]) -> Option<String> {
 fn name_in_let(tokens: &[TokenTree]) -> Option<String> {
     let name = tokens[1..].iter().find(|token| !is_word(token, "mut"))?;
     matches!(name, TokenTree::Ident(_)).then(|| name.to_string())
-}
-
-fn is_map(before: &[TokenTree]) -> bool {
-    is_method(before) && before.last().is_some_and(|name| is_word(name, "map"))
-}
-
-/// The tokens after a `.collect()` that they begin with, or all of them.
-fn after_collect(tokens: &[TokenTree]) -> &[TokenTree] {
-    let arguments =
-        tokens.iter().position(|token| matches!(token, TokenTree::Group(group) if group.stream().is_empty()));
-    match (tokens, arguments) {
-        ([dot, name, ..], Some(at)) if is(dot, '.') && is_word(name, "collect") => &tokens[at + 1..],
-        _ => tokens,
-    }
-}
-
-/// Whether the tokens end with the parameters of a closure that is not `async`.
-fn ends_with_plain_closure(tokens: &[TokenTree]) -> bool {
-    let [params @ .., last] = tokens else { return false };
-    let Some(first) = params.iter().rposition(|token| is(token, '|')).filter(|_| is(last, '|')) else {
-        return false;
-    };
-
-    let mut keywords = params[..first].iter().rev().take(2);
-    !keywords.any(|token| is_word(token, "async"))
-}
-
-fn is_method(before: &[TokenTree]) -> bool {
-    matches!(before, [.., dot, TokenTree::Ident(_)] if is(dot, '.'))
-}
-
-fn is_await(tokens: &[TokenTree]) -> bool {
-    matches!(tokens, [dot, word, ..] if is(dot, '.') && is_word(word, "await"))
-}
-
-fn is_arrow(tokens: &[TokenTree]) -> bool {
-    matches!(tokens, [TokenTree::Punct(eq), tip, ..] if eq.as_char() == '=' && eq.spacing() == Spacing::Joint && is(tip, '>'))
-}
-
-fn is(token: &TokenTree, char: char) -> bool {
-    matches!(token, TokenTree::Punct(punct) if punct.as_char() == char)
-}
-
-fn is_word(token: &TokenTree, word: &str) -> bool {
-    matches!(token, TokenTree::Ident(ident) if ident == word)
 }

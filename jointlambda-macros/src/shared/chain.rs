@@ -6,9 +6,8 @@ use std::collections::HashMap;
 
 use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
 use quote::{format_ident, quote, quote_spanned};
-use syn::{Path, spanned::Spanned as _};
 
-use super::{Questions, answers, text_of};
+use super::{Questions, answers, lookups::Lookups, text_of};
 use crate::{
     diagnostics::Diagnostics,
     expand,
@@ -69,16 +68,18 @@ pub(crate) fn ask(
     let declared = source.workflows().map(|(item, args)| expand::declare(&source, item, args));
     let adapters = adapters(&source, questions);
     let chain = chain(input, questions);
+    let without_code = source.workflows().map(|(item, _)| expand::without_code(item));
 
     quote! {
         #(#items)*
         #(#declared)*
         #[allow(unexpected_cfgs)]
         const _: () = {
-            #[cfg(rust_analyzer)]
+            #[cfg(any(doc, rust_analyzer))]
             #adapters
-            #[cfg(not(rust_analyzer))]
-            #[allow(unused_imports, unused_macros, unused_qualifications)]
+            #[cfg(all(doc, not(rust_analyzer)))]
+            const _: () = { #(#without_code)* };
+            #[cfg(not(any(doc, rust_analyzer)))]
             const _: () = { #chain };
         };
     }
@@ -93,23 +94,26 @@ fn chain(input: &TokenStream, questions: &Questions) -> TokenStream {
     let handles: Vec<_> = (0..questions.0.len()).map(|at| handle(at, Span::call_site())).collect();
     let first = &handles[0];
     let rest = &handles[1..];
-    let paths = questions.0.values().map(|question| in_module(&question.path));
+    let mut lookups = Lookups::default();
+    let paths = Vec::from_iter(questions.0.values().map(|question| lookups.path(question)));
+    let by_second_name = questions.0.values().zip(&handles).filter_map(|(question, handle)| {
+        lookups.second_name(question).map(|path| quote!(use #path as #handle;))
+    });
+
+    let mut call = quote!(const _: () = { #first! { [#(#rest)* __end] here { #input } } };);
+    let by_second_name: TokenStream = by_second_name.collect();
+    if !by_second_name.is_empty() {
+        call = quote!(const _: () = { #by_second_name #call };);
+    }
 
     quote! {
         #answering
+        #lookups
         use {::jointlambda::private::link as __end, #(#missing as #handles),*};
         const _: () = {
             #(use #paths as #handles;)*
-            const _: () = { #first! { [#(#rest)* __end] here { #input } } };
+            #call
         };
-    }
-}
-
-/// A name alone could also mean a macro or an attribute of the prelude.
-fn in_module(path: &Path) -> TokenStream {
-    match path.get_ident() {
-        Some(name) => quote_spanned!(path.span()=> self::#name),
-        None => quote!(#path),
     }
 }
 
@@ -183,7 +187,7 @@ fn adapters(source: &Source, questions: &Questions) -> TokenStream {
     });
 
     let owner = owner(source);
-    quote!(#[allow(dead_code, clippy::all)] impl #owner { #(#adapters)* })
+    quote!(impl #owner { #(#adapters)* })
 }
 
 /// The positions and texts of the questions that may be functions.

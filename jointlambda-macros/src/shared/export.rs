@@ -35,14 +35,15 @@ pub(crate) fn function(item: &FnItem, args: &FunctionArgs) -> TokenStream {
 
     for Alias { name: alias, ty } in aliases(&function) {
         let outer = format_ident!("__{}_{alias}", name.unraw());
-        beside.extend(quote!(#[doc(hidden)] #[allow(warnings, clippy::all)] #vis type #outer = #ty;));
+        beside.extend(quote!(#[doc(hidden)] #vis type #outer = #ty;));
         inside.extend(quote!(#inner_vis use super::super::#outer as #alias;));
     }
 
     let exported = exported(vis, &sig.ident, &quote!(function #doc (#keys) #sig), Some(&inside));
     let module = module_of(&name);
     let parts = expand::parts(&quote!(#module::#name::Parts), &function, args);
-    quote!(#beside #exported #parts)
+    let checked = crate::fragments::protect_all(quote!(#beside #parts));
+    quote!(#exported #checked)
 }
 
 /// The items beside a shared function that has an error. Its importers then report nothing more.
@@ -93,7 +94,7 @@ pub(super) fn validate_library(source: &Source, diagnostics: &mut Diagnostics) {
 
 /// Gives a name its macro, and the hidden module with these items.
 ///
-/// An editor gets neither, so that the name has one definition. `cfg` needs an `allow` around it, which is the outer module.
+/// An editor and rustdoc get neither, so that the name has one definition. `cfg` needs an `allow` around it, which is the outer module.
 fn exported(
     vis: &Visibility,
     ident: &Ident,
@@ -107,27 +108,71 @@ fn exported(
     let id = unique_name(ident, description);
     let answering = answering(&id, &quote!(#id #description));
     let export = matches!(vis, Visibility::Public(_)).then(|| quote!(#[macro_export]));
-    let items = items.map(|items| quote!(#[cfg(not(rust_analyzer))] #inner_vis mod #name { #items }));
+    let second = second_name(&name)
+        .map(|second| quote!(#[cfg(not(any(doc, rust_analyzer)))] #inner_vis use self::#name as #second;));
+    let items =
+        items.map(|items| quote!(#[cfg(not(any(doc, rust_analyzer)))] #inner_vis mod #name { #items }));
+
+    // Any other import of a name hides that of a glob.
+    let imported = if second.is_some() { quote!(*) } else { quote!(#name) };
 
     quote! {
         #[doc(hidden)]
-        #[allow(warnings, unexpected_cfgs, non_snake_case, unused, unreachable_pub, clippy::all)]
+        #[allow(unexpected_cfgs)]
         mod #module {
             #[cfg(rust_analyzer)]
             #inner_vis use super::#name;
-            #[cfg(not(rust_analyzer))]
+            #[cfg(not(any(doc, rust_analyzer)))]
             #[doc(hidden)]
             #export
             #answering
             // rustc refuses a path to a macro that a macro has made, but not its bare name.
-            #[cfg(not(rust_analyzer))]
+            #[cfg(not(any(doc, rust_analyzer)))]
             #inner_vis use #id as #name;
+            #second
             #items
         }
+        #[cfg(not(doc))]
         #[doc(hidden)]
-        #[allow(unused_imports)]
-        #vis use #module::#name;
+        #vis use #module::#imported;
     }
+}
+
+/// The macros of widely used crates that a file may import beside a function of the same name.
+const COMMON_MACROS: [&str; 24] = [
+    "anyhow",
+    "bail",
+    "counter",
+    "debug",
+    "enabled",
+    "ensure",
+    "error",
+    "event",
+    "eyre",
+    "gauge",
+    "histogram",
+    "html",
+    "info",
+    "instrument",
+    "json",
+    "log",
+    "params",
+    "pin",
+    "query",
+    "record_all",
+    "select",
+    "span",
+    "trace",
+    "warn",
+];
+
+/// Another name for the macro and the module of a function that is named like a common macro. Its first name yields to an import of
+/// that macro, so a workflow looks for this one first.
+pub(super) fn second_name(name: &Ident) -> Option<Ident> {
+    COMMON_MACROS
+        .iter()
+        .any(|common| name == common)
+        .then(|| format_ident!("__described_{}", name.to_string()))
 }
 
 /// A name without its place, so that rustc and editors do not point there.

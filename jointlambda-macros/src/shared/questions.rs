@@ -1,7 +1,7 @@
 //! Finds the names that a module with a workflow must ask about. The list depends only on the module's tokens, so it is
 //! the same again when the answers come.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use proc_macro2::{Ident, TokenStream};
 use quote::ToTokens as _;
@@ -21,7 +21,9 @@ use crate::{
 };
 
 /// Crates that have no `#[function]`, and whose futures get an error of their own.
-const KNOWN_CRATES: [&str; 7] = ["std", "core", "alloc", "tokio", "futures", "futures_util", "jointlambda"];
+const KNOWN_CRATES: [&str; 6] = ["std", "core", "alloc", "tokio", "futures", "futures_util"];
+/// Names that are in scope without being items of the module.
+const NO_ITEMS: [&str; 6] = ["self", "drop", "align_of", "align_of_val", "size_of", "size_of_val"];
 const PRIMITIVES: [&str; 17] = [
     "bool", "char", "str", "f32", "f64", "i8", "i16", "i32", "i64", "i128", "isize", "u8", "u16", "u32",
     "u64", "u128", "usize",
@@ -63,6 +65,8 @@ pub(crate) struct Questions(pub(super) BTreeMap<String, Question>);
 
 pub(super) struct Question {
     pub(super) path: Path,
+    /// The path of the `use` that brings a called name, if there is exactly one.
+    pub(super) origin: Option<Path>,
     /// Whether a workflow or a subroutine calls it.
     pub(super) is_called: bool,
     /// The positions of the `async` functions and methods that call it.
@@ -90,6 +94,10 @@ impl Questions {
             }
         }
 
+        for question in questions.0.values_mut().filter(|question| question.is_called) {
+            question.origin = question.path.get_ident().and_then(|name| scope.origins.get(name)).cloned();
+        }
+
         questions.add_clouds(source, &scope);
         questions
     }
@@ -99,7 +107,8 @@ impl Questions {
     }
 
     fn add(&mut self, path: Path) -> &mut Question {
-        let question = || Question { path: path.clone(), is_called: false, callers: BTreeSet::new() };
+        let question =
+            || Question { path: path.clone(), origin: None, is_called: false, callers: BTreeSet::new() };
         self.0.entry(text_of(&path)).or_insert_with(question)
     }
 
@@ -160,6 +169,8 @@ struct Scope<'s> {
     functions: HashSet<String>,
     /// Each with whether its `use` has a `cfg`.
     imported: BTreeMap<String, (Ident, bool)>,
+    /// The paths from which it imports names, unless a `cfg` chooses among several.
+    origins: HashMap<Ident, Path>,
     /// The names that come from the [`KNOWN_CRATES`].
     known: HashSet<String>,
     has_glob: bool,
@@ -173,13 +184,28 @@ impl<'s> Scope<'s> {
         });
         let functions =
             source.fns().map(|item| &item.sig.ident).chain(others).map(Ident::to_string).collect();
-        let mut scope =
-            Scope { source, functions, imported: BTreeMap::new(), known: HashSet::new(), has_glob: false };
+        let mut scope = Scope {
+            source,
+            functions,
+            imported: BTreeMap::new(),
+            origins: HashMap::new(),
+            known: HashSet::new(),
+            has_glob: false,
+        };
 
         let imports = source.others().filter(|other| other.declares.is_none());
         for import in imports.filter_map(|other| syn::parse2::<ItemUse>(other.tokens.clone()).ok()) {
             let is_conditional = import.attrs.iter().any(|attribute| attribute.path().is_ident("cfg"));
             scope.add(&import.tree, is_conditional);
+
+            for name in leaves(&import.tree)
+                .into_iter()
+                .filter(|name| !is_conditional && !scope.known.contains(&name.to_string()))
+            {
+                let Some(segments) = origin(&import.tree, &name) else { continue };
+                let segments = segments.into_iter().map(syn::PathSegment::from).collect();
+                scope.origins.insert(name, Path { leading_colon: import.leading_colon, segments });
+            }
         }
         scope
     }
@@ -187,7 +213,7 @@ impl<'s> Scope<'s> {
     fn add(&mut self, tree: &UseTree, is_conditional: bool) {
         match tree {
             UseTree::Group(group) => group.items.iter().for_each(|tree| self.add(tree, is_conditional)),
-            UseTree::Path(path) if KNOWN_CRATES.iter().any(|name| path.ident == name) => {
+            UseTree::Path(path) if is_known_crate(&path.ident) => {
                 self.known.extend(leaves(tree).iter().map(Ident::to_string));
             }
             _ => {
@@ -209,11 +235,26 @@ impl<'s> Scope<'s> {
 
         match &names[..] {
             [_] if path.leading_colon.is_some() => false,
-            [name] if name == "drop" => false,
+            [name] if NO_ITEMS.contains(&&**name) && !self.imported.contains_key(name) => false,
             [name] => !self.functions.contains(name) && (self.has_glob || self.imported.contains_key(name)),
             [module, name] if module == "self" => !self.functions.contains(name),
-            _ => KNOWN_CRATES.iter().chain(&PRIMITIVES).all(|root| *root != names[0]),
+            _ => !is_known_crate(&path.segments[0].ident) && !PRIMITIVES.contains(&&*names[0]),
         }
+    }
+}
+
+fn is_known_crate(root: &Ident) -> bool {
+    crate::crate_name::is_ours(root) || KNOWN_CRATES.iter().any(|name| root == name)
+}
+
+/// The path from which a `use` imports a name.
+fn origin(tree: &UseTree, name: &Ident) -> Option<Vec<Ident>> {
+    match tree {
+        UseTree::Path(path) => Some([vec![path.ident.clone()], origin(&path.tree, name)?].concat()),
+        UseTree::Group(group) => group.items.iter().find_map(|tree| origin(tree, name)),
+        UseTree::Name(leaf) => (leaf.ident == *name).then(|| vec![leaf.ident.clone()]),
+        UseTree::Rename(leaf) => (leaf.rename == *name).then(|| vec![leaf.ident.clone()]),
+        UseTree::Glob(_) => None,
     }
 }
 

@@ -71,7 +71,7 @@ struct Found {
 
 impl Found {
     fn look(&mut self, tokens: TokenStream) {
-        let tokens: Vec<_> = tokens.into_iter().collect();
+        let tokens = crate::fragments::flattened(tokens);
         for (at, token) in tokens.iter().enumerate() {
             let ident = match token {
                 TokenTree::Group(group) => {

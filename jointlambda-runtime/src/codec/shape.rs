@@ -61,10 +61,12 @@ pub(crate) struct Parts {
     pub(crate) shared: Option<&'static str>,
     /// Whether a part is a `RangeInclusive`, which forgets that it is exhausted.
     pub(crate) has_closed_range: bool,
+    /// Whether a part is a `HashMap` or a `HashSet`, which has another order each time that it is read.
+    pub(crate) has_hash_order: bool,
 }
 
 impl Parts {
-    const NONE: Parts = Parts { shared: None, has_closed_range: false };
+    const NONE: Parts = Parts { shared: None, has_closed_range: false, has_hash_order: false };
 }
 
 impl Shapes {
@@ -173,6 +175,17 @@ fn type_key<T: ?Sized>() -> Key {
         ANSWERS.with_borrow_mut(|all| all.insert(inner));
     }
     part(ROOT, name)
+}
+
+/// Notes whether a map or a list is one of those whose order depends on a hash.
+fn note_order<T>() {
+    if type_name::<T>()
+        .split('<')
+        .next()
+        .is_some_and(|path| path.ends_with("HashMap") || path.ends_with("HashSet"))
+    {
+        SEEN.set(Parts { has_hash_order: true, ..SEEN.get() });
+    }
 }
 
 /// What is known about an enum.

@@ -199,7 +199,12 @@ pub struct Types {
     pub waits: Vec<(u16, Form)>,
     /// The variables with a part that is advanced as an iterator.
     pub advanced: &'static [u16],
+    /// The variables whose elements code that the macro cannot see may read both before and after a call.
+    pub used_again: &'static [u16],
 }
+
+/// The encoded value of a variable.
+pub struct Snapshot(Value);
 
 impl Step {
     /// The same end, as an `Err`.
@@ -409,6 +414,22 @@ impl Machine {
         let value = (var.encode)(value, self.name(var.index))?;
         self.vars.push((var.index, Held::Encoded(value)));
         Ok(())
+    }
+
+    /// The value of a variable before a macro gets it.
+    pub fn snapshot<T>(&self, var: &Var<'_, T>, value: &T) -> Result<Snapshot, Fault> {
+        (var.encode)(value, self.name(var.index)).map(Snapshot)
+    }
+
+    /// Checks that a macro has at most cloned a variable, because only one variable of that name is stored.
+    pub fn check_clone<T>(&self, var: &Var<'_, T>, before: &Snapshot, value: &T) -> Result<(), Fault> {
+        if self.snapshot(var, value)?.0 == before.0 {
+            return Ok(());
+        }
+        Err(Fault::Bound(format!(
+            "a macro declares `{}` again with another value, and the workflow needs both after a call: let it declare another name",
+            self.name(var.index)
+        )))
     }
 
     fn forget(&mut self, var: VarIndex) {

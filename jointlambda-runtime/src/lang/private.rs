@@ -5,6 +5,7 @@ pub(crate) mod each;
 mod elements;
 mod entered;
 mod excerpt;
+mod fragments;
 pub mod futures;
 mod given;
 mod inlined;
@@ -24,6 +25,8 @@ use bytes::Bytes;
 pub use futures_util::{future::LocalBoxFuture, join, try_join};
 pub use inventory;
 pub use tokio::select;
+
+pub use self::fragments::with_fragments;
 
 use crate::{
     codec,
@@ -48,7 +51,7 @@ pub use crate::{
         child::{Child, caught, child_site},
         cleanup::cleanup_site,
         events::read_input as read_event,
-        hash::Hashed,
+        hash::{Hashed, order_warnings},
         http::{Http, IsResult, Json, Schema, Schemas},
         limited::{Amount, Claim, Limited, limits_agree},
         lock::{Described, Locked, LockedNode, LockedVar, STORED, StoredTypes, Type, Upgrade},

@@ -47,6 +47,13 @@ pub struct Known {
 inventory::collect!(Known);
 
 impl Known {
+    /// The path of the function whose constant `__KNOWN` declares this closure. Naming the function would count as a use of it, and
+    /// rustc would not warn if nothing calls it.
+    pub fn path_around<T>(closure: &T) -> &'static str {
+        let path = std::any::type_name_of_val(closure);
+        path.rsplit_once("::{{closure}}::__KNOWN").map_or(path, |(function, _)| function)
+    }
+
     /// The function with this path.
     pub fn find(path: &str) -> Option<&'static Known> {
         inventory::iter::<Known>().find(|known| (known.path)() == path)

@@ -15,6 +15,7 @@ mod legacy {
 mod flow {
     use jointlambda::prelude::*;
 
+    #[expect(unused_imports, reason = "the name hides all that the glob brings")]
     use super::{billing::*, legacy::charge};
 
     const HOME: Cloud = Cloud::server("home");

@@ -15,6 +15,7 @@ mod flow {
         if cents > 500 {
             cap!(cents, 100);
             charge(cents).await;
+            charge(cents).await;
         }
         charge(cents).await
     }

@@ -1,4 +1,4 @@
-//! Money, through a payment provider that the program chooses.
+//! Money, through a payment provider that the program chooses. Workflows call [`pay_back`].
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,12 +1,12 @@
 //! Encodes the variables that travel from state to state: at the end of a state, or before a part of a
-//! variable is moved.
+//! variable is moved or a macro hides it.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Ident, TokenStream};
 use quote::{quote, quote_spanned};
 use syn::Stmt;
 
 use super::{Context, machine};
-use crate::lower::{Op, SeqId, VarId, VarSet, declared_by, of_region, partly_moved};
+use crate::lower::{Guard, Op, SeqId, VarId, VarSet, declared_by, of_region, partly_moved};
 
 impl<'a> Context<'a> {
     pub(super) fn seq(self, seq: SeqId) -> TokenStream {
@@ -17,9 +17,10 @@ impl<'a> Context<'a> {
         let (lowered, mut encoded, mut code) = (self.glue.lowered, self.encoded.clone(), TokenStream::new());
 
         for (at, op) in ops.iter().enumerate() {
-            let partly_moved = of_region(lowered, &partly_moved(lowered, &ops[at..]), self.region);
-            code.extend(Context { encoded: &encoded, ..self }.encode(&partly_moved));
-            encoded.extend(partly_moved);
+            let early = &partly_moved(lowered, &ops[at..]) | &self.given_to_macro(op, Guard::StoreFirst);
+            let early = of_region(lowered, &early, self.region);
+            code.extend(Context { encoded: &encoded, ..self }.encode(&early));
+            encoded.extend(early);
             let context = Context { encoded: &encoded, ..self };
             if let Op::Glue(stmt @ Stmt::Local(local)) = op
                 && declared_by(lowered, stmt).iter().any(|&var| lowered.vars[var].keeps_temporaries)
@@ -29,9 +30,32 @@ impl<'a> Context<'a> {
                 code.extend(quote!(match #value { #pat => { #rest } }));
                 break;
             }
-            code.extend(context.op(op));
+            code.extend(context.compared(op));
         }
         code
+    }
+
+    /// The travelling variables with this guard that an operation gives to a macro.
+    fn given_to_macro(self, op: &Op, guard: Guard) -> VarSet {
+        let (Op::Glue(stmt), lowered) = (op, self.glue.lowered) else { return VarSet::new() };
+        let given = lowered.guarded.iter().filter(|(given, own)| **own == guard && given.is_in(stmt));
+        let variable =
+            |name: &Ident| self.glue.hoisted.iter().copied().find(|&var| lowered.vars[var].ident == *name);
+        given.filter_map(|(given, _)| variable(&given.variable)).collect()
+    }
+
+    /// The code of an operation. If that is a macro which seems to clone, the code also checks that the values have stayed the same.
+    fn compared(self, op: &Op) -> TokenStream {
+        let m = machine();
+        self.given_to_macro(op, Guard::Compare).into_iter().fold(self.op(op), |code, var| {
+            let (name, witness) = (&self.glue.lowered.vars[var].ident, self.witness(var));
+            let before = super::ident(&format!("__before{var}"));
+            quote_spanned! {name.span()=>
+                let #before: _ = #m.snapshot(&*#witness, &#name)?;
+                #code;
+                #m.check_clone(&*#witness, &#before, &#name)?;
+            }
+        })
     }
 
     /// The variables in `live` that the code of this state holds, and that are not encoded yet.

@@ -54,7 +54,6 @@ pub(in crate::expand) fn expand(lowered: &Lowered) -> TokenStream {
     let (all, start, nodes) = (list(&shown, value), step(&trails.start), list(trails.nodes.iter(), step));
     parse(&format!(
         "{{
-            #[allow(unused_imports)]
             use __private::{{NodeIndex, NodeValues, ValueDef, Values}};
             Values {{ all: {all}, start: {start}, nodes: {nodes}, output: {} }}
         }}",

@@ -9,6 +9,7 @@ use crate::lower::{
     Bound, NodeId, NodeKind, Op, Outcomes, Outline, Over, Region, RegionId, SeqId, StateId, VarId, Wait,
     children,
     constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep, without_generics},
+    imported::Origin,
     topics, unwrapped,
 };
 use crate::model::Param;
@@ -226,6 +227,12 @@ impl Builder<'_> {
             Join::FailFast => ("try_join", Some(UNTIL_ERR.to_owned())),
             Join::Race | Join::Select => ("race", Some("1".to_owned())),
         };
+        if let (Join::Try | Join::Race, Expr::Macro(called)) = (together, &*call.func)
+            && self.model.macros.origin(&called.mac.path) == Origin::Unknown
+        {
+            self.out.assumed_macros.push(called.mac.path.clone());
+        }
+
         let (span, waits_for_all) = (call.func.span(), first.is_none());
         let node = self.node(
             name,

@@ -110,7 +110,8 @@ impl Builder<'_> {
             || started(future).is_some_and(|child| child.catch.is_none())
             || sent(future).is_some()
         {
-            disabled.then_branch.stmts.insert(0, Stmt::Expr(self.glue(future), Some(Default::default())));
+            let future = self.glue(future);
+            disabled.then_branch.stmts.insert(0, parse_quote!(let _ = #future;));
         }
         self.push(Op::Glue(Stmt::Expr(Expr::If(disabled), None)));
     }

@@ -255,7 +255,7 @@ impl Checker<'_> {
                 "a workflow bounds a call by `within`, and takes its failure as a value\nhelp: write `catch(name(…)).within(\"10s\").await`"
             }
             "join_all" | "try_join_all" => {
-                "the futures of `join_all` come from a `map` that is written in place, or in the `let` just before\nhelp: write `join_all(list.iter().map(|item| name(item)))`; for different calls, write `join!` or `try_join!(fail_fast; …)`"
+                "the futures of `join_all` come from a `map` that is written in place, or in the `let` just before\nhelp: write `join_all(list.iter().map(|item| name(item)))`; for different calls, write `join!` or `try_join!(fail_fast; …)`; import a function of your own under another name"
             }
             "select_ok" => {
                 "a workflow runs a race by constructs of its own\nhelp: write `first_ok(1, list, async |item| …).await`, which gives a `Vec` of the first `Ok`"

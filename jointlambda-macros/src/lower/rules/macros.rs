@@ -10,13 +10,14 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use super::Checker;
+use super::{Checker, namesakes::Namesakes};
 use crate::{
     diagnostics::Diagnostics,
     lower::{
         build::suspends,
-        constructs::{JOINING_FAST, imported_foreign_macros, is_foreign_macro, join_named},
+        constructs::{JOINING_FAST, join_named},
         format::evaluates,
+        imported::Origin,
     },
     model::Model,
 };
@@ -24,19 +25,13 @@ use crate::{
 /// Parses the macros of the body. A macro that cannot be parsed stays as it is. If it has calls or jumps in
 /// it, it is refused.
 pub(in crate::lower) fn parse(model: &Model, body: &mut Block, diagnostics: &mut Diagnostics) {
-    let mut of_others = model.foreign_macros.clone();
-    for stmt in &body.stmts {
-        if let Stmt::Item(Item::Use(import)) = stmt {
-            imported_foreign_macros(&import.tree, &mut of_others);
-        }
-    }
-    Parser { model, of_others, is_in_closure: false, diagnostics }.visit_block_mut(body);
+    let namesakes = Namesakes::of(model, body);
+    Parser { model, namesakes, is_in_closure: false, diagnostics }.visit_block_mut(body);
 }
 
 struct Parser<'a> {
     model: &'a Model,
-    /// The names of imported macros that belong to other crates.
-    of_others: Vec<String>,
+    namesakes: Namesakes<'a>,
     /// Whether a `return` here leaves only a closure without calls.
     is_in_closure: bool,
     diagnostics: &'a mut Diagnostics,
@@ -130,8 +125,11 @@ impl Parser<'_> {
     fn parse_macro(&mut self, expr: &mut Expr) {
         let Expr::Macro(ExprMacro { mac, attrs }) = expr else { return };
         let name = mac.path.segments.last().map(|s| s.ident.to_string()).unwrap_or_default();
-        let is_imported = mac.path.get_ident().is_some() && self.of_others.contains(&name);
-        let is_foreign = is_imported || is_foreign_macro(&mac.path);
+        if self.namesakes.is_own(mac) {
+            return self.refuse_control(mac, &name);
+        }
+
+        let is_foreign = self.namesakes.imported.origin(&mac.path) == Origin::Foreign;
         if name == "join" || name == "try_join" {
             choose_join(mac, is_foreign);
         } else if is_foreign {
@@ -193,14 +191,23 @@ impl Parser<'_> {
                     args,
                 });
             }
-            Err(_) if join_named(&mac.path).is_some() || has_control(mac.tokens.clone(), self.model) => {
-                self.diagnostics.error(
-                    &mac.path,
-                    format!("calls, `?`, `return` and `break` inside `{name}!` cannot be followed\nhelp: write out what the macro does; if it evaluates the value exactly once, put that in a `let` before it"),
-                );
-            }
-            Err(_) => {}
+            Err(_) if join_named(&mac.path).is_some() => self.cannot_follow(mac, &name),
+            Err(_) => self.refuse_control(mac, &name),
         }
+    }
+
+    /// Reports a macro that stays as it is, if it has calls or jumps in it.
+    fn refuse_control(&mut self, mac: &syn::Macro, name: &str) {
+        if has_control(mac.tokens.clone(), self.model) {
+            self.cannot_follow(mac, name);
+        }
+    }
+
+    fn cannot_follow(&mut self, mac: &syn::Macro, name: &str) {
+        self.diagnostics.error(
+            &mac.path,
+            format!("calls, `?`, `return` and `break` inside `{name}!` cannot be followed\nhelp: write out what the macro does; if it evaluates the value exactly once, put that in a `let` before it"),
+        );
     }
 }
 

@@ -20,7 +20,9 @@ pub(super) fn split(expr: &mut Expr) {
             *expr = rewritten;
         }
         Expr::If(branch) if let Some((first, rest)) = halves(&branch.cond) => {
-            *expr = nested(branch, &first, &rest)
+            *expr = nested(branch, &first, &rest);
+            // Without an `else`, the outer `if` has the rest of the chain, with its other calls.
+            split(expr);
         }
         _ => {}
     }

@@ -207,6 +207,7 @@ impl<'de> Deserializer<'de> for Ask<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Refusal> {
+        super::note_order::<V::Value>();
         self.trace.take_down(format_args!("seq"))?;
         self.trace.enter(part(self.ty, "seq"), 0)?;
         let of = usize::from(!self.trace.is_to_end());
@@ -238,6 +239,7 @@ impl<'de> Deserializer<'de> for Ask<'_> {
 
     /// A map, or a struct with a flattened field. The struct asks for the name of a field first.
     fn deserialize_map<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Refusal> {
+        super::note_order::<V::Value>();
         self.trace.take_down(format_args!("map"))?;
         self.trace.enter(part(self.ty, "map"), 0)?;
         let keys_at = part(part(self.at, "map"), "key");

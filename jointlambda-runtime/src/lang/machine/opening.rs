@@ -84,9 +84,14 @@ impl Machine {
         self.last_opened().fails_fast = true;
     }
 
-    /// Whether a branch of that fan-out has begun with an `Err`. The direct call never reaches the branches after it.
-    pub fn has_failed_fast(&mut self) -> bool {
-        matches!(self.last_opened().branches.last(), Some(Continuation::Err(_)))
+    /// Whether the branches that have ended at once decide the last opened fan-out. The direct call never reaches the branches after them.
+    pub fn is_decided(&mut self) -> bool {
+        let Opening { branches, first, fails_fast, .. } = self.last_opened();
+        let values = || branches.iter().filter(|branch| matches!(branch, Continuation::Return(_))).count();
+        match fails_fast {
+            true => matches!(branches.last(), Some(Continuation::Err(_))),
+            false => first.is_some_and(|first| values() >= first),
+        }
     }
 
     /// Limits how long the fan-in of the last opened fan-out waits.
@@ -261,6 +266,9 @@ impl Machine {
             first as u32
         });
 
+        if let (Some(first), None, None, false) = (first, &wait, sleeps, fails_fast) {
+            disable_after_too_many_errors(&mut branches, first as usize);
+        }
         keep_first_sleep(&mut branches, sleeps.unwrap_or_default())?;
         let fan_in = match (wait, first) {
             _ if sleeps.is_some() => FanIn::Select,
@@ -269,6 +277,15 @@ impl Machine {
             (None, None) => FanIn::All { launch, width: None, fails_fast },
         };
         Ok(Step::Next(Fork { join, turns, vars, branches, fan_in }.readable_by_all().into()))
+    }
+}
+
+/// Disables the branches of a `first_ok` that follow the `Err` with which too few are left. Only now is their number known.
+fn disable_after_too_many_errors(branches: &mut [Continuation], first: usize) {
+    let mut errors = branches.iter().enumerate().filter(|(_, branch)| matches!(branch, Continuation::Err(_)));
+    if let Some((at, deciding)) = errors.nth(branches.len() - first) {
+        let deciding = deciding.clone();
+        branches[at + 1..].fill(deciding);
     }
 }
 

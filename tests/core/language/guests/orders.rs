@@ -1,0 +1,138 @@
+//! What starts first and what comes first is the same in a run as in the direct call.
+
+use jointlambda::{Workflow, private::order_warnings};
+use jointlambda_testing::Conditions;
+
+#[jointlambda::workflow_mod]
+mod flows {
+    use std::{collections::HashMap, time::Duration};
+
+    use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    pub(super) async fn cached(known: Vec<u64>) -> Result<u64, ()> {
+        race!(async { known.first().copied().ok_or(()) }, async { pay(10 / (1 - known.len() as u64)).await })
+    }
+
+    /// 0 is an `Err` at once, 1 is an `Ok` at once, and any other number is paid.
+    #[workflow]
+    pub(super) async fn several(wanted: usize, numbers: Vec<u64>) -> Result<Vec<u64>, ()> {
+        first_ok(wanted, numbers, async |number| match number {
+            0 => Err(()),
+            1 => Ok(1),
+            _ => pay(number).await,
+        })
+        .await
+    }
+
+    #[workflow]
+    pub(super) async fn unordered(times: Vec<u64>) -> (Vec<Result<u64, ()>>, Result<Vec<u64>, ()>) {
+        let all = stream::iter(times.clone()).map(|time| slowly(time)).buffer_unordered(3).collect().await;
+        (all, stream::iter(times).map(|time| slowly(time)).buffer_unordered(3).try_collect().await)
+    }
+
+    #[workflow]
+    pub(super) async fn chained(first: Option<u64>) -> bool {
+        if let Some(n) = first
+            && pay(n).await.is_ok()
+            && pay(n + 1).await.is_ok()
+            && pay(n + 2).await.is_ok()
+        {
+            return true;
+        }
+        false
+    }
+
+    #[derive(Serialize, Deserialize)]
+    pub(super) struct Cart {
+        counts: HashMap<u64, u64>,
+    }
+
+    impl Cart {
+        fn skus(&self) -> Vec<u64> {
+            self.counts.keys().copied().collect()
+        }
+
+        fn total(&self, prices: &[Result<u64, ()>]) -> u64 {
+            self.counts.values().zip(prices.iter().flatten()).map(|(count, price)| count * price).sum()
+        }
+    }
+
+    #[workflow]
+    pub(super) async fn checkout(cart: Cart) -> u64 {
+        let prices = join_all(cart.skus().into_iter().map(|sku| pay(sku))).await;
+        cart.total(&prices)
+    }
+
+    #[derive(Serialize, Deserialize)]
+    pub(super) struct Tags(Option<std::collections::HashSet<u64>>);
+
+    fn first_of(tags: &Tags) -> Option<u64> {
+        tags.0.iter().flatten().copied().next()
+    }
+
+    #[workflow]
+    pub(super) async fn tagging(tags: Tags) -> bool {
+        pay(first_of(&tags).unwrap_or(0)).await.ok() == first_of(&tags)
+    }
+
+    #[workflow]
+    pub(super) async fn lookup(cart: Cart) -> Option<u64> {
+        let sku = pay(cart.skus().len() as u64).await.ok()?;
+        cart.counts.get(&sku).copied()
+    }
+
+    #[function]
+    async fn pay(cents: u64) -> Result<u64, ()> {
+        Ok(cents)
+    }
+
+    #[function]
+    async fn slowly(time: u64) -> Result<u64, ()> {
+        tokio::time::sleep(Duration::from_millis(time)).await;
+        Ok(time)
+    }
+}
+
+fn same_calls() -> Conditions {
+    Conditions::default().same_calls()
+}
+
+#[test]
+fn a_branch_after_one_that_has_won_at_once_does_not_begin() {
+    assert_eq!(same_calls().run::<flows::Cached>(vec![7]).unwrap(), Ok(7));
+    assert_eq!(same_calls().run::<flows::Cached>(vec![]).unwrap(), Ok(10));
+
+    assert_eq!(same_calls().run::<flows::Several>((2, vec![1, 0, 1, 5])).unwrap(), Ok(vec![1, 1]));
+    assert_eq!(same_calls().run::<flows::Several>((2, vec![1, 0, 5])).unwrap(), Ok(vec![1, 5]));
+    assert_eq!(same_calls().run::<flows::Several>((2, vec![0, 0, 5])).unwrap(), Err(()));
+}
+
+#[test]
+fn buffer_unordered_has_the_order_of_the_list_in_the_direct_call_too() {
+    let ordered = (vec![Ok(30), Ok(20), Ok(10)], Ok(vec![30, 20, 10]));
+    assert_eq!(Conditions::default().plain::<flows::Unordered>(vec![30, 20, 10]), ordered);
+    assert_eq!(same_calls().run::<flows::Unordered>(vec![30, 20, 10]).unwrap(), ordered);
+}
+
+#[test]
+fn a_chain_of_conditions_without_an_else_may_have_several_calls() {
+    assert!(same_calls().run::<flows::Chained>(Some(1)).unwrap());
+    assert!(!same_calls().run::<flows::Chained>(None).unwrap());
+}
+
+#[test]
+fn a_hash_map_that_methods_read_before_and_after_a_call_gets_a_warning() {
+    fn warnings<W: Workflow>() -> Vec<String> {
+        order_warnings(W::definition(), W::code())
+    }
+
+    assert!(
+        matches!(&warnings::<flows::Checkout>()[..], [warning] if warning.starts_with("`cart` of the workflow `checkout`"))
+    );
+    assert_eq!(warnings::<flows::Tagging>().len(), 1);
+    assert_eq!(warnings::<flows::Lookup>(), [""; 0]);
+}
