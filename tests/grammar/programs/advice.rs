@@ -33,7 +33,12 @@ fn each_case_is_valid_rust_and_gets_its_advice() {
     let cases = cases();
     let sources: Vec<_> = cases
         .iter()
-        .map(|case| Source { name: &case.name, body: &case.meant, returns: Returns::Result })
+        .map(|case| Source {
+            name: &case.name,
+            body: &case.meant,
+            returns: Returns::Result,
+            setting: crate::grammar::Setting::Usual,
+        })
         .collect();
     let fates = judge_all("advice_refused", &sources, Emit::Errors);
     let others: Vec<_> = (cases.iter().zip(fates))

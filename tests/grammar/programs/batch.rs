@@ -1,11 +1,18 @@
 //! Compiles many programs together, and leaves out those with errors until the rest compiles. Then runs the
 //! rest.
 
-use std::{collections::BTreeMap, mem::discriminant, path::PathBuf, process::Command, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::discriminant,
+    path::PathBuf,
+    process::Command,
+    time::Duration,
+};
 
 use crate::{
-    grammar::{Returns, Written, module},
-    rustc::{Emit, NOT_ENDED, Refusal, compile, file, run},
+    grammar::{Returns, Setting, Written, module_in},
+    report::without_names,
+    rustc::{Emit, NOT_ENDED, Refusal, compile_in, file, run},
 };
 
 /// The result of a program.
@@ -17,9 +24,9 @@ pub(crate) enum Fate {
     Refused(String),
     /// rustc refused the workflow, but accepts the plain functions.
     RefusedByRustc(String),
-    /// The distributed run gives the same result as the plain function.
+    /// The distributed run gives the same result as the source without the macros.
     Same,
-    /// The distributed run gives another result.
+    /// The distributed run or the direct call gives another result, or clippy says something else.
     Differs(String),
 }
 
@@ -61,11 +68,17 @@ pub(crate) struct Source<'a> {
     pub(crate) name: &'a str,
     pub(crate) body: &'a str,
     pub(crate) returns: Returns,
+    pub(crate) setting: Setting,
 }
 
 impl<'a> From<&'a Written> for Source<'a> {
     fn from(written: &'a Written) -> Self {
-        Source { name: &written.name, body: &written.body, returns: written.returns }
+        Source {
+            name: &written.name,
+            body: &written.body,
+            returns: written.returns,
+            setting: written.setting,
+        }
     }
 }
 
@@ -89,7 +102,7 @@ pub(crate) fn judge_all(name: &str, sources: &[Source<'_>], emit: Emit) -> Vec<F
     let plain = batch.check((0..sources.len()).collect(), Kind::Plain);
     match emit {
         Emit::Program => batch.finish(plain),
-        Emit::Errors => {
+        Emit::Errors | Emit::Lints => {
             batch.check(plain, Kind::Workflow);
             batch.fates
         }
@@ -118,15 +131,43 @@ impl Batch<'_> {
             match self.compile(&numbers, Kind::Workflow, Emit::Program) {
                 Ok(program) => {
                     self.run(program, &numbers);
+                    self.compare_lints(&numbers);
                     break;
                 }
-                Err(refused) => numbers = self.without(numbers, Kind::Workflow, refused),
+                Err(refused) => {
+                    let before = numbers.len();
+                    numbers = self.without(numbers, Kind::Workflow, refused);
+                    assert!(
+                        numbers.len() < before,
+                        "`main` of {}.rs does not compile, although each program does",
+                        self.name
+                    );
+                }
             }
         }
         let is_refused = |at: &usize| matches!(self.fates[*at], Fate::Refused(_) | Fate::RefusedByRustc(_));
         let refused: Vec<usize> = (0..self.sources.len()).filter(is_refused).collect();
         self.check(refused, Kind::Plain);
         self.fates
+    }
+
+    /// Checks that clippy reports the same in guests with and without the macros.
+    fn compare_lints(&mut self, numbers: &[usize]) {
+        if self.sources[numbers[0]].setting != Setting::Guest {
+            return;
+        }
+
+        let [plain, workflows] = [Kind::Plain, Kind::Workflow]
+            .map(|kind| self.compile(numbers, kind, Emit::Lints).err().unwrap_or_default());
+        for at in numbers {
+            let [expected, found] = [&plain, &workflows].map(|all| {
+                let refusals = all.get(at).into_iter().flatten();
+                BTreeSet::from_iter(refusals.map(|refusal| without_names(&refusal.message)))
+            });
+            if expected != found && self.fates[*at] == Fate::Same {
+                self.fates[*at] = Fate::Differs(format!("clippy\t{expected:?}\t{found:?}"));
+            }
+        }
     }
 
     /// Compiles programs. Returns those without errors.
@@ -159,8 +200,11 @@ impl Batch<'_> {
             let ours = refusals.iter().find(|refusal| is_ours(&refusal.message));
             self.fates[*at] = match (kind, ours) {
                 (Kind::Plain, _) => Fate::NoRust(refusals[0].message.clone()),
-                (Kind::Workflow, Some(ours)) => Fate::Refused(ours.message.clone()),
-                (Kind::Workflow, None) => Fate::RefusedByRustc(refusals[0].message.clone()),
+                // A guest is a program that was accepted in the usual setting, so no refusal of it is right.
+                (Kind::Workflow, Some(ours)) if self.sources[*at].setting == Setting::Usual => {
+                    Fate::Refused(ours.message.clone())
+                }
+                (Kind::Workflow, _) => Fate::RefusedByRustc(refusals[0].message.clone()),
             };
         }
         numbers.retain(|at| !refused.contains_key(at));
@@ -175,13 +219,16 @@ impl Batch<'_> {
         emit: Emit,
     ) -> Result<PathBuf, BTreeMap<usize, Vec<Refusal>>> {
         let module = |&at: &usize| {
-            let Source { name, body, returns } = self.sources[at];
-            (at, module(name, body, returns, kind == Kind::Workflow))
+            let Source { name, body, returns, setting } = self.sources[at];
+            let module = |is_workflow| module_in(setting, name, body, returns, is_workflow);
+            let oracle =
+                (emit == Emit::Program).then(|| format!("mod oracle_of_{name} {{ {} }}\n", module(false)));
+            (at, module(kind == Kind::Workflow) + &oracle.unwrap_or_default())
         };
         let modules: Vec<_> = numbers.iter().map(module).collect();
         let main = if emit == Emit::Program { self.main(numbers) } else { "fn main() {}\n".to_owned() };
         let (text, lines) = file(&modules, &main);
-        compile(self.name, &text, emit).map_err(|refusals| {
+        compile_in(self.sources[numbers[0]].setting, self.name, &text, emit).map_err(|refusals| {
             let mut refused = BTreeMap::<usize, Vec<Refusal>>::new();
             for refusal in refusals {
                 // Code outside the programs that names a refused one has errors too. Those are skipped.
@@ -198,10 +245,13 @@ impl Batch<'_> {
         let named = numbers.iter().map(|&at| {
             let Source { name, returns, .. } = self.sources[at];
             let of = match returns {
-                Returns::Text => "of_text",
-                Returns::Result => "of_result",
+                Returns::Text => "text",
+                Returns::Result => "result",
             };
-            format!("jointlambda_grammar::Program::{of}::<{name}::Program>(\"{name}\"),\n")
+            format!(
+                "jointlambda_grammar::Program::of_{of}::<{name}::Program>(\"{name}\")\
+                 .with_{of}_oracle(|x| Box::pin(oracle_of_{name}::{name}::program(x))),\n"
+            )
         });
         format!(
             "static PROGRAMS: &[jointlambda_grammar::Program] = &[{}];\n\

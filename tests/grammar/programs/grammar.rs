@@ -14,6 +14,7 @@
 //! - `mod part { … }` and `async fn part…` are moved into the workflow's module.
 //! - `‹loop …›` is inside a construct, with its own scope.
 
+mod guest;
 mod inlined;
 mod mistakes;
 mod module;
@@ -25,7 +26,7 @@ mod write;
 
 use std::collections::BTreeSet;
 
-pub(crate) use module::module;
+pub(crate) use module::{module, module_in};
 
 /// Rust that the grammar does not write.
 pub(crate) const LEFT_OUT: &str = "\
@@ -46,8 +47,17 @@ pub(crate) struct Written {
     pub(crate) returns: Returns,
     /// Whether it contains code that must be refused.
     pub(crate) is_mistaken: bool,
+    pub(crate) setting: Setting,
     /// The forms in it, each with the construct around it.
     pub(crate) uses: BTreeSet<(&'static str, &'static str)>,
+}
+
+/// The kind of crate that a program is in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Setting {
+    Usual,
+    /// A `macro_rules!` writes the program, beside items with the names of constructs. The crate renames jointlambda and forbids lints.
+    Guest,
 }
 
 /// What a workflow function returns.
@@ -153,6 +163,13 @@ impl Written {
             uses: BTreeSet::new(),
         };
         let body = writer.body();
-        Written { name: format!("p{seed}"), body, returns, is_mistaken, uses: writer.uses }
+        Written {
+            name: format!("p{seed}"),
+            body,
+            returns,
+            is_mistaken,
+            setting: Setting::Usual,
+            uses: writer.uses,
+        }
     }
 }

@@ -1,6 +1,8 @@
 //! Tests jointlambda with random workflows from a grammar of ordinary Rust. If rustc accepts a program as
 //! plain functions, then its distributed run must give the same result, or jointlambda must refuse it with a
-//! message of its own.
+//! message of its own. The oracle is the same source without the macros.
+//!
+//! Each accepted program is then tried again as a *guest*: see [`Setting::Guest`].
 //!
 //! `PROGRAMS=50000 cargo xtask test programs` writes more than the usual 1,000 programs, and `JOINTLAMBDA_SEED=…`
 //! others. `FORMS=5` writes shorter ones, so that the table of suspects can separate the causes. Each program
@@ -29,7 +31,7 @@ use std::{
 };
 
 use batch::{Fate, judge};
-use grammar::Written;
+use grammar::{Setting, Written};
 use report::Report;
 
 /// How many programs are in one executable. Short programs come in larger batches, because each executable
@@ -63,8 +65,15 @@ fn workflows_written_at_random_give_what_the_plain_function_gives() {
             let written: Vec<Written> =
                 (first..last).map(|one| Written::new(seed * 1_000_000 + one, forms)).collect();
             let fates = judge(&format!("batch{worker}"), &written);
+
+            let accepted = written.iter().zip(&fates).filter(|(_, fate)| **fate == Fate::Same);
+            let guests = Vec::from_iter(
+                accepted.map(|(program, _)| Written { setting: Setting::Guest, ..program.clone() }),
+            );
+            let of_guests = judge(&format!("guests{worker}"), &guests);
+
             let mut report = report.lock().unwrap_or_else(PoisonError::into_inner);
-            for (program, fate) in written.iter().zip(fates) {
+            for (program, fate) in written.iter().chain(&guests).zip(fates.into_iter().chain(of_guests)) {
                 if fate.is_wrong() {
                     keep(program, &fate);
                 }
@@ -93,12 +102,17 @@ fn workflows_written_at_random_give_what_the_plain_function_gives() {
     assert!(report.tried() * 10 >= report.all() * 9, "rustc takes only {} as plain Rust", report.tried());
     let accepted = report.count(|fate| matches!(fate, Fate::Same));
     assert!(accepted * 10 >= report.tried() * 6, "only {accepted} of {} are accepted", report.tried());
+    assert!(
+        report.guests * 10 >= accepted * 8,
+        "only {} of {accepted} are plain Rust as guests",
+        report.guests
+    );
 }
 
 /// Writes a program that differs to a file.
 fn keep(program: &Written, fate: &Fate) {
     let file = rustc::folder().join(format!("wrong_{}.rs", program.name));
-    let text = grammar::module(&program.name, &program.body, program.returns, true);
+    let text = grammar::module_in(program.setting, &program.name, &program.body, program.returns, true);
     let uses: BTreeSet<&str> = program.uses.iter().map(|(production, _)| *production).collect();
     _ = fs::write(&file, format!("// {fate:?}\n// {uses:?}\n{text}"));
     say(format_args!("{} is wrong: {}", program.name, file.display()));

@@ -7,13 +7,15 @@ use std::{
 
 use crate::{
     batch::Fate,
-    grammar::{LEFT_OUT, Written},
+    grammar::{LEFT_OUT, Setting, Written},
 };
 
 #[derive(Default)]
 pub(crate) struct Report {
     fates: Vec<Fate>,
     pub(crate) wrong: Vec<(Written, Fate)>,
+    /// How many programs agree as guests too.
+    pub(crate) guests: usize,
     /// For each program that was run: its forms, and whether it is wrong.
     run: Vec<(BTreeSet<&'static str>, bool)>,
     /// How many accepted programs have a form inside a construct.
@@ -25,13 +27,23 @@ pub(crate) struct Report {
 }
 
 /// The first line of a message, without the parts in quotes.
-fn without_names(message: &str) -> String {
+pub(crate) fn without_names(message: &str) -> String {
     let words = message.lines().next().unwrap_or_default();
     words.split('`').step_by(2).collect::<Vec<_>>().join("`…`")
 }
 
 impl Report {
     pub(crate) fn add(&mut self, program: &Written, fate: Fate) {
+        if program.setting == Setting::Guest {
+            return match fate {
+                Fate::Same => self.guests += 1,
+                Fate::NoRust(message) => {
+                    *self.no_rust.entry(format!("as a guest: {}", without_names(&message))).or_default() += 1
+                }
+                wrong => self.wrong.push((program.clone(), wrong)),
+            };
+        }
+
         if matches!(fate, Fate::Same) || fate.is_wrong() {
             let productions = program.uses.iter().map(|(production, _)| *production).collect();
             self.run.push((productions, fate.is_wrong()));
@@ -130,9 +142,10 @@ impl Display for Report {
             (self.fates.len() - self.tried(), self.count(|fate| matches!(fate, Fate::Same)));
         write!(
             f,
-            "\n{} workflows written at random: {same} agree with the plain function, {} were refused in words of ours, \
+            "\n{} workflows written at random: {same} agree with the plain function, {} also as guests, {} were refused in words of ours, \
              {} are wrong; {no_rust} were no Rust",
             self.fates.len(),
+            self.guests,
             self.count(|fate| matches!(fate, Fate::Refused(_))),
             self.wrong.len(),
         )

@@ -6,9 +6,12 @@ use std::{
     fs::{self, File},
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::LazyLock,
     thread,
     time::{Duration, Instant, SystemTime},
 };
+
+use crate::grammar::Setting;
 
 /// How the trouble of a program begins if it has timed out.
 pub(crate) const NOT_ENDED: &str = "it has not ended";
@@ -83,16 +86,81 @@ pub(crate) enum Emit {
     Errors,
     /// A program.
     Program,
+    /// The errors of clippy.
+    Lints,
+}
+
+/// The lints of rustc that a guest's crate forbids.
+const FORBIDDEN: [&str; 3] = ["unsafe_code", "unused_macros", "unused_must_use"];
+/// Those that it denies. A crate cannot forbid them, because derive macros allow them.
+const DENIED: [&str; 2] = ["unused_imports", "unused_qualifications"];
+/// The lints of clippy that it forbids.
+const FORBIDDEN_OF_CLIPPY: [&str; 8] = [
+    "dbg_macro",
+    "expect_used",
+    "indexing_slicing",
+    "needless_borrow",
+    "panic",
+    "todo",
+    "unreachable",
+    "unwrap_used",
+];
+
+/// The folder of a package that depends on jointlambda as `jl`.
+fn renaming_package() -> &'static Path {
+    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+        let package = folder().join("guest");
+        let manifest = "[package]\nname = \"guest\"\nedition = \"2024\"\n[lib]\npath = \"lib.rs\"\n[workspace]\n\
+                        [dependencies]\njl = { package = \"jointlambda\", version = \"0\" }\n";
+
+        fs::create_dir_all(&package).expect("cargo's folder for tests can be written");
+        fs::write(package.join("Cargo.toml"), manifest).expect("it was just made");
+        fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/empty.lock"), package.join("empty.lock"))
+            .expect("it is in the package");
+        package
+    });
+    &FOLDER
 }
 
 /// Compiles `source`. Returns the errors. If rustc itself crashes, it fails without any.
 pub(crate) fn compile(name: &str, source: &str, emit: Emit) -> Result<PathBuf, Vec<Refusal>> {
+    compile_in(Setting::Usual, name, source, emit)
+}
+
+/// The same in any setting.
+pub(crate) fn compile_in(
+    setting: Setting,
+    name: &str,
+    source: &str,
+    emit: Emit,
+) -> Result<PathBuf, Vec<Refusal>> {
     let (file, program) = (folder().join(format!("{name}.rs")), folder().join(name));
+    let source = match setting {
+        Setting::Usual => source.to_owned(),
+        Setting::Guest => source.replacen("extern crate self as jointlambda", "extern crate self as jl", 1),
+    };
     fs::write(&file, source).expect("cargo's folder for tests can be written");
+
+    let mut command = match emit {
+        Emit::Lints => Command::new("clippy-driver"),
+        Emit::Errors | Emit::Program => Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into())),
+    };
+    match (setting, emit) {
+        (Setting::Usual, _) => command.args(["--cap-lints", "allow"]),
+        (Setting::Guest, Emit::Lints) => {
+            command.args(FORBIDDEN_OF_CLIPPY.map(|lint| format!("--forbid=clippy::{lint}")))
+        }
+        (Setting::Guest, _) => command
+            .args(FORBIDDEN.map(|lint| format!("--forbid={lint}")))
+            .args(DENIED.map(|lint| format!("--deny={lint}"))),
+    };
+    if setting == Setting::Guest {
+        command.env("CARGO_MANIFEST_DIR", renaming_package()).env("CARGO", env!("CARGO"));
+    }
+
     let (crates, ours) = crates();
-    let mut command = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     command
-        .args(["--edition", "2024", "--error-format", "json", "--cap-lints", "allow", "--crate-type", "bin"])
+        .args(["--edition", "2024", "--error-format", "json", "--crate-type", "bin"])
         .args(["-C", "debuginfo=0", "-C", "opt-level=0", "-C", "codegen-units=1"])
         // Leaves out the checks in the standard library's unsafe code, which take long to compile.
         .args(["-C", "debug-assertions=off", "-C", "overflow-checks=on", "-L"])
@@ -102,7 +170,7 @@ pub(crate) fn compile(name: &str, source: &str, emit: Emit) -> Result<PathBuf, V
         .arg(&file);
     match emit {
         Emit::Program => command.arg("-o").arg(&program),
-        Emit::Errors => {
+        Emit::Errors | Emit::Lints => {
             command.args(["--emit", "metadata", "-o"]).arg(folder().join(format!("{name}.rmeta")))
         }
     };

@@ -8,7 +8,7 @@ use syn::{
 
 use crate::{
     batch::{Fate, Source, judge_all},
-    grammar::{Written, module},
+    grammar::{Written, module_in},
     rustc::Emit,
 };
 
@@ -20,7 +20,7 @@ const AT_ONCE: usize = 60;
 /// Returns the smallest program found, and its fault.
 pub(crate) fn told(written: &Written, fate: &Fate) -> String {
     let (mut body, mut fate) = (written.body.clone(), fate.clone());
-    let Written { name, returns, .. } = written;
+    let Written { name, returns, setting, .. } = written;
     let emit = if matches!(fate, Fate::Differs(_)) { Emit::Program } else { Emit::Errors };
     for _ in 0..ROUNDS {
         let Ok(block) = syn::parse_str::<Block>(&body) else { break };
@@ -31,7 +31,7 @@ pub(crate) fn told(written: &Written, fate: &Fate) -> String {
         let found = (0..step).find_map(|first| {
             let some: Vec<&String> = smaller.iter().skip(first).step_by(step).collect();
             let names: Vec<String> = (0..some.len()).map(|at| format!("{name}_{at}")).collect();
-            let source = |(name, body)| Source { name, body, returns: *returns };
+            let source = |(name, body)| Source { name, body, returns: *returns, setting: *setting };
             let sources: Vec<_> =
                 names.iter().map(|name| &**name).zip(some.iter().map(|body| &***body)).map(source).collect();
             let fates = judge_all(&format!("smaller_{name}"), &sources, emit);
@@ -41,7 +41,7 @@ pub(crate) fn told(written: &Written, fate: &Fate) -> String {
         let Some(found) = found else { break };
         (body, fate) = found;
     }
-    let text = module(name, &body, *returns, true);
+    let text = module_in(*setting, name, &body, *returns, true);
     let function: Result<syn::File, _> = syn::parse_str(&format!("async fn program() {body}"));
     format!("{fate:?}\n{}\n{text}", function.map_or(String::new(), |file| prettyplease::unparse(&file)))
 }

@@ -32,7 +32,7 @@ pub use jointlambda::{
 pub use jointlambda::{prelude::first_ok, select};
 pub use serde_json::{Value, json};
 
-pub use crate::{bump, declare, each, named, once, or_else, shapes::*, times, twice, with};
+pub use crate::{bump, declare, each, named, once, or_else, own, shapes::*, times, twice, with};
 
 /// The calls of functions since the last [`take_calls`].
 static CALLS: Mutex<Vec<String>> = Mutex::new(Vec::new());

@@ -3,11 +3,12 @@
 
 pub mod given;
 mod macros;
+pub mod own;
 mod repairs;
 mod run;
 mod shapes;
 
 pub use jointlambda;
-pub use run::{Program, instances, main};
+pub use run::{Program, instances, main, until_first_err};
 pub use serde;
 pub use tokio;

@@ -7,10 +7,13 @@ use std::{
     hint::black_box,
     marker::PhantomData,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::RwLock,
+    sync::{
+        RwLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
-use futures_util::future::LocalBoxFuture;
+use futures_util::{TryStreamExt as _, future::LocalBoxFuture, stream::FuturesUnordered};
 use jointlambda::{
     RunError, Topic, Workflow,
     private::{Args, Code, Copies, Definition, Encoded, Fault, Machine, Shapes, Travel, Var, var},
@@ -38,6 +41,8 @@ pub struct Program {
     code: fn() -> &'static Code,
     shapes: fn(&mut Shapes),
     plain: Either,
+    /// The same source, compiled without the macros.
+    oracle: Option<Either>,
 }
 
 /// The plain function, by what it returns.
@@ -67,8 +72,20 @@ impl Program {
         Program { plain: Either::Result(meant), ..self }
     }
 
+    /// Also compares the direct call with a function that returns a text.
+    #[must_use]
+    pub const fn with_text_oracle(self, oracle: Plain<String>) -> Self {
+        Program { oracle: Some(Either::Text(oracle)), ..self }
+    }
+
+    /// The same for one that may return an `Err`.
+    #[must_use]
+    pub const fn with_result_oracle(self, oracle: Plain<Result<String, String>>) -> Self {
+        Program { oracle: Some(Either::Result(oracle)), ..self }
+    }
+
     const fn new<W: Workflow>(name: &'static str, plain: Either) -> Self {
-        Program { name, definition: W::definition, code: W::code, shapes: W::shapes, plain }
+        Program { name, definition: W::definition, code: W::code, shapes: W::shapes, plain, oracle: None }
     }
 }
 
@@ -77,6 +94,13 @@ static CURRENT: RwLock<Option<&'static Program>> = RwLock::new(None);
 
 fn current() -> &'static Program {
     CURRENT.read().ok().and_then(|program| *program).expect("a program runs")
+}
+
+/// Whether the oracle stands in for the direct call.
+static ASKS_ORACLE: AtomicBool = AtomicBool::new(false);
+
+fn plain_function() -> Either {
+    current().oracle.filter(|_| ASKS_ORACLE.load(Relaxed)).unwrap_or(current().plain)
 }
 
 /// The workflow of the running program.
@@ -89,14 +113,14 @@ trait Returned: Travel + Debug {
 
 impl Returned for String {
     fn plain(input: u64) -> LocalBoxFuture<'static, Self> {
-        let Either::Text(plain) = current().plain else { unreachable!("it returns a text") };
+        let Either::Text(plain) = plain_function() else { unreachable!("it returns a text") };
         plain(input)
     }
 }
 
 impl Returned for Result<String, String> {
     fn plain(input: u64) -> LocalBoxFuture<'static, Self> {
-        let Either::Result(plain) = current().plain else { unreachable!("it returns a `Result`") };
+        let Either::Result(plain) = plain_function() else { unreachable!("it returns a `Result`") };
         plain(input)
     }
 }
@@ -177,9 +201,17 @@ fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), St
     let still = messages.fold(still, |still, (topic, message)| still.send("0s", topic, message));
     // Tests each program in one of two ways: as it is deployed, or with an event for each call.
     let still = if random.bool() { still } else { still.without_fusion() };
-    let plain = catch_unwind(AssertUnwindSafe(|| still.plain::<Current<T>>(input))).ok();
-    let plain = plain.map(|output| format!("{output:?}"));
-    let mut called = take_calls();
+    let call = |asks_oracle| {
+        ASKS_ORACLE.store(asks_oracle, Relaxed);
+        let output = catch_unwind(AssertUnwindSafe(|| still.plain::<Current<T>>(input))).ok();
+        (output.map(|output| format!("{output:?}")), take_calls())
+    };
+    let (of_oracle, direct) = (call(true), call(false));
+    if of_oracle != direct {
+        return Err(format!("without the macros, and the direct call\t{of_oracle:?}\t{direct:?}"));
+    }
+
+    let (plain, mut called) = direct;
     let mut compare = |how: &str, schedule: &Schedule, conditions: &Conditions| {
         let attempt = catch_unwind(AssertUnwindSafe(|| attempt::<T>(input, schedule, conditions)));
         match attempt.unwrap_or_else(|_| Err("the runtime panicked".to_owned())) {
@@ -216,6 +248,15 @@ fn differs<T: Returned>(input: u64, random: &mut fastrand::Rng) -> Result<(), St
     }
     let shown = |output: AnyOutput| format!("{:?}", output.decode::<T>());
     if input == INPUTS[2] { repairs::check(AnyWorkflow::of::<Current<T>>(), input, &shown) } else { Ok(()) }
+}
+
+/// What the guide says of `try_join_all`, written without jointlambda.
+pub async fn until_first_err<T, E>(
+    futures: impl IntoIterator<Item: Future<Output = Result<T, E>>>,
+) -> Result<Vec<T>, E> {
+    let numbered = futures.into_iter().enumerate().map(|(at, future)| async move { Ok((at, future.await?)) });
+    let values: BTreeMap<usize, T> = FuturesUnordered::from_iter(numbered).try_collect().await?;
+    Ok(values.into_values().collect())
 }
 
 /// The name of a run without faults.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{Returns, shapes::SHAPES};
+use super::{Returns, Setting, guest::Host, shapes::SHAPES};
 
 /// The functions that a workflow may call. Functions that it does not call are left out.
 pub(super) const FUNCTIONS: [(&str, &str); 12] = [
@@ -64,6 +64,19 @@ fn hoisted(body: &str) -> (String, String) {
 
 /// The module of a program: as ordinary functions, or as a workflow.
 pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool) -> String {
+    module_in(Setting::Usual, name, body, returns, is_workflow)
+}
+
+/// The same in any setting.
+pub(crate) fn module_in(
+    setting: Setting,
+    name: &str,
+    body: &str,
+    returns: Returns,
+    is_workflow: bool,
+) -> String {
+    let mut host = (setting == Setting::Guest).then(|| Host::of(name));
+
     // A tokenizer may put a space between a name and its parenthesis.
     let code = body.replace(" (", "(");
     let called = FUNCTIONS.iter().filter(|(name, _)| calls(&code, name)).map(|(_, text)| (*text).to_owned());
@@ -79,6 +92,13 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
     let mut library = String::new();
     for (place, function) in called.chain(shaped).enumerate() {
         let keys = attributes(name, place);
+        let function = match (&mut host, function.split_once('{')) {
+            (Some(host), Some((head, body))) if !imports => {
+                let body: syn::Block = syn::parse_str(&format!("{{{body}")).expect("it is a block");
+                format!("{head}{{ {} }}", host.fragment("block", body))
+            }
+            _ => function,
+        };
         if imports {
             _ = writeln!(library, "#[jointlambda::function({keys})] pub {function}");
             _ = writeln!(
@@ -120,6 +140,17 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
         body = body.replacen('{', opens, 1);
         keys.push("show(inbox)");
     }
+    // The guide defines `try_join_all` to stop at the first `Err` at any width. That of `futures` does so for up to 30 futures.
+    if !is_workflow && [&items, &body].iter().any(|code| code.replace(' ', "").contains("[30,31,")) {
+        items += "use jointlambda_grammar::until_first_err as try_join_all;\n";
+    }
+
+    let mut region = "\"us-east-1\"".to_owned();
+    if let Some(host) = &mut host {
+        body = host.body(&body);
+        region = host.fragment("literal", "us-east-1").to_string();
+    }
+
     let output = match returns {
         Returns::Text => "String",
         Returns::Result => "Result<String, String>",
@@ -128,14 +159,17 @@ pub(crate) fn module(name: &str, body: &str, returns: Returns, is_workflow: bool
     _ = writeln!(items, "{head}pub async fn program(x: u64) -> {output} {body}");
     if is_workflow {
         let clouds =
-            "const AWS: Cloud = Cloud::aws(\"us-east-1\"); const ALI: Cloud = Cloud::aliyun(\"us-east-1\");";
+            format!("const AWS: Cloud = Cloud::aws({region}); const ALI: Cloud = Cloud::aliyun({region});");
         items = format!("jointlambda::workflow! {{\n{clouds}\n{items}}}\n");
     }
     if imports {
         _ = writeln!(
             items,
-            "mod library {{ use super::{{ALI, AWS}}; use jointlambda_grammar::given::*;\n{library}}}"
+            "mod library {{ #[allow(unused_imports)] use super::{{ALI, AWS}}; use jointlambda_grammar::given::*;\n{library}}}"
         );
+    }
+    if let Some(host) = host {
+        items = host.into_macro(&items.replace("jointlambda::", "jl::"));
     }
     format!("pub mod {name} {{\nuse jointlambda_grammar::given::*;\n{items}}}\n")
 }
