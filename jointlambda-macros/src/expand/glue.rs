@@ -173,6 +173,8 @@ impl<'a> Glue<'a> {
         quote! {
             #[cfg(all(clippy, not(rust_analyzer)))]
             fn __glue(#m: &mut __private::Machine) -> ::core::result::Result<__private::Step, __private::Fault> {
+                // Without the glue, nothing else would use the clouds and limits of a workflow that is only called directly.
+                const _: fn() = || _ = (&__DEFINITION, &__CODE);
                 #m.unknown_state()
             }
             #[cfg(not(any(clippy, rust_analyzer)))]

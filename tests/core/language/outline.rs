@@ -8,6 +8,7 @@ mod drawn {
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
 
     #[workflow]
+    #[expect(clippy::useless_vec, reason = "the outline must show a macro")]
     async fn texts(sku: u64, done: bool) -> u64 {
         let sku = double(sku).await;
         let mut polls = 0;

@@ -94,7 +94,7 @@ mod shop {
     pub(super) async fn order(card: String, prices: Vec<u32>) -> Result<usize, String> {
         let paid = try_join_all(prices.iter().map(|&cents| charge(&card, cents))).await?;
         sleep_until(now()).await;
-        select! {
+        jointlambda::select! {
             () = sleep("1h"), if paid.is_empty() => {}
             () = sleep("2h") => {}
         }

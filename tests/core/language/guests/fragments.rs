@@ -54,7 +54,7 @@ macro_rules! pricing {
     };
 }
 
-pricing!(1 + 1, false || true, -3_i32, 257_u32 as u8);
+pricing!(1 + 1, BASE == 0 || BASE > 9, -3_i32, 257_u32 as u8);
 
 #[test]
 fn a_fragment_keeps_its_precedence() {

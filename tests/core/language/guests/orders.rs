@@ -30,8 +30,8 @@ mod flows {
 
     #[workflow]
     pub(super) async fn unordered(times: Vec<u64>) -> (Vec<Result<u64, ()>>, Result<Vec<u64>, ()>) {
-        let all = stream::iter(times.clone()).map(|time| slowly(time)).buffer_unordered(3).collect().await;
-        (all, stream::iter(times).map(|time| slowly(time)).buffer_unordered(3).try_collect().await)
+        let all = stream::iter(times.clone()).map(slowly).buffer_unordered(3).collect().await;
+        (all, stream::iter(times).map(slowly).buffer_unordered(3).try_collect().await)
     }
 
     #[workflow]
@@ -63,7 +63,7 @@ mod flows {
 
     #[workflow]
     pub(super) async fn checkout(cart: Cart) -> u64 {
-        let prices = join_all(cart.skus().into_iter().map(|sku| pay(sku))).await;
+        let prices = join_all(cart.skus().into_iter().map(pay)).await;
         cart.total(&prices)
     }
 

@@ -138,6 +138,16 @@ impl VisitMut for Host {
         let placeholder = match expr {
             // A fragment needs no parentheses.
             Expr::Paren(inner) if self.chance(50) => self.fragment("expr", &inner.expr),
+            // Most numbers are small, so `(a + b) % 1000` would hide a lost precedence. `x % $sum` shows it.
+            Expr::Binary(rest)
+                if matches!((&rest.op, &*rest.right), (syn::BinOp::Rem(_), Expr::Lit(_)))
+                    && self.chance(50) =>
+            {
+                let divisor = &rest.right;
+                let sum = self.fragment("expr", quote!(1 + #divisor - 1));
+                *rest.right = parse_quote!(#sum);
+                return self.visit_expr_mut(&mut rest.left);
+            }
             Expr::Lit(literal) if self.chance(FRAGMENTS) => self.fragment("literal", literal),
             Expr::Call(call) if matches!(*call.func, Expr::Path(_)) && self.chance(FRAGMENTS) => {
                 let path = self.fragment("path", &call.func);

@@ -165,7 +165,7 @@ pub(crate) fn module_in(
     if imports {
         _ = writeln!(
             items,
-            "mod library {{ #[allow(unused_imports)] use super::{{ALI, AWS}}; use jointlambda_grammar::given::*;\n{library}}}"
+            "mod library {{ #[allow(unused_imports)] use {{jointlambda_grammar::given::*, super::{{ALI, AWS}}}};\n{library}}}"
         );
     }
     if let Some(host) = host {
