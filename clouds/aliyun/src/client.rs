@@ -15,12 +15,12 @@ use aliyun_wire::{
     AccessKey,
     text::{Unescaped, percent_encode},
 };
-use reqwest::{Method, StatusCode, redirect::Policy};
+use reqwest::{Method, StatusCode};
 
 use jointlambda_deploy::{
     CloudSettings, SettingsError, check_variable,
+    https::{self, Versions},
     in_flight::InFlight,
-    timeouts::{CONNECT, IDLE},
 };
 use jointlambda_providers::Provider;
 use jointlambda_runtime::error::chain;
@@ -205,16 +205,7 @@ impl Request {
 
 /// An HTTP client for all services.
 pub(super) fn http() -> reqwest::Client {
-    let built = reqwest::Client::builder()
-        // Another crate may turn HTTP/2 on, whose connections outlive a timeout.
-        .http1_only()
-        .connect_timeout(CONNECT)
-        .pool_idle_timeout(IDLE)
-        .tcp_nodelay(true)
-        // A signature is valid for one host only.
-        .redirect(Policy::none())
-        .build();
-    built.expect("a client without files can be built")
+    https::client(Versions::Http1, |client| client).expect("a client without files can be built")
 }
 
 /// The body of an answer, unless it is too long. If reading it fails, the service may still have done the

@@ -7,15 +7,9 @@ use std::{
 };
 
 use aws_sdk_dynamodb::config::{
-    BehaviorVersion, Credentials, IdentityCache, Region, SharedHttpClient, retry::RetryConfig,
-    timeout::TimeoutConfig,
+    BehaviorVersion, Credentials, IdentityCache, Region, retry::RetryConfig, timeout::TimeoutConfig,
 };
 use aws_sdk_lambda::types::InvocationType;
-use aws_smithy_http_client::{
-    Builder, Connector,
-    proxy::ProxyConfig,
-    tls::{self, rustls_provider::CryptoMode},
-};
 use aws_smithy_runtime_api::{
     box_error::BoxError,
     client::{
@@ -30,11 +24,11 @@ use aws_smithy_runtime_api::{
 use aws_smithy_types::config_bag::{ConfigBag, Storable, StoreReplace};
 use opendal::{Operator, layers::TimeoutLayer, services::S3};
 use opendal_http_transport_reqwest::ReqwestTransport;
-use reqwest::redirect::Policy;
 
-use super::renewal::Keys;
+use super::{renewal::Keys, transport::http_client};
 use jointlambda_deploy::{
     CloudSettings, Endpoints, SettingsError, check_variable,
+    https::{self, Versions},
     in_flight::InFlight,
     table_clock::{Precision, Sent, TableClock},
     timeouts::{CONNECT, IDLE, OBJECT_REQUEST, REQUEST},
@@ -157,7 +151,7 @@ impl Clients {
                 .credentials_provider(self.keys.clone())
                 // They are cached once for all services.
                 .identity_cache(IdentityCache::no_cache())
-                .http_client(http())
+                .http_client(http_client())
                 .retry_config(RetryConfig::disabled())
                 .timeout_config(timeouts(Some(REQUEST)))
                 .interceptor(Dates(self.time.clone()));
@@ -176,7 +170,7 @@ impl Clients {
                 .credentials_provider(self.keys.clone())
                 // They are cached once for all services.
                 .identity_cache(IdentityCache::no_cache())
-                .http_client(http())
+                .http_client(http_client())
                 .retry_config(RetryConfig::disabled())
                 .timeout_config(timeouts(None));
             config.set_endpoint_url(self.endpoint("LAMBDA"));
@@ -227,11 +221,8 @@ impl Clients {
     }
 
     fn s3_with(&self, keys: &Credentials) -> Result<Operator, String> {
-        // Only where nobody has installed another. No answer sends us elsewhere: a redirect would take the session
-        // token along.
-        let http =
-            reqwest::Client::builder().http1_only().pool_idle_timeout(IDLE).redirect(Policy::none()).build();
-        let http = http.map_err(|error| error.to_string())?;
+        // Only where nobody has installed another.
+        let http = https::client(Versions::Http1, |client| client).map_err(|error| error.to_string())?;
         opendal::HttpTransporter::install_default(ReqwestTransport::new(http));
         let mut s3 = S3::default()
             .bucket(&self.bucket)
@@ -324,24 +315,6 @@ pub(super) fn service_endpoint(service: &str, region: &str, is_on: impl Fn(&str)
     format!("https://{service}{fips}{dualstack}.{region}.{host}")
 }
 
-/// An HTTP client for the SDK. It uses the proxy of `HTTPS_PROXY`, `HTTP_PROXY` and
-/// `NO_PROXY`.
-pub fn http() -> SharedHttpClient {
-    http_by(ProxyConfig::from_env())
-}
-
-/// Like [`http()`], with the given proxy.
-fn http_by(proxy: ProxyConfig) -> SharedHttpClient {
-    Builder::new().pool_idle_timeout(IDLE).build_with_connector_fn(move |settings, components| {
-        let mut connector = Connector::builder().proxy_config(proxy.clone()).pool_idle_timeout(IDLE);
-        connector.set_connector_settings(settings.cloned());
-        if let Some(components) = components {
-            connector.set_sleep_impl(components.sleep_impl());
-        }
-        connector.tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc)).build()
-    })
-}
-
 /// The timeouts of a client. `None` sets no timeout for requests whose callers set their own.
 fn timeouts(request: Option<Duration>) -> TimeoutConfig {
     let mut timeouts = TimeoutConfig::builder().connect_timeout(CONNECT);
@@ -351,11 +324,6 @@ fn timeouts(request: Option<Duration>) -> TimeoutConfig {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        io::{Read as _, Write as _},
-        net::TcpListener,
-    };
-
     use super::*;
 
     #[test]
@@ -409,28 +377,5 @@ mod tests {
         }
         assert!(open("b.kt", &[]).is_ok());
         assert!(open("b.kt", &[FIPS]).is_err_and(|why| why.contains("`b.kt` has a dot")));
-    }
-
-    #[tokio::test]
-    async fn requests_go_by_way_of_the_proxy() {
-        let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = format!("http://{}", proxy.local_addr().unwrap());
-        let asked = std::thread::spawn(move || {
-            let (mut connection, _) = proxy.accept().unwrap();
-            let mut head = [0; 4_096];
-            let read = connection.read(&mut head).unwrap();
-            connection.write_all(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n").unwrap();
-            String::from_utf8_lossy(&head[..read]).lines().next().unwrap().to_owned()
-        });
-        let config = aws_sdk_dynamodb::Config::builder()
-            .behavior_version(BehaviorVersion::latest())
-            .region(Region::new("us-east-1"))
-            .credentials_provider(Credentials::new("id", "secret", None, None, "test"))
-            .http_client(http_by(ProxyConfig::all(address).unwrap()))
-            .retry_config(RetryConfig::disabled())
-            .build();
-        let listed = aws_sdk_dynamodb::Client::from_conf(config).list_tables().send().await;
-        assert!(listed.is_err());
-        assert_eq!(asked.join().unwrap(), "CONNECT dynamodb.us-east-1.amazonaws.com:443 HTTP/1.1");
     }
 }

@@ -18,17 +18,18 @@ mod s3;
 mod secret;
 pub mod serve;
 mod state_bucket;
+mod transport;
 mod url;
 
 use std::{fmt, sync::Arc};
 
 use futures_util::future::BoxFuture;
 
-pub use self::client::http as http_client;
 #[doc(hidden)]
 pub use self::dynamodb::is_row;
 #[doc(hidden)]
 pub use self::logs::read_with as read_logs;
+pub use self::transport::http_client;
 #[doc(hidden)]
 pub use self::url::answer as answer_request;
 

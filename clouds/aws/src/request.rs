@@ -11,11 +11,11 @@ use aws_sigv4::{
     sign::v4,
 };
 use bytes::Bytes;
-use reqwest::{Method, Response, StatusCode, redirect::Policy};
+use reqwest::{Method, Response, StatusCode};
 use serde_json::Value;
 
 use super::error::{RequestError, is_refused, of_answer};
-use jointlambda_deploy::timeouts::{CONNECT, IDLE};
+use jointlambda_deploy::https::{self, Versions};
 use jointlambda_runtime::error::chain;
 
 /// The timeout of a request.
@@ -43,15 +43,7 @@ pub(super) fn client() -> Result<reqwest::Client, String> {
 
 /// An HTTP client for requests that may take up to `time`.
 pub(super) fn client_within(time: Duration) -> Result<reqwest::Client, String> {
-    let client = reqwest::Client::builder()
-        // Another crate may turn HTTP/2 on, whose connections outlive a timeout.
-        .http1_only()
-        .connect_timeout(CONNECT)
-        .pool_idle_timeout(IDLE)
-        .timeout(time)
-        // A signature is valid for one host only.
-        .redirect(Policy::none());
-    client.build().map_err(|error| chain(&error))
+    https::client(Versions::Http1, |client| client.timeout(time)).map_err(|error| chain(&error))
 }
 
 impl Request<'_> {

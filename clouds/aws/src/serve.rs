@@ -108,18 +108,11 @@ fn serve(
     function: Option<&Function>,
     handle: impl AsyncFn(&[u8], Context) -> Result<Value, Unhandled>,
 ) -> ExitCode {
-    let threads = match process::threads() {
-        Ok(threads) => threads,
-        Err(error) => {
-            eprintln!("error: failed to start: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
     let service = service_fn(async |event: LambdaEvent<Box<RawValue>>| {
         let (payload, context) = event.into_parts();
         handle(payload.get().as_bytes(), context).await.map_err(diagnostic)
     });
-    let served = threads.block_on(async {
+    let served = process::serve_on_this_thread(async {
         // Until its first poll a process has a whole processor, and afterwards a share by its memory. So the first
         // TLS handshake belongs here (github.com/aws/aws-lambda-rust-runtime/issues/1101).
         if let Some(function) = function.filter(|_| !process::is_restarted()) {
@@ -129,8 +122,12 @@ fn serve(
         events.layer(MapResponseLayer::new(|()| after_response(function.is_some()))).run().await
     });
     match served {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(Ok(())) => ExitCode::SUCCESS,
         Err(error) => {
+            eprintln!("error: failed to start: {error}");
+            ExitCode::FAILURE
+        }
+        Ok(Err(error)) => {
             eprintln!("error: {error}");
             ExitCode::FAILURE
         }

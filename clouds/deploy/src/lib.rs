@@ -21,6 +21,9 @@ pub mod event;
 pub mod exporter;
 pub mod handler;
 pub mod http;
+#[cfg(feature = "https")]
+#[doc(hidden)]
+pub mod https;
 pub mod in_flight;
 pub mod intake;
 pub mod logs;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, env, io, process::Command, thread};
 
-use jointlambda_runtime::current::functions_left;
+use jointlambda_runtime::current::{functions_left, run_functions_on};
 use tokio::runtime::{Builder, Runtime};
 
 /// Set in a process that has replaced one in the middle of an invocation.
@@ -16,6 +16,21 @@ const RESTARTED: &str = "JOINTLAMBDA_RESTARTED";
 pub fn threads() -> io::Result<Runtime> {
     let workers = thread::available_parallelism().map_or(1, usize::from).max(2);
     Builder::new_multi_thread().worker_threads(workers).enable_all().build()
+}
+
+/// Runs the loop of a process that handles one event at a time. The protocol and its requests stay on the calling thread, because
+/// waking another thread for each request costs about as much as the request. The user's functions get [`threads`] of their own, so
+/// the calling thread notices the timeout of a function that blocks.
+///
+/// # Errors
+/// The system starts no threads.
+pub fn serve_on_this_thread<T>(events: impl Future<Output = T>) -> io::Result<T> {
+    let functions = threads()?;
+    run_functions_on(functions.handle().clone());
+
+    let served = Builder::new_current_thread().enable_all().build()?.block_on(events);
+    functions.shutdown_background();
+    Ok(served)
 }
 
 /// Whether a user's function still runs although its call is over. Only the end of the process stops it. Otherwise

@@ -4,13 +4,15 @@
 //! own, and the caller goes on without it after the timeout. Such tasks are counted, because each keeps a
 //! thread. They never keep the last thread, which clocks and requests need: another thread takes its place.
 //! Short functions skip the task (`in_place.rs`).
+//!
+//! A process may instead keep a second runtime for its functions. Then no function can take a thread from clocks and requests.
 
 use std::{
     cell::Cell,
     future::pending,
     pin::Pin,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU8, AtomicUsize, Ordering::SeqCst},
     },
     task::{Context, Poll},
@@ -33,6 +35,15 @@ static LEFT: AtomicUsize = AtomicUsize::new(0);
 /// thread. Only the end of the process stops them.
 pub fn functions_left() -> usize {
     LEFT.load(SeqCst) + usize::from(in_place::is_overdue())
+}
+
+/// The runtime for functions, if it is not that of their callers.
+static FUNCTION_THREADS: OnceLock<Handle> = OnceLock::new();
+
+/// Makes all functions of this process run on a multi-threaded runtime of their own. Only the first call counts.
+#[doc(hidden)]
+pub fn run_functions_on(threads: Handle) {
+    _ = FUNCTION_THREADS.set(threads);
 }
 
 tokio::task_local! {
@@ -97,12 +108,16 @@ pub(crate) async fn run<T: Send + 'static>(
     mut streak: Option<&Arc<Streak>>,
     deadline: Instant,
 ) -> T {
-    let threads = match Handle::try_current() {
-        Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => {
-            runtime.metrics().num_workers()
+    let runtime = match (FUNCTION_THREADS.get(), Handle::try_current()) {
+        (Some(own), _) => {
+            streak = None;
+            own.clone()
         }
+        (None, Ok(current)) if current.runtime_flavor() == RuntimeFlavor::MultiThread => current,
         _ => return future.await,
     };
+    let threads = runtime.metrics().num_workers();
+
     if let Some(own) = streak
         && let Some(in_place) = own.enter(deadline)
         && let Some(thread) = Thread::unless_last(threads)
@@ -118,7 +133,7 @@ pub(crate) async fn run<T: Send + 'static>(
         }
     }
     let watched = Watched { future, busy: busy.clone(), streak: streak.cloned(), threads, waits_since: None };
-    match (&mut Task(tokio::spawn(watched), busy).0).await {
+    match (&mut Task(runtime.spawn(watched), busy).0).await {
         Ok(output) => output,
         // Panics are caught inside. So the runtime is shutting down, and this thread ends with it.
         Err(_) => pending().await,

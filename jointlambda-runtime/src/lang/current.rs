@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::{BoxFuture, pending};
 use tokio::{sync::Notify, time::Instant};
 
-pub use crate::lang::abandonable::{functions_left, noting_functions_left};
+pub use crate::lang::abandonable::{functions_left, noting_functions_left, run_functions_on};
 use crate::{
     backoff::Backoff,
     definition::FunctionDef,

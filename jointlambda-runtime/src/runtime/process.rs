@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::{
-    definition::{FunctionIndex, fusion_plan::Fusion},
+    definition::{FunctionIndex, NodeIndex, fusion_plan::Fusion},
     runtime::Runtime,
     wire::envelope::Call,
 };
@@ -27,7 +27,12 @@ impl Process {
 
     /// Whether this process can run a call now.
     pub(crate) fn takes(self, runtime: &Runtime, call: &Call) -> bool {
-        let Ok((next, function)) = runtime.node(call.node).and_then(|node| runtime.called_at(node)) else {
+        self.takes_calls_at(runtime, call.node) && call.check(runtime.definition).is_ok()
+    }
+
+    /// Whether this process can now run a call at this node, whatever its values are.
+    pub(crate) fn takes_calls_at(self, runtime: &Runtime, node: NodeIndex) -> bool {
+        let Ok((next, function)) = runtime.node(node).and_then(|node| runtime.called_at(node)) else {
             return false;
         };
         // An event would go to the function's first cloud.
@@ -36,6 +41,5 @@ impl Process {
             && is_here
             && runtime.processes.may_run(self.first, next)
             && Duration::from_millis(function.delivery_ms()) <= self.remaining()
-            && call.check(runtime.definition).is_ok()
     }
 }

@@ -160,7 +160,8 @@ impl AwsAccount {
         functions.chain(tables.into_iter().flatten()).chain(buckets).collect()
     }
 
-    pub(crate) fn create_bucket(&self, name: &str) {
+    /// Creates a bucket in the account's region.
+    pub fn create_bucket(&self, name: &str) {
         // S3 takes no name for the first region.
         let place = match &*self.region {
             REGION => String::new(),

@@ -4,7 +4,6 @@
 //! the process a whole processor until its first poll, and then a share by its memory.
 
 use std::{
-    fs,
     path::Path,
     process::{Command, Stdio},
     sync::{Mutex, mpsc},
@@ -23,15 +22,15 @@ use crate::{
     Account as _, AwsAccount,
     account::cloud_of,
     aws::BUCKET,
-    exchange, select,
+    exchange,
+    processes::cpu,
+    select,
     tls::{Certificate, Front},
 };
 
 const TABLE: &str = "rows";
 /// The period in which a throttled process runs once.
 const PERIOD: Duration = Duration::from_millis(20);
-/// The certificates that Debian trusts. A function reads as many at its start.
-const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A table behind TLS, on which binaries are started.
 pub struct ColdStarts {
@@ -63,10 +62,7 @@ impl ColdStarts {
         let cloud = W::definition().clouds.iter().find(|def| def.cloud.provider == Provider::AWS);
         let region = cloud.expect("the workflow has one there").cloud.region;
         AwsAccount::in_region(&ministack.url, region).create_table(TABLE).await;
-        let certificate = Certificate::new(ministack.folder());
-        let roots =
-            [SYSTEM_ROOTS.as_ref(), &*certificate.authority].map(|path| fs::read(path).expect("it exists"));
-        fs::write(&certificate.authority, roots.concat()).expect("it can be written");
+        let certificate = Certificate::new(ministack.folder()).among_system_roots();
         ColdStarts { table: certificate.before(&ministack.url), ministack, certificate }
     }
 
@@ -155,26 +151,17 @@ impl ColdStarts {
         let pid = Pid::from_child(&child);
         let has_polled = polls.recv_timeout(PATIENCE).is_ok();
         let (connections_at_poll, cpu_at_poll, began) =
-            (self.table.proxy.counts().opened - opened, cpu(pid), Instant::now());
+            (self.table.proxy.counts().opened - opened, cpu(child.id()), Instant::now());
         _ = deliver.send(event);
         while self.table.answered_over_http2("UpdateItem") == written && began.elapsed() < PATIENCE {
             let is_its_turn = began.elapsed().div_duration_f64(PERIOD).fract() < share;
             _ = kill_process(pid, if is_its_turn { Signal::CONT } else { Signal::STOP });
             thread::sleep(Duration::from_micros(200));
         }
-        let (cpu_at_commit, poll_to_commit) = (cpu(pid), began.elapsed());
+        let (cpu_at_commit, poll_to_commit) = (cpu(child.id()), began.elapsed());
         _ = child.kill();
         _ = child.wait();
         assert!(has_polled && poll_to_commit < PATIENCE, "the function commits");
         ColdStart { connections_at_poll, cpu_at_poll, cpu_at_commit, poll_to_commit }
     }
-}
-
-/// The processor time of all threads of a process.
-fn cpu(pid: Pid) -> Duration {
-    let threads =
-        fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).into_iter().flatten().flatten();
-    let of_thread =
-        |path: &Path| fs::read_to_string(path.join("schedstat")).ok()?.split(' ').next()?.parse::<u64>().ok();
-    Duration::from_nanos(threads.filter_map(|thread| of_thread(&thread.path())).sum())
 }

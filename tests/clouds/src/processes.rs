@@ -129,3 +129,11 @@ fn kill_if_too_large(mark: &str) {
         }
     }
 }
+
+/// The processor time of all threads of a process.
+pub fn cpu(process: u32) -> Duration {
+    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let of_thread =
+        |path: &Path| fs::read_to_string(path.join("schedstat")).ok()?.split(' ').next()?.parse::<u64>().ok();
+    Duration::from_nanos(threads.filter_map(|thread| of_thread(&thread.path())).sum())
+}

@@ -26,6 +26,9 @@ use rustls::{
 };
 use tokio_rustls::TlsAcceptor;
 
+/// The certificates that Debian trusts.
+const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
+
 /// A certificate for `localhost` and 127.0.0.1, with an RSA key as AWS has.
 pub struct Certificate {
     /// The file with its authority, for `SSL_CERT_FILE`.
@@ -76,6 +79,25 @@ impl Certificate {
         let mut config = config.with_single_cert(chain, key).expect("they match");
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Certificate { authority: folder.join("authority.pem"), acceptor: Arc::new(config).into() }
+    }
+
+    /// Adds the system's roots to the file of the authority, so that a process has as many to read as on a cloud.
+    ///
+    /// # Panics
+    /// If this system keeps its certificates elsewhere than Debian.
+    #[must_use]
+    pub fn among_system_roots(self) -> Self {
+        let roots = [SYSTEM_ROOTS.as_ref(), &*self.authority].map(|path| fs::read(path).expect("it exists"));
+        fs::write(&self.authority, roots.concat()).expect("it can be written");
+        self
+    }
+
+    /// Makes the fronts speak only HTTP/1.1.
+    #[must_use]
+    pub fn without_http2(self) -> Self {
+        let mut config = ServerConfig::clone(self.acceptor.config());
+        config.alpn_protocols.clear();
+        Certificate { acceptor: Arc::new(config).into(), ..self }
     }
 
     /// The variable with which a process trusts this certificate.

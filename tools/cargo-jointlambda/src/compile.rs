@@ -29,10 +29,15 @@ const COMMAND: &str = "cli";
 /// would compile all dependencies again for each binary of each release.
 const OLDEST: Version = Version(2, 31);
 
-/// The variable that builds aws-lc without its entropy source from CPU jitter. Seeding that source takes tens of
-/// milliseconds of processor time at the first TLS handshake, so at each cold start. The system's entropy remains.
-/// Source: github.com/aws/aws-lambda-rust-runtime/issues/1101.
-const NO_JITTER: &str = "AWS_LC_SYS_NO_JITTER_ENTROPY";
+/// The variables with which aws-lc is built for a cloud, unless the user sets them. Both shorten the first TLS handshake, which is
+/// part of each cold start.
+const TLS_VARIABLES: [(&str, &str); 2] = [
+    // Seeding an entropy source from CPU jitter takes tens of milliseconds. The system's entropy remains.
+    // Source: github.com/aws/aws-lambda-rust-runtime/issues/1101.
+    ("AWS_LC_SYS_NO_JITTER_ENTROPY", "1"),
+    // A profile that optimises for size would leave out the fast code for elliptic curves. Source: the build script of aws-lc-sys.
+    ("AWS_LC_SYS_SMALL", "0"),
+];
 
 /// One call of cargo for a program.
 #[derive(Debug)]
@@ -43,8 +48,8 @@ pub(crate) struct Compilation {
     pub(crate) path: PathBuf,
     /// Whether the program can be run on this machine.
     runs_here: bool,
-    /// Whether to set [`NO_JITTER`].
-    omits_jitter: bool,
+    /// Those of [`TLS_VARIABLES`] that cargo gets.
+    variables: Vec<(&'static str, &'static str)>,
 }
 
 /// Whether a program is up to date with its sources.
@@ -89,7 +94,7 @@ impl Compilation {
         arguments.extend(switches(args, args.no_default_features).map(str::to_owned));
 
         let path = project.target_directory.join("debug").join(bin);
-        Ok(Compilation { bin: bin.clone(), arguments, path, runs_here: true, omits_jitter: false })
+        Ok(Compilation { bin: bin.clone(), arguments, path, runs_here: true, variables: Vec::new() })
     }
 
     /// Also compiles the binaries for AWS and Alibaba Cloud, in the same call of cargo.
@@ -163,7 +168,10 @@ impl Compilation {
         let has_cloud = providers.any(|provider| provider.row().storage != Storage::Database);
         Compilation {
             bin: bin.to_owned(),
-            omits_jitter: has_cloud && env::var_os(NO_JITTER).is_none(),
+            variables: TLS_VARIABLES
+                .into_iter()
+                .filter(|(name, _)| has_cloud && env::var_os(name).is_none())
+                .collect(),
             arguments,
             path: path.join(folder).join(bin),
             runs_here: triple.is_none_or(runs_here),
@@ -172,8 +180,9 @@ impl Compilation {
 
     /// The command as the user would type it.
     pub(crate) fn command_line(&self) -> String {
-        let variable = if self.omits_jitter { format!("{NO_JITTER}=1 ") } else { String::new() };
-        format!("{variable}cargo {}", jointlambda_text::command_line(&self.arguments))
+        let variables =
+            String::from_iter(self.variables.iter().map(|(name, value)| format!("{name}={value} ")));
+        format!("{variables}cargo {}", jointlambda_text::command_line(&self.arguments))
     }
 
     /// Compiles the program. Cargo's own messages go to stderr.
@@ -187,7 +196,7 @@ impl Compilation {
     /// Runs cargo, and returns the path of each binary by its name.
     pub(crate) fn run_all(&self) -> Result<BTreeMap<String, PathBuf>, Trouble> {
         let mut command = cargo();
-        command.envs(self.omits_jitter.then_some((NO_JITTER, "1")));
+        command.envs(self.variables.iter().copied());
         command.args(&self.arguments).arg("--message-format=json-render-diagnostics");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::inherit());
         let started = command.spawn().map_err(|error| Trouble::of("start cargo", &error));

@@ -51,10 +51,11 @@ const IN_TEMPLATE: &str = "answer answers box callback callbacks catch charge_ca
     topic try_fan_out try_join vec";
 
 const CARGO_CONFIG: &str = "\
-# Deployed binaries are compiled with this variable, which shortens their cold start. With the same value here, the CLI shares
+# Deployed binaries are compiled with these variables, which shorten their cold start. With the same values here, the CLI shares
 # their build of the clouds' SDKs.
 [env]
 AWS_LC_SYS_NO_JITTER_ENTROPY = \"1\"
+AWS_LC_SYS_SMALL = \"0\"
 ";
 
 /// Runs the command.

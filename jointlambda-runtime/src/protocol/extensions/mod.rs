@@ -387,7 +387,8 @@ pub(super) async fn before_function(
 pub(super) async fn beside_function(run: FunctionRun<'_>) {
     // The first call of a line does this for the whole line.
     if run.features.line.is_none() {
-        warm::warm_next_clouds(run.execution.runtime, run.node, run.frames).await;
+        warm::warm_next_clouds(run.execution.runtime, run.execution.features.process, run.node, run.frames)
+            .await;
     }
 }
 

@@ -5,12 +5,17 @@ use std::iter;
 
 use futures_util::future::{BoxFuture, join_all};
 
-use crate::{definition::NodeDef, runtime::Runtime, wire::envelope::Frame};
+use crate::{
+    definition::NodeDef,
+    runtime::{Runtime, process::Process},
+    wire::envelope::Frame,
+};
 
 /// Warms the connections that the dispatch after this node may need. At the end of a branch, the next functions are those
-/// after its fan-in, because the last arrival invokes them.
+/// after its fan-in, because the last arrival invokes them. A call that `process` can run itself needs no connection.
 pub(crate) fn warm_next_clouds<'a>(
     runtime: &'a Runtime,
+    process: Option<Process>,
     node: &'a NodeDef,
     frames: &'a [Frame],
 ) -> BoxFuture<'a, ()> {
@@ -20,6 +25,12 @@ pub(crate) fn warm_next_clouds<'a>(
         let cloud_of = |node: &NodeDef| {
             definition.function_of(node).map_or(definition.home_of(node), |function| function.on)
         };
+
+        // A fan-out has its fan-in among the next nodes, which no process takes.
+        let is_fused = |&next| process.is_some_and(|process| process.takes_calls_at(runtime, next));
+        if !node.tail && node.line.is_empty() && node.next.iter().all(is_fused) {
+            return;
+        }
 
         let mut clouds = Vec::new();
         for ends in iter::once(node).chain(joins) {

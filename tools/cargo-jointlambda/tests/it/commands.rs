@@ -102,7 +102,7 @@ fn a_dry_run_tells_all_and_does_nothing() {
     let project = Project::new();
     let absent = project.run(&["build", "--profile", "dev", "--dry-run"]).ok();
     assert!(
-        absent.contains("would run `AWS_LC_SYS_NO_JITTER_ENTROPY=1 cargo build --profile dev --package two-seas --bin two-seas-aws`"),
+        absent.contains("would run `AWS_LC_SYS_NO_JITTER_ENTROPY=1 AWS_LC_SYS_SMALL=0 cargo build --profile dev --package two-seas --bin two-seas-aws`"),
         "{absent}"
     );
     assert!(absent.contains("`two-seas-aws` is not compiled yet"), "{absent}");
@@ -467,7 +467,7 @@ fn what_is_compiled_already_is_packaged_as_it_is() {
     let ran = project.run(&["build", "--profile", "dev", "--compiled"]);
     let error = ran.error();
     assert!(
-        error.contains("`two-seas-aws` is not compiled\nhint: run `AWS_LC_SYS_NO_JITTER_ENTROPY=1 cargo build --profile dev "),
+        error.contains("`two-seas-aws` is not compiled\nhint: run `AWS_LC_SYS_NO_JITTER_ENTROPY=1 AWS_LC_SYS_SMALL=0 cargo build --profile dev "),
         "{error}"
     );
     assert!(!project.path("target").exists());

@@ -125,7 +125,7 @@ impl<'r> Batches<'r> {
             members.dedup_by_key(|member| member.call.node);
             let warmed = members
                 .into_iter()
-                .map(|member| warm::warm_next_clouds(runtime, member.node, &member.step.frames));
+                .map(|member| warm::warm_next_clouds(runtime, None, member.node, &member.step.frames));
             let ids = open
                 .iter()
                 .map(|(member, _)| id_of(self.runtime, &member.step, member.call.carried_id()))

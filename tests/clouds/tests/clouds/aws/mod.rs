@@ -11,6 +11,7 @@ mod images;
 mod logs;
 mod refusals;
 mod rights;
+mod roots;
 mod runtime_interface;
 mod secrets;
 #[path = "../shared/mod.rs"]
