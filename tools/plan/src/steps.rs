@@ -96,6 +96,8 @@ impl Batch {
 pub(crate) struct Ended {
     /// The size of its value, in bytes.
     pub(crate) bytes: f64,
+    /// The size of the arguments with which it began, in bytes.
+    pub(crate) argument_bytes: f64,
     /// How many branches its fan-in has.
     pub(crate) branches: f64,
     /// How many of them arrive at once.
@@ -409,7 +411,7 @@ impl JoinRows {
         let (prices, Ended { bytes, branches, together, .. }) = (cloud.provider.prices(), *ended);
         let slots = match ended.is_first {
             true => SLOTS as usize,
-            false => slots_in_row(prices, branches as usize, together as u32),
+            false => slots_in_row(prices, branches as usize, together as u32, ended.argument_bytes as usize),
         };
         let in_row = slots.min(branches as usize);
         let is_apart = !fits_slot(prices, bytes.min(LONGEST) as usize, in_row, together as usize);

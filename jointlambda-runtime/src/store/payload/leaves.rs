@@ -3,24 +3,31 @@
 //! An update is billed by the size of the whole row. If a row grows beyond one write unit, each further
 //! arrival costs more. An additional row costs one arrival and one read. So several rows are cheaper once a
 //! single row would be larger than two units.
+//!
+//! The rows are laid out before any branch has returned, so the size of a slot is a guess. Branches that take small values are
+//! expected to return a number. Branches that take large ones are expected to return one, and to leave a reference in their slot.
 
 use std::{collections::BTreeSet, iter};
 
 use jointlambda_providers::{Prices, bounds::SLOTS};
 
-use super::Values;
+use super::{SLOT_OVERHEAD, Values};
 use crate::{
     definition::NodeIndex,
     error::Fault,
     store::step::join_home,
     wire::{
         continuation::{Continuation, Fork},
-        envelope::{FanIn, Launch},
+        envelope::{FanIn, Launch, Value},
     },
 };
 
 /// The size of a slot whose branch returns a number, in a run of up to a minute, in bytes.
 const SLOT: usize = 36;
+/// The size of a slot whose branch has stored its value elsewhere.
+const SLOT_OF_REFERENCE: usize = SLOT_OVERHEAD + Value::STORED_LEN;
+/// A branch takes a large value if its arguments have more bytes than this. Keys and URLs, which stand for data elsewhere, have fewer.
+const LARGE_ARGUMENT: usize = 512;
 /// How many bytes the slot needs in addition for each call, if the branch is a line of several calls.
 const INSIDE: usize = 8;
 /// The size of a join row without its slots, in bytes: its key, counters and times.
@@ -36,12 +43,15 @@ impl Values<'_> {
         let calls: BTreeSet<_> = fork.branches.iter().filter_map(called).collect();
         let chunk = fork.fan_in.chunk().map(|chunk| chunk.min(most)).filter(|&chunk| chunk > 1);
         let chunk = chunk.filter(|_| !calls.iter().any(|&call| self.waits_long(call)));
-        let slot = SLOT + calls.iter().map(|&call| self.told_of_line(call)).max().unwrap_or(0);
+        let prices = self.runtime.prices(home);
+        let argument_len = fork.branches.iter().map(argument_len).sum::<usize>() / fork.branches.len().max(1);
+        let slot = expected_slot(argument_len)
+            + calls.iter().map(|&call| self.told_of_line(call)).max().unwrap_or(0);
         let launch = match fork.fan_in.limit() {
             Some(limit) => Launch::Limited(limit.clone()),
             None => chunk.map_or(Launch::AtOnce, Launch::Chunks),
         };
-        let width = width(self.runtime.prices(home), fork.branches.len(), chunk.unwrap_or(1), slot);
+        let width = width(prices, fork.branches.len(), chunk.unwrap_or(1), slot);
         fork.fan_in = FanIn::All { launch, width, fails_fast };
         Ok(())
     }
@@ -74,10 +84,20 @@ fn called(branch: &Continuation) -> Option<NodeIndex> {
     }
 }
 
-/// How many of so many branches arrive in one row, where `chunk` of them do so at once and each returns a number; `None` where
-/// all do.
-pub(crate) fn leaf_width(prices: &Prices, branches: usize, chunk: u32) -> Option<u32> {
-    width(prices, branches, chunk.max(1), SLOT)
+/// The size of the arguments with which a branch begins.
+fn argument_len(branch: &Continuation) -> usize {
+    if let Continuation::Call(call) = branch { call.args.wire_len() } else { 0 }
+}
+
+/// The size of a slot whose branch takes so many bytes.
+fn expected_slot(argument_len: usize) -> usize {
+    if argument_len > LARGE_ARGUMENT { SLOT_OF_REFERENCE } else { SLOT }
+}
+
+/// How many of so many branches arrive in one row, where `chunk` of them do so at once and each takes `argument_len` bytes; `None`
+/// where all do.
+pub(crate) fn leaf_width(prices: &Prices, branches: usize, chunk: u32, argument_len: usize) -> Option<u32> {
+    width(prices, branches, chunk.max(1), expected_slot(argument_len))
 }
 
 /// How many of `branches` branches arrive in one row, if `chunk` of them arrive at once and a slot has `slot`
@@ -110,6 +130,12 @@ mod tests {
         // Slots that describe three calls each.
         let of_lines = |branches| width(Provider::AWS.prices(), branches, 1, SLOT + 3 * INSIDE);
         assert_eq!([32, 33, 100].map(of_lines), [None, Some(11), Some(15)]);
+    }
+
+    #[test]
+    fn branches_that_take_large_values_get_narrower_rows() {
+        let of_32 = |argument_len| leaf_width(Provider::AWS.prices(), 32, 1, argument_len);
+        assert_eq!([8, 200, 1_000, 100_000].map(of_32), [None, None, Some(11), Some(11)]);
     }
 
     #[test]

@@ -240,6 +240,14 @@ impl<'d> Builder<'d> {
         if calls > 1 { calls as f64 * LINE_CALL_BYTES } else { 0.0 }
     }
 
+    /// How many bytes the branches of a fan-out take together: those that the step before the fan-out passes on.
+    fn bytes_into(&self, join: NodeIndex) -> f64 {
+        let nodes = self.definition.nodes.iter().zip(&self.inputs.nodes);
+        let before = nodes.filter(|(def, _)| def.next.contains(&join)).map(|(_, node)| node.bytes.usable());
+
+        before.reduce(f64::max).unwrap_or_else(|| self.inputs.bytes.usable())
+    }
+
     /// A branch ends at its fan-in.
     fn arrive(&mut self, leaving: &Leaving<'d>, fork: usize, hop: Hop) {
         let (gate, flow) = (self.gate(fork), self.flow);
@@ -247,9 +255,11 @@ impl<'d> Builder<'d> {
         let Some(node) = self.node(fork.node) else { return };
         let copies = fork.branches.first().map_or(1.0, |(region, _)| flow.regions[*region].copies);
         let width = copies / flow.regions[fork.outside].copies.max(f64::MIN_POSITIVE);
+        let branches = (width * fork.branches.len() as f64).max(1.0);
         let ended = Ended {
             bytes: leaving.bytes + leaving.call.map_or(0.0, |call| self.line_record_bytes(call.node)),
-            branches: (width * fork.branches.len() as f64).max(1.0),
+            argument_bytes: self.bytes_into(fork.node) / branches,
+            branches,
             together: leaving.call.filter(|call| call.def.tail).map_or(1.0, |call| self.together(call.node)),
             is_first: self.definition.first_of(fork.node).is_some(),
             reading: 0.0,
