@@ -60,6 +60,7 @@ class System:
     workers: int = 2
     loads: tuple[str, ...] = tuple(LOADS)
     settles_in_s: int = 0
+    listens_directly: bool = False
 
 
 def systems(earlier: str | None) -> dict[str, System]:
@@ -71,6 +72,7 @@ def systems(earlier: str | None) -> dict[str, System]:
         "DBOS, Rust": System(RUST / "deployed-dbos", settles_in_s=11),
         "jointlambda, 64 places": System(OURS, arguments=(64,)),
         "jointlambda, PgBouncer": System(OURS, PooledPostgres, places),
+        "jointlambda, PgBouncer, direct URL": System(OURS, PooledPostgres, places, listens_directly=True),
         "jointlambda, one process": System(OURS, arguments=places, workers=0, loads=(IDLE, WAITING)),
         "jointlambda, 8 workers": System(OURS, arguments=places, workers=8, loads=(LIGHT,)),
     }
@@ -110,8 +112,9 @@ def take_turn(system: System) -> dict[str, float]:
         store = stack.enter_context(system.store(Path(folder) / "store", PEERS))
 
         arguments = [*store.arguments(), *system.arguments]
+        variables = {"JOINTLAMBDA_LISTEN_DATABASE_HERE": store.address()} if system.listens_directly else {}
         roles = ["worker"] * system.workers + ["client" if system.workers else "both"]
-        programs = [stack.enter_context(Program([system.program, role, *arguments])) for role in roles]
+        programs = [stack.enter_context(Program([system.program, role, *arguments], variables)) for role in roles]
         processes = [store.pid, *(program.pid for program in programs)]
 
         time.sleep(system.settles_in_s)
@@ -177,7 +180,8 @@ def main() -> None:
     print_table("system", rows, 1)
 
     pairs = [("jointlambda", other) for other in ["Restate", "DBOS, Rust", "jointlambda, one process", given.beside]]
-    pairs += [("jointlambda, PgBouncer", "Restate"), ("jointlambda, 8 workers", f"{given.beside}, 8 workers")]
+    pairs += [(pooled, "Restate") for pooled in known if "PgBouncer" in pooled]
+    pairs += [("jointlambda, 8 workers", f"{given.beside}, 8 workers")]
     measured = [(ours, theirs) for ours, theirs in pairs if ours in rows and theirs in rows]
     print_table("ratio", {f"{ours} ÷ {theirs}": ratios(rows[ours], rows[theirs]) for ours, theirs in measured}, 2)
 

@@ -14,14 +14,15 @@ class ProgramError(Exception):
 class Program:
     """A program that answers loads as `load.rs` or `deployed/shape.rs` describes."""
 
-    def __init__(self, command):
+    def __init__(self, command, variables=None):
         self.command = [str(part) for part in command]
+        self.environment = os.environ | (variables or {})
         self.errors = tempfile.TemporaryFile("w+")
 
     def __enter__(self):
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": self.errors, "text": True}
         try:
-            self.process = subprocess.Popen(self.command, **pipes)
+            self.process = subprocess.Popen(self.command, env=self.environment, **pipes)
         except OSError as error:
             raise ProgramError(f"{self.command[0]} does not start: {error}") from error
         self.pid = self.process.pid

@@ -21,8 +21,16 @@ pub(crate) fn provider() -> Option<Provider> {
 
 /// The name of the variable with the full address of a cloud's database, password included.
 pub fn variable(cloud: &str) -> String {
-    let word = cloud.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' });
-    format!("JOINTLAMBDA_DATABASE_{}", word.collect::<String>())
+    format!("JOINTLAMBDA_DATABASE_{}", in_capitals(cloud))
+}
+
+/// The name of the variable that overrides a cloud's `listen_database`.
+pub fn listen_variable(cloud: &str) -> String {
+    format!("JOINTLAMBDA_LISTEN_DATABASE_{}", in_capitals(cloud))
+}
+
+fn in_capitals(cloud: &str) -> String {
+    cloud.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' }).collect()
 }
 
 /// The variable that an address such as `$DATABASE_URL` names.
@@ -197,18 +205,40 @@ pub(crate) fn name_at(
             .map(|url| url.name.to_owned())
             .ok_or_else(|| wrong("which is not a PostgreSQL URL", FORM));
     }
-    let names = shards(address, &place)?.into_iter().map(|url| name_in(url, cloud, &place));
+    let names = shards(address, &place)?
+        .into_iter()
+        .map(|url| name_in(url, &variable(cloud), "DATABASE_URL", &place));
     Ok(names.collect::<Result<Vec<_>, _>>()?.swap_remove(0))
 }
 
-fn name_in(address: &str, cloud: &str, place: impl Fn() -> String) -> Result<String, Mistake> {
+/// Checks the address at which the processes of a cloud listen. A variable need not be set, because only some processes listen.
+pub(crate) fn check_listen_address(
+    address: &str,
+    cloud: &str,
+    place: impl Fn() -> String,
+) -> Result<(), Mistake> {
+    if variable_in(address).is_some() {
+        return Ok(());
+    }
+    shards(address, &place)?
+        .into_iter()
+        .try_for_each(|url| name_in(url, &listen_variable(cloud), "DIRECT_URL", &place).map(drop))
+}
+
+/// The name of the database in a URL. `for_secrets` is the variable that may hold the URL with its password, and `usual` is the
+/// name that users tend to give to such a variable of their own.
+fn name_in(
+    address: &str,
+    for_secrets: &str,
+    usual: &str,
+    place: impl Fn() -> String,
+) -> Result<String, Mistake> {
     // Do not quote the text: it may contain a password.
     let url = Url::of(address);
     let url = url.ok_or_else(|| Mistake::new(format!("{} is not a PostgreSQL URL", place()), FORM))?;
     if url.has_password {
         let hint = format!(
-            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole URL in {}; '$DATABASE_URL' reads that variable",
-            variable(cloud)
+            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole URL in {for_secrets}; or write '${usual}' to read the URL from {usual}"
         );
         return Err(Mistake::new(format!("{} has a password", place()), hint));
     }

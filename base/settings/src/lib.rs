@@ -251,6 +251,9 @@ pub struct Section {
     /// Several URLs are shards.
     #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
+    /// The same database without a pooler in between. Processes use this address only for their notifications.
+    #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
+    pub listen_database: Option<String>,
     /// The address of its services, if it is not the provider's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
@@ -322,6 +325,8 @@ pub struct CloudSettings {
     pub bucket: String,
     /// The addresses of its services, if they are not the provider's own.
     pub endpoints: Endpoints,
+    /// On a server: the address at which processes listen for notifications, if it is not that of the database.
+    pub listen_database: Option<String>,
     /// A word in the names of all functions.
     pub stage: Option<String>,
     /// The alias that its functions are invoked by. `None` invokes their current version.
@@ -341,6 +346,7 @@ impl CloudSettings {
             table: String::new(),
             bucket: String::new(),
             endpoints: Endpoints::default(),
+            listen_database: None,
             stage: None,
             qualifier: None,
             quorum: None,

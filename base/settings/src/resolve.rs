@@ -146,6 +146,12 @@ fn settings(
     if row.storage == Storage::Database || section.database.is_some() {
         return server(def, section, &needed("database", &section.database)?, variables, of);
     }
+    if section.listen_database.is_some() {
+        return Err(Mistake::new(
+            format!("{} is set without `database`", of("listen_database")),
+            "remove it",
+        ));
+    }
     let (table, bucket) = (needed("table", &section.table)?, needed("bucket", &section.bucket)?);
     check_table(def.provider, &table, || of("table"))?;
     check_name(row, &row.bucket_name, &bucket, || of("bucket"))?;
@@ -217,8 +223,13 @@ pub(crate) fn server(
     let name = database::name_at(address, def.name, variables, || of("database"))?;
     let provider = database::provider().unwrap_or(def.provider);
     check_table(provider, &name, || format!("the name at the end of {}", of("database")))?;
+    if let Some(direct) = &section.listen_database {
+        database::check_listen_address(direct, def.name, || of("listen_database"))?;
+    }
+
     Ok(CloudSettings {
         table: name,
+        listen_database: section.listen_database.clone(),
         endpoints: Endpoints { tables: Some(address.to_owned()), ..Endpoints::default() },
         stage: section.stage.clone(),
         ..CloudSettings::new(def.name, provider, def.region)
@@ -249,6 +260,7 @@ impl Section {
             ("provider", &self.provider),
             ("region", &self.region),
             ("database", &self.database),
+            ("listen_database", &self.listen_database),
             ("stage", &self.stage),
         ];
         all.into_iter()

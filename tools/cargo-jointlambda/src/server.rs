@@ -49,8 +49,8 @@ struct Workers<'a> {
     arguments: Vec<&'a str>,
     /// The variable with the address of the database, password included.
     address: String,
-    /// Those of the databases in its quorum.
-    stores: Vec<String>,
+    /// Those of the databases in its quorum, and of its `listen_database`.
+    more_addresses: Vec<String>,
     memory_mb: u32,
 }
 
@@ -218,6 +218,9 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
                     .map_or_else(|| database::variable(&of.name), str::to_owned),
             )
         };
+        let listen_variable = settings.cloud(cloud).listen_database.as_deref().map(|url| {
+            database::variable_in(url).map_or_else(|| database::listen_variable(cloud), str::to_owned)
+        });
         let mut arguments = vec!["--settings", FILE];
         if !is_alone {
             arguments.extend(["--cloud", cloud]);
@@ -230,7 +233,7 @@ fn workers<'p>(parts: &[Part<'p>]) -> Vec<Workers<'p>> {
             },
             arguments,
             address: variable(settings.cloud(cloud)).unwrap_or_default(),
-            stores: settings.stores().iter().filter_map(variable).collect(),
+            more_addresses: settings.stores().iter().filter_map(variable).chain(listen_variable).collect(),
             memory_mb: loaded_mb
                 + others.chain([described.sweeper.memory_mb, LEAST_MB]).max().unwrap_or(LEAST_MB),
         }
@@ -276,7 +279,7 @@ WantedBy=multi-user.target
 
 /// A Compose file, for workers on one machine.
 fn compose(name: &str, image: &str, workers: &[Workers<'_>]) -> String {
-    let services = workers.iter().map(|Workers { suffix, arguments, address, stores, .. }| {
+    let services = workers.iter().map(|Workers { suffix, arguments, address, more_addresses, .. }| {
         let mut service = json!({
             "build": ".",
             "image": image,
@@ -285,7 +288,7 @@ fn compose(name: &str, image: &str, workers: &[Workers<'_>]) -> String {
             "restart": "always",
             "stop_grace_period": format!("{STOP_S}s"),
         });
-        for address in stores.iter().chain([address]) {
+        for address in more_addresses.iter().chain([address]) {
             service["environment"][address] =
                 format!("${{{address}:?postgres://jl_run:PASSWORD@HOST/DATABASE}}").into();
         }
@@ -300,7 +303,7 @@ fn compose(name: &str, image: &str, workers: &[Workers<'_>]) -> String {
 fn kubernetes(name: &str, image: &str, workers: &[Workers<'_>]) -> String {
     let mut text = note();
     let addresses: BTreeSet<_> =
-        workers.iter().flat_map(|one| one.stores.iter().chain([&one.address])).collect();
+        workers.iter().flat_map(|one| one.more_addresses.iter().chain([&one.address])).collect();
     let addresses = addresses.iter().map(|address| format!(" --from-literal={address}=postgres://…"));
     text.push_str(&format!(
         "# Push the image of the Dockerfile, and name it here. The address of the database and the key are in a Secret:\n\

@@ -11,7 +11,9 @@ use tokio_postgres::{
 
 use super::{hosts, trust::Trust};
 use jointlambda_deploy::{CloudSettings, Mistake};
-use jointlambda_settings::database::{OWN_PARAMETERS, SCHEMA_NAME, is_schema, shards, variable, variable_in};
+use jointlambda_settings::database::{
+    OWN_PARAMETERS, SCHEMA_NAME, is_schema, listen_variable, shards, variable, variable_in,
+};
 
 /// How long a connection may take to open.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -52,6 +54,19 @@ pub(crate) struct Address {
     pub(crate) notifies: bool,
     /// Whether the storage keeps confirmed writes without PostgreSQL's `fsync`.
     pub(crate) has_durable_storage: bool,
+    /// Where notifications are sent and heard.
+    pub(crate) listen: Listen,
+}
+
+/// Nobody can listen through a pooler, so the settings may name a second address for notifications.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Listen {
+    /// At the database's own address.
+    Same,
+    /// At this address of the same database.
+    Direct(Box<Address>),
+    /// The settings name this variable for the address, and the variable is not set.
+    Unset(String),
 }
 
 impl Address {
@@ -74,24 +89,71 @@ impl Address {
 /// The address cannot be read. Or it is from the settings, and allows connections to another machine without
 /// encryption.
 pub(crate) fn of(settings: &CloudSettings) -> Result<Vec<Address>, Mistake> {
-    let (own, written) = (variable(&settings.name), settings.database().unwrap_or_default());
-    for name in [Some(&*own), variable_in(written)].into_iter().flatten() {
-        if let Some(address) = env::var(name).ok().filter(|address| !address.is_empty()) {
-            return trusted(&address, &format!("{name} in the environment"));
-        }
-    }
-    of_settings(written, &settings.name)
+    let own = variable(&settings.name);
+    let written = settings.database().unwrap_or_default();
+
+    let all = match of_environment(&own, written) {
+        Some(all) => all?,
+        None => of_settings(written, &format!("`database` of the cloud `{}`", settings.name), &own)?,
+    };
+    with_listen_addresses(all, settings)
 }
 
-/// The address of a cloud that is written in the settings.
-fn of_settings(address: &str, cloud: &str) -> Result<Vec<Address>, Mistake> {
-    let place = format!("`database` of the cloud `{cloud}`");
-    let all = trusted(address, &place)?;
+/// Gives each shard its address for notifications, if the settings or the environment have one.
+///
+/// # Errors
+/// Such an address is not valid, or there is not one for each shard.
+pub(crate) fn with_listen_addresses(
+    all: Vec<Address>,
+    settings: &CloudSettings,
+) -> Result<Vec<Address>, Mistake> {
+    let own = listen_variable(&settings.name);
+    let written = settings.listen_database.as_deref().unwrap_or_default();
+    let place = format!("`listen_database` of the cloud `{}`", settings.name);
+
+    let direct = match (of_environment(&own, written), variable_in(written)) {
+        (Some(direct), _) => direct?,
+        // Functions on a cloud read the same settings, and never listen.
+        (None, Some(name)) => {
+            return Ok(all
+                .into_iter()
+                .map(|one| Address { listen: Listen::Unset(name.to_owned()), ..one })
+                .collect());
+        }
+        (None, None) if written.is_empty() => return Ok(all),
+        (None, None) => of_settings(written, &place, &own)?,
+    };
+    if direct.len() != all.len() {
+        return Err(Mistake::new(
+            format!(
+                "{place} and its `database` differ in their number of URLs: {} and {}",
+                direct.len(),
+                all.len()
+            ),
+            "list one URL for each shard, in the same order",
+        ));
+    }
+
+    let pair = |(one, direct)| Address { listen: Listen::Direct(Box::new(direct)), ..one };
+    Ok(all.into_iter().zip(direct).map(pair).collect())
+}
+
+/// The address in the variable `own`, or else in the variable that the written address names. `None` if neither is set.
+fn of_environment(own: &str, written: &str) -> Option<Result<Vec<Address>, Mistake>> {
+    [Some(own), variable_in(written)].into_iter().flatten().find_map(|name| {
+        let address = env::var(name).ok().filter(|address| !address.is_empty())?;
+        Some(trusted(&address, &format!("{name} in the environment")))
+    })
+}
+
+/// An address that is written at `place` in the settings, and that the variable `own` would override.
+fn of_settings(address: &str, place: &str, own: &str) -> Result<Vec<Address>, Mistake> {
+    let all = trusted(address, place)?;
     // A pull request may change the settings. Check what the driver has read: a text can say it in many ways.
     if all.iter().any(|one| one.config.get_ssl_mode() != SslMode::Require && !stays_here(&one.config)) {
         return Err(Mistake::new(
             format!("{place} allows connections to another machine without encryption"),
-            format!("remove `sslmode`; in a network of your own, {} may hold such a URL", variable(cloud)),
+            format!("remove `sslmode`; in a network of your own, {own} may hold such a URL"),
         ));
     }
     Ok(all)
@@ -171,6 +233,7 @@ fn read(address: &str) -> Result<Address, String> {
         is_pooled: flag("pgbouncer", false)?,
         notifies: flag("notify", true)?,
         has_durable_storage: flag("durable_storage", false)?,
+        listen: Listen::Same,
     })
 }
 
@@ -297,8 +360,10 @@ mod tests {
 
     /// The mode of an address in the settings, or of the one that the environment gives.
     fn mode(address: &str, given: Option<&str>) -> Result<SslMode, Mistake> {
-        let address =
-            given.map_or_else(|| of_settings(address, "HOME"), |given| trusted(given, "the environment"));
+        let address = given.map_or_else(
+            || of_settings(address, "the settings", &variable("HOME")),
+            |given| trusted(given, "the environment"),
+        );
         address.map(|all| all[0].config.get_ssl_mode())
     }
 
@@ -377,6 +442,33 @@ mod tests {
             let (key, _) = parameter.split_once('=').unwrap();
             assert!(why.starts_with(&format!("`{key}` takes")) && !why.contains("hunter2"), "{why}");
         }
+    }
+
+    #[test]
+    fn each_shard_listens_at_its_own_direct_url() {
+        let listened = |direct: &str| {
+            let mut settings = CloudSettings::new("HOME", jointlambda_providers::Provider::SERVER, "home");
+            settings.listen_database = Some(direct.to_owned());
+
+            let all = with_listen_addresses(
+                trusted("postgres://pooler/a postgres://pooler/b", "the test")?,
+                &settings,
+            )?;
+            Ok::<_, Mistake>(Vec::from_iter(all.into_iter().map(|one| match one.listen {
+                Listen::Direct(direct) => direct.config.get_dbname().unwrap().to_owned(),
+                other => format!("{other:?}"),
+            })))
+        };
+
+        assert_eq!(listened("postgres://db/c postgres://db/d").unwrap(), ["c", "d"]);
+        assert_eq!(listened("$NOT_SET_ANYWHERE").unwrap(), [r#"Unset("NOT_SET_ANYWHERE")"#; 2]);
+        assert!(listened("postgres://db/c").unwrap_err().what.contains("1 and 2"));
+        assert!(
+            listened("postgres://db/c?sslmode=disable postgres://db/d")
+                .unwrap_err()
+                .what
+                .contains("without encryption")
+        );
     }
 
     #[test]

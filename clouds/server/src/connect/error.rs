@@ -157,7 +157,7 @@ fn of_code(code: &SqlState, said: String, was_sent: bool) -> StoreError {
             "{said}: grant the role what the comment in `schema.sql` says, or name another role in `database`"
         )),
         "28000" | "28P01" => StoreError::Denied(format!(
-            "{said}: set PGPASSWORD or PGPASSFILE, or the whole URL in JOINTLAMBDA_DATABASE_ and the cloud's name"
+            "{said}: set PGPASSWORD or PGPASSFILE, or correct the password in the variable that holds this URL"
         )),
         "3D000" => StoreError::Denied(format!("{said}: create it, as with `createdb`")),
         word => StoreError::Denied(format!("{said} ({word})")),

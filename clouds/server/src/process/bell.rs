@@ -3,6 +3,8 @@
 //! A *ring* is a `NOTIFY` after the commit that it tells of, on a connection of its own. It waits for no disk, so it holds the
 //! server's lock of notifications only shortly, and other commits never take that lock. It is a hint: polls find whatever a lost
 //! ring has told of, and a false one costs a read.
+//!
+//! Rings pass a pooler, but nobody can listen through one. So the bell connects to a direct address, if the settings name one.
 
 use std::{
     collections::BTreeSet,
@@ -21,6 +23,7 @@ use tokio_postgres::Notification;
 
 use super::database::Database;
 use crate::connect::{
+    address::Listen,
     background,
     connection::{Commits, Connection, Connector, Values},
     error::StatementError,
@@ -95,6 +98,7 @@ pub(crate) struct Bell {
 struct Ringer {
     database: Weak<Database>,
     pool: Arc<Pool>,
+    /// Connects to the direct address, or else to the pool's.
     connector: Arc<Connector>,
     channel: String,
     listens: Arc<AtomicU8>,
@@ -114,6 +118,14 @@ impl Bell {
             // The longest name that PostgreSQL takes.
             channel.truncate(63);
 
+            let connector = match &connector.address.listen {
+                Listen::Direct(address) => Arc::new(Connector::new((**address).clone())),
+                Listen::Same => connector,
+                Listen::Unset(variable) => {
+                    tracing::warn!(variable, "`listen_database` names a variable that is not set");
+                    connector
+                }
+            };
             let ringer = Ringer {
                 database,
                 pool: pool.clone(),
@@ -132,7 +144,7 @@ impl Bell {
         _ = self.words.try_send(news.word());
     }
 
-    /// For the next minute, this process hears the rings of others, unless it is behind a pooler.
+    /// For the next minute, this process hears the rings of others, unless its bell is behind a pooler.
     pub(crate) fn listen(&self) {
         if self.listens.swap(LISTENS_FOR, Relaxed) == 0 {
             _ = self.words.try_send(String::new());
@@ -153,7 +165,7 @@ impl Ringer {
             let began = Instant::now();
             let pause = tokio::select! {
                 biased;
-                () = self.connector.crowded.notified() => GIVES_WAY_FOR,
+                () = self.pool.connector.crowded.notified() => GIVES_WAY_FOR,
                 ended = self.connect_and_serve(&mut waiting, &mut words) => match ended {
                     Ok(()) => continue,
                     Err(error) if error.is_one_too_many() => GIVES_WAY_FOR,
@@ -192,7 +204,34 @@ impl Ringer {
             return Ok(());
         }
 
-        let (connection, mut notifications) = self.connector.connect_and_hear(Commits::Quick).await?;
+        let error = match self.connector.connect_and_hear(Commits::Quick).await {
+            Ok(connected) => return self.serve(&self.connector, connected, waiting, words).await,
+            Err(error) if Arc::ptr_eq(&self.connector, &self.pool.connector) => return Err(error),
+            Err(error) => error,
+        };
+
+        // Other processes may reach the direct address, so this one keeps ringing through its pool's address for a while.
+        let why = chain(&StoreError::from(error));
+        tracing::warn!(
+            why,
+            "failed to connect to `listen_database`: this process polls instead of listening"
+        );
+        self.count_heartbeat();
+
+        let connected = self.pool.connector.connect_and_hear(Commits::Quick).await?;
+        timeout(GIVES_WAY_FOR, self.serve(&self.pool.connector, connected, waiting, words))
+            .await
+            .unwrap_or(Ok(()))
+    }
+
+    /// Rings and listens on a connection that `connector` has opened.
+    async fn serve(
+        &self,
+        connector: &Connector,
+        (connection, mut notifications): (Connection, mpsc::Receiver<Notification>),
+        waiting: &mut mpsc::Receiver<String>,
+        words: &mut Vec<String>,
+    ) -> Result<(), StatementError> {
         self.session.store(0, Relaxed);
 
         let hearing = async {
@@ -202,19 +241,20 @@ impl Ringer {
         };
         tokio::select! {
             () = hearing => Err(StatementError::Silent),
-            ended = self.keep_ringing(connection, waiting, words) => ended,
+            ended = self.keep_ringing(connector, connection, waiting, words) => ended,
         }
     }
 
     async fn keep_ringing(
         &self,
+        connector: &Connector,
         mut connection: Connection,
         waiting: &mut mpsc::Receiver<String>,
         words: &mut Vec<String>,
     ) -> Result<(), StatementError> {
-        while self.connector.is_current(&connection) {
+        while connector.is_current(&connection) {
             let round = async {
-                if self.should_listen() && self.session.load(Relaxed) == 0 {
+                if self.should_listen() && !connector.is_pooled() && self.session.load(Relaxed) == 0 {
                     self.begin_to_listen(&mut connection).await?;
                 }
                 connection.run(RING, &self.values_of_ring(words)).await
@@ -241,7 +281,7 @@ impl Ringer {
     }
 
     fn values_of_ring(&self, words: &[String]) -> Values {
-        let words = words.iter().map(|word| self.connector.storable(word)).collect();
+        let words = words.iter().map(|word| self.pool.connector.storable(word)).collect();
         values![self.channel.clone(), payloads(words)]
     }
 

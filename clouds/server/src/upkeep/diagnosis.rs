@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use tokio_postgres::Row;
 
-use super::schema;
+use super::{listening, schema};
 use crate::{
     connect::{
         error::{DISK_FULL, READ_ONLY},
@@ -15,7 +15,7 @@ use crate::{
 };
 use jointlambda_settings::database::in_schema;
 
-type Finding = (String, String);
+pub(super) type Finding = (String, String);
 
 /// While a snapshot is open, finished events stay in the index, and some polls read them all. A standby holds one through its
 /// sender, which has no database, or through its slot. Any role may read these columns.
@@ -67,6 +67,8 @@ pub(crate) async fn warnings(pool: &Arc<Pool>) -> Vec<Finding> {
             "PostgreSQL has the functions for limits of an earlier release, which an old snapshot slows down";
         all.push((fact.to_owned(), "as the owner of the tables, run `schema.sql` again".to_owned()));
     }
+
+    all.extend(listening::why_deaf(pool).await);
     all
 }
 

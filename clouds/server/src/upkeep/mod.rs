@@ -3,6 +3,7 @@
 pub(crate) mod diagnosis;
 mod gauges;
 pub(crate) mod identity;
+mod listening;
 pub(crate) mod metrics;
 pub(crate) mod moved;
 pub(crate) mod presence;

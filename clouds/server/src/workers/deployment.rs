@@ -44,7 +44,10 @@ impl Deployment {
             match which(&deployed.clouds, settings.cloud.as_deref()) {
                 Ok(here) => {
                     let address = match secret {
-                        Some(address) => address::trusted(address, "the argument of `Settings::database`")?,
+                        Some(address) => {
+                            let given = address::trusted(address, "the argument of `Settings::database`")?;
+                            address::with_listen_addresses(given, &deployed.clouds[here])?
+                        }
                         None => address::of(&deployed.clouds[here])?,
                     };
                     let shards = Database::all(address, settings.connections);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jointlambda::runs::LimitChange;
+use jointlambda::{Workflow as _, runs::LimitChange};
 use jointlambda_runtime::id::RowKey;
 use jointlambda_trials::live::{COMMANDS, Command, Tally};
 use sqlx::postgres::PgListener;
@@ -155,6 +155,74 @@ async fn rings_pass_a_pooler_and_nobody_listens_behind_it() {
 
     until_ends_are_rung(&server.address(), "direct").await;
     workers.stop().await;
+}
+
+/// Settings whose cloud is behind a pooler, and listens at another URL.
+fn listening_at(pooled: &str, direct: &str) -> String {
+    let cloud = Count::definition().clouds[0].name;
+    format!("[clouds.{cloud}]\ndatabase = '{pooled}'\nlisten_database = '{direct}'\n")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn behind_a_pooler_a_direct_url_carries_only_the_rings() {
+    let server = Postgres::shared();
+    let pooler = PgBouncer::before(&server, "pool_mode = transaction");
+    let workers = serve::<Count>(without_repair(&pooler.address())).await;
+
+    let settings = listening_at(&pooler.address(), &as_process(&server.address(), "direct"));
+    let client = jointlambda::client::<Count>(&settings).unwrap();
+    assert_eq!(run(&client, "pooled", 3).await, 3);
+
+    let direct = format!("{SESSIONS} and application_name = 'direct'");
+    until(&server, &format!("select count(*) = 1 and bool_and({BELLS}) {direct}")).await;
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_process_that_cannot_reach_the_direct_url_still_rings() {
+    let server = Postgres::shared();
+    let pooler = PgBouncer::before(&server, "pool_mode = transaction");
+    let mut observer = Observer::new(&server).await;
+    let workers = serve::<Count>(without_repair(&(pooler.address() + "?notify=false"))).await;
+
+    let settings = listening_at(&pooler.address(), &format!("{}_missing", server.address()));
+    let client = jointlambda::client::<Count>(&settings).unwrap();
+    assert_eq!(run(&client, "unheard", 3).await, 3);
+
+    observer.hears(&[('q', "count")]).await;
+    workers.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn doctor_says_why_nobody_listens() {
+    let server = Postgres::shared();
+    let other = Postgres::shared();
+    let pooler = PgBouncer::before(&server, "pool_mode = transaction");
+    server.ask(SCHEMA);
+
+    let variable = format!("JOINTLAMBDA_LISTEN_DATABASE_{}", Hazard::definition().clouds[0].name);
+    let doctor = |database: &str, direct: &str| {
+        let mut command = program("hazard");
+        output(
+            command
+                .args(["doctor", "--json", "--target", "server", "--database", database])
+                .env(&variable, direct),
+        )
+        .0
+    };
+
+    for (direct, fact) in [
+        (String::new(), "behind a pooler"),
+        (pooler.address(), "leads to a pooler"),
+        (other.address(), "another database"),
+        (format!("{}_missing", server.address()), "cannot be used"),
+    ] {
+        let said = doctor(&pooler.address(), &direct);
+        assert!(said.contains(fact), "{said}");
+    }
+    for said in [doctor(&pooler.address(), &server.address()), doctor(&server.address(), "")] {
+        assert!(said.contains("findings") && !said.contains("wait for polls"), "{said}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
