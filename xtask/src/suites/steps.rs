@@ -55,7 +55,8 @@ pub(super) fn lint(_: Sample) -> Vec<Step> {
 
     let examples = example_packages();
     let models = "jointlambda-bench/python,jointlambda-bench-models/models,inference-tests/models";
-    let all = format!("--workspace --features {},{models}", deployed_features());
+    let on_lambda = "jointlambda-bench-lambda/floor,jointlambda-bench-lambda/measure";
+    let all = format!("--workspace --features {},{models},{on_lambda}", deployed_features());
 
     // With the examples, the dependencies have the same features as for clippy, and are not checked again.
     let rustdoc = cargo("doc").words(&all).words("--lib --examples --no-deps --document-private-items");
@@ -75,7 +76,9 @@ pub(super) fn lint(_: Sample) -> Vec<Step> {
         Step::new("the guide", Command::new("mdbook build docs --dest-dir").arg(target("book"))),
         Step::new(
             "the shell scripts",
-            Command::new("shellcheck .ci/run clouds/aliyun-emulator/tests/sdk/install.sh"),
+            Command::new(
+                "shellcheck .ci/run bench/peers/lambda/run clouds/aliyun-emulator/tests/sdk/install.sh",
+            ),
         ),
     ];
     steps.extend(python_linters());
