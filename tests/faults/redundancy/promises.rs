@@ -53,7 +53,8 @@ mod costs {
 fn a_branch_costs_one_write_also_when_it_is_late_and_the_fan_in_one_more() {
     // The run row, a branch and a decision for each `first_ok`, and the end.
     assert_eq!(operations::<costs::Costs>(1), (6, 0, 2));
-    assert_eq!(operations::<costs::Costs>(33), (70, 0, 34));
+    // The first branch of the second `first_ok` returns at once, so its other 32 do not start.
+    assert_eq!(operations::<costs::Costs>(33), (38, 0, 34));
 }
 
 /// Runs that ask for the impossible, and runs that fail for good.
