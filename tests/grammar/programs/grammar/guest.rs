@@ -7,7 +7,8 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-/// Numbers that use the items in `own.rs`, or a closure.
+/// Numbers that use the items in `own.rs`, or a closure. Each macro gets a variable of its own, because a workflow is refused if unknown
+/// macros look at two variables of one name.
 const NAMESAKES: [&str; 14] = [
     "own::try_join_all((0..3).map(|n| n + 1))",
     "{ use own::try_join_all; try_join_all(0..4) }",
@@ -20,9 +21,9 @@ const NAMESAKES: [&str; 14] = [
     "own::child(x) + own::callback(x)",
     "own::Own(x).within(1).at_most(2).fail_fast().next().0",
     "own::Own(x).map(3).buffer_unordered(4).collect().0",
-    "own::join!(x, 2)",
-    "own::race!(x, 2) + own::try_join!(3, x)",
-    "own::select!(1 from (x, 5_u64))",
+    "({ let joined = x; own::join!(joined, 2) })",
+    "({ let raced = x; own::race!(raced, 2) + own::try_join!(3, raced) })",
+    "({ let selected = x; own::select!(1 from (selected, 5_u64)) })",
 ];
 
 /// How many percent of the expressions and blocks become fragments.
