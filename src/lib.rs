@@ -1,10 +1,11 @@
-//! Serverless workflows in ordinary Rust, across clouds, without an orchestrator.
+//! Durable workflows in ordinary Rust, on AWS, Alibaba Cloud or PostgreSQL, without an orchestrator.
 //!
-//! A workflow is a [`workflow!`] block, or a module with [`#[workflow_mod]`](workflow_mod): plain `async fn`s, and one
-//! function that calls them. The macro gives each function an entrypoint, with a static table of its successors, its
-//! placement on a cloud, and the logic to commit its outcome once. At run time each function commits, and
-//! then invokes its successors itself. Each call has at most one committed outcome, through crashes,
-//! duplicates and failover between clouds. The guide is in `docs/` of the repository.
+//! A job of several steps should finish even if a process crashes in between. With this crate, you write the job as an
+//! `async fn`, called a *workflow*, and each step as a *function*. Each function saves its result once, and then invokes the
+//! next function itself. One execution of a workflow is called a *run*. The guide is in `docs/` of the repository.
+//!
+//! # A first workflow
+//! This workflow counts letters on two clouds. [`Embedded`] emulates those clouds in the current process.
 //!
 //! ```
 //! #[jointlambda::workflow_mod]
@@ -50,6 +51,33 @@
 //! # })?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! # The names that you need first
+//!
+//! | to | use |
+//! |---|---|
+//! | declare a workflow | [`workflow!`] or [`#[workflow_mod]`](workflow_mod), with `use jointlambda::`[`prelude`]`::*` |
+//! | declare a step, and say where it runs | [`#[function]`](macro@function), [`Cloud`] |
+//! | run steps in parallel | [`fan_out`](prelude::fan_out) |
+//! | wait for a time, or for a signal from outside | [`sleep`](prelude::sleep), [`callback`](prelude::callback) |
+//! | make a side effect safe to repeat | [`call`], whose id is an idempotency key |
+//! | test a workflow against crashes | `testing::every_fault` |
+//! | run a workflow | [`main!`] for a CLI, [`Embedded`] in one process, [`Client`] from your service |
+//!
+//! # The other names, by topic
+//!
+//! | topic | names |
+//! |---|---|
+//! | errors | [`Error`], [`Result`], [`ErrorChain`], [`Failed`], [`RunError`], [`StartError`] |
+//! | undoing the steps of a failed run | [`Cleanup`], [`Aborted`], [`add_compensation`] |
+//! | messages and streamed output | [`Topic`], [`Messages`], [`select!`], [`Stream`], [`Emitter`] |
+//! | child workflows | [`child()`], [`Child`], [`Successor`] |
+//! | rate limits | [`Limit`] |
+//! | pools, clients and context for functions | [`#[init]`](macro@init), [`state`], [`provide`], [`context()`] |
+//! | runs that start from a schedule or an event | [`Tick`], [`Object`], [`events`] |
+//! | finding and inspecting runs | [`RunId`], [`Status`], [`tag`], [`runs`] |
+//! | several workflows in one binary | [`App`] |
+//! | serving workflows, each behind a Cargo feature | `serve!`, `server`, `http` |
 //!
 //! # Start and manage runs
 //! A [`Client`] starts and finds runs by a key, from any process that reaches the clouds. The same key with
@@ -107,8 +135,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! # Use it as a command
-//! In `src/main.rs`, [`main!`] turns a workflow into a command. It runs the workflow on embedded clouds,
+//! # Give a workflow a CLI
+//! In `src/main.rs`, [`main!`] turns a workflow into a CLI. The CLI runs the workflow on embedded clouds,
 //! lists runs, shows and draws their state, cancels and redrives them, and prints the workflow as a graph or
 //! as JSON.
 
@@ -166,8 +194,8 @@ pub use jointlambda_macros::workflow;
 /// | item | meaning |
 /// |---|---|
 /// | `const NAME: Cloud = Cloud::server("name")`, `Cloud::aws("region")`, `Cloud::aliyun("region")` | a cloud: PostgreSQL workers, AWS or Alibaba Cloud |
-/// | `#[workflow] async fn order` | a workflow. The macro adds the type `Order`, which implements [`Workflow`]. Keys: `deadline`, `lock`, `child`, `series`, `show(…)`, `schedule(…)`, `http`, `events`, `callbacks`, `home`, `version`, `max_turns`, `max_branches`, `max_calls` |
-/// | `#[function] async fn` | a function, whose outcome is committed once for each call. Keys: `on`, `failover`, `timeout`, `memory`, `cpu`, `gpu`, `retry(…)`, [`limit`](Limit), `at_most_once`, `transaction`, `dedupe`, `pure`, `isolate`, `batch(…)`, `image`, `python` |
+/// | `#[workflow] async fn order` | a workflow. The macro adds the type `Order`, which implements [`Workflow`]. Keys: `deadline`, `lock`, `child`, `series`, `show(…)`, `schedule(…)`, `http`, `events`, `callbacks`, `cleanup`, `context`, `home`, `version`, `max_turns`, `max_branches`, `max_calls` |
+/// | `#[function] async fn` | a function, whose outcome is committed once for each call. Keys: `on`, `failover`, `timeout`, `memory`, `cpu`, `gpu`, `retry(…)`, [`limit`](Limit), `at_most_once`, `transaction`, `dedupe`, `pure`, `interrupt`, `isolate`, `shared`, `batch(…)`, `image`, `python` |
 /// | `use path::name;` | a [`macro@function`] or a cloud of another module or crate |
 /// | `#[topic] const NAME: Topic<T>` | a [`Topic`] of messages |
 /// | `#[stream] const NAME: Stream<T>` | a [`Stream`] of chunks, which functions write while they run |
