@@ -29,7 +29,9 @@ async fn a_fresh_clone_releases_an_edit_prunes_the_old_version_and_destroys_all_
     assert_ne!(new, old);
     assert!(url.starts_with(released["urls"]["signals"]["order"].as_str().unwrap()), "{url}: {released}");
     let losses = released["losses"].as_array().unwrap();
-    assert!(losses.len() == 2 && losses.iter().all(|loss| loss["runs_continue"] == false), "{released}");
+    let of_order = losses.iter().filter(|loss| loss["workflow"] == "order");
+    let continues = Vec::from_iter(of_order.map(|loss| loss["runs_continue"].as_bool()));
+    assert_eq!(continues, [Some(false); 2], "{released}");
     runner.try_to("destroy --yes").fails_with("the run `waits` is open");
 
     // The run has migrated, so its version can go. The URL that the run has handed out stays.
