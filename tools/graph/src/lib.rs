@@ -182,18 +182,21 @@ pub fn bounded(definition: &Definition, part: &Outline) -> Option<(NodeIndex, St
 
 /// The title of a fan-out over a list.
 pub fn map_title(definition: &Definition, node: NodeIndex, over: &str) -> String {
+    // In a title, the `?` of `pages?` would read as a question.
+    let list = one_line(over.trim_end_matches('?'));
+
     match definition.first_of(node) {
-        None => format!("at the same time for each of {}", one_line(over)),
-        Some(UNTIL_ERR) => format!("at the same time for each of {}, until an Err", one_line(over)),
-        Some(first) => format!("first {} of {}", one_line(first), one_line(over)),
+        None => format!("concurrently for each item of {list}"),
+        Some(UNTIL_ERR) => format!("concurrently for each item of {list}, until an Err"),
+        Some(first) => format!("first {} of {list}", one_line(first)),
     }
 }
 
 /// The title of a fan-out with different branches.
 pub fn join_title(definition: &Definition, node: NodeIndex) -> &'static str {
     match definition.first_of(node) {
-        None => "at the same time",
-        Some(UNTIL_ERR) => "at the same time, until an Err",
+        None => "concurrently",
+        Some(UNTIL_ERR) => "concurrently, until an Err",
         Some(_) => "the first of these",
     }
 }
