@@ -296,6 +296,13 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::images,
     },
     Suite {
+        name: "quickstart",
+        about: "the commands of the quickstart: `new`, `dev`, an outage and `deploy`; downloads crates and Zig",
+        ci: Ci::Nightly,
+        tools: &[NEXTEST, PS, GIT, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6],
+        steps: steps::quickstart,
+    },
+    Suite {
         name: "year",
         about: "200 accounts through 400 days and 12 releases; builds each release",
         ci: Ci::Nightly,

@@ -12,6 +12,7 @@ pub mod postgres;
 pub mod program;
 pub mod proxy;
 mod seed;
+pub mod shell;
 pub mod terraform;
 #[cfg(feature = "traces")]
 pub mod traces;

@@ -25,8 +25,9 @@ const WITH_TERRAFORM: &str = "test(/^(guide|aws::examples)::/)";
 /// The filter for the tests of `cargo jointlambda deploy` that do so too.
 const OF_DEPLOY: &str = "test(/^deploy::(adoption|interruption|releases)::/)";
 
-/// The filter for the test that also compiles a package from nothing.
+/// The filters for the two tests that also compile a package from nothing.
 const ON_GITHUB: &str = "test(/^deploy::github::/)";
+const OF_QUICKSTART: &str = "test(/^deploy::quickstart::/)";
 
 const VERIFY_FEATURES: &str = "jointlambda-verify/driver,jointlambda-verify/aws,jointlambda-verify/aliyun";
 
@@ -162,7 +163,10 @@ pub(super) fn clouds(sample: Sample) -> Vec<Step> {
         deployed_binaries(),
         Step::new(
             "the tests",
-            on_emulators(sample, &format!("not ({WITH_TERRAFORM} or {OF_DEPLOY} or {ON_GITHUB})")),
+            on_emulators(
+                sample,
+                &format!("not ({WITH_TERRAFORM} or {OF_DEPLOY} or {ON_GITHUB} or {OF_QUICKSTART})"),
+            ),
         ),
         Step::new("the doctests", sample.doctests(WITH_SDKS)),
     ]
@@ -250,6 +254,10 @@ pub(super) fn programs(sample: Sample) -> Vec<Step> {
 
 pub(super) fn python(sample: Sample) -> Vec<Step> {
     tests(sample, "-p jointlambda-python-tests --test python")
+}
+
+pub(super) fn quickstart(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, OF_QUICKSTART))]
 }
 
 pub(super) fn releases(sample: Sample) -> Vec<Step> {

@@ -9,7 +9,7 @@ use jointlambda_test_support::{
     postgres::{Disk, Postgres},
 };
 
-use crate::{Shell, follow_tutorial};
+use crate::{follow_tutorial, shell_in};
 
 /// The real cargo. A package gets the versions that the workspace is tested with.
 const COMPILED: &str = r#"
@@ -59,7 +59,7 @@ fn a_new_package_of_a_tool_from_git_builds_with_an_empty_cache_and_follows_the_t
 
     let folder = tempfile::tempdir().expect("a directory");
     let postgres = Postgres::start(Disk::Waits);
-    let mut shell = Shell::start(folder.path(), COMPILED, &postgres.address());
+    let mut shell = shell_in(folder.path(), COMPILED, &postgres.address());
     shell.run(&format!("KEPT='{}'", kept.to_string_lossy().replace('\'', r"'\''")), Vec::new());
 
     empty_cargo_home(&kept.join("home"));

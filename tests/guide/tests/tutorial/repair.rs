@@ -14,7 +14,7 @@ use jointlambda_test_support::{
 };
 use orders::repair::shipping::Parcel;
 
-use crate::Shell;
+use crate::shell_in;
 
 const SHIPPING: &str = env!("CARGO_BIN_EXE_guide-shipping");
 
@@ -22,7 +22,7 @@ const SHIPPING: &str = env!("CARGO_BIN_EXE_guide-shipping");
 fn the_commands_of_the_incident_print_what_it_shows() {
     let folder = tempfile::tempdir().unwrap();
     symlink(SHIPPING, folder.path().join("shipping")).unwrap();
-    let mut shell = Shell::start(folder.path(), "", "");
+    let mut shell = shell_in(folder.path(), "", "");
     shell.run(
         "for key in monday tuesday; do ! shipping run --id $key --input 1999 --store runs &>/dev/null; done",
         Vec::new(),

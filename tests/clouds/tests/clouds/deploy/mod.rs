@@ -4,7 +4,9 @@ mod accounts;
 mod adoption;
 mod github;
 mod interruption;
+mod machine;
 mod one_cloud;
+mod quickstart;
 mod releases;
 
 use std::{
