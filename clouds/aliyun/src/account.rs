@@ -139,7 +139,7 @@ impl Asker {
             }
         }
         let for_events = "the function for events needs them, so `apply` shows it".to_owned();
-        let quota = "we know no API for it; the default is 100 instances in a region".to_owned();
+        let quota = "we know no API for it; the default is 300 instances in a region".to_owned();
         vec![
             ("Function Compute is activated", self.activated("Function Compute", functions).await),
             ("TableStore is activated", self.activated("TableStore", tables).await),

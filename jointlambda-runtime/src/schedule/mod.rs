@@ -78,7 +78,7 @@ impl Runtime {
                     warn_at = Instant::now() + warn_every;
                     tracing::warn!(
                         workflow = self.definition.name,
-                        "the schedule may still run in a table of `moved_from`: run `schedule --pause` with the old settings"
+                        "the schedule may still run in a table of `moved_from`: run `schedule pause` with the old settings"
                     );
                 }
                 backoff::pause(WHILE_WAITING).await;

@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// How many requests one instance of an entrance takes. They mostly wait, and an account has only 100 instances.
+/// How many requests one instance of an entrance takes. They mostly wait, and an account has only 300 instances.
 /// Two copies of as many of the largest bodies take half of its memory.
 const REQUESTS_AT_ONCE: u32 = 16;
 /// A policy has at most five versions, and without this its fifth change fails. Source: the page `ram_policy` of
