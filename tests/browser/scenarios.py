@@ -464,7 +464,7 @@ def page_outlives_the_process_that_runs(new_page, store):
         process.communicate()
         page.reload()
         expect(page.locator(".badge")).to_have_text("working")
-    expect(page.get_by_text("The command does not answer")).to_be_visible()
+    expect(page.get_by_text("server does not respond")).to_be_visible()
     expect(page.locator(".badge")).to_have_text("working")
 
 

@@ -170,7 +170,11 @@ impl Move<'_> {
                 _ => continue,
             };
             let name = if site.of.is_empty() { &site.id } else { &site.of };
-            self.unless_accepted(name, format!("a moved run would {harm} `{name}`"), "if that is harmless")?;
+            self.unless_accepted(
+                name,
+                format!("a migrated run would {harm} `{name}`"),
+                "if that is harmless",
+            )?;
         }
         Ok(())
     }

@@ -45,15 +45,15 @@ pub enum Error {
     Stale,
     /// A new definition was asked for, and the hash would be the same.
     #[error(
-        "the workflow function has not changed, so this is no new definition: set another `#[workflow(version = …)]`"
+        "the workflow function has not changed, so this is not a new version: set another `#[workflow(version = …)]`"
     )]
     SameSource,
     /// An `#[upgrade]` function or `--forget` names a hash that is not there.
-    #[error("the lock file has no other definition `{}`: name one that `lock` lists", .0.escape_debug())]
+    #[error("the lock file has no other version `{}`: name one that `lock` lists", .0.escape_debug())]
     Unknown(String),
     /// An `#[upgrade]` function translates something that does not exist.
     #[error(
-        "the `#[upgrade]` function `{function}` is for `{target}`, which no later definition stores: correct it, or remove it"
+        "the `#[upgrade]` function `{function}` is for `{target}`, which no later version stores: correct it, or remove it"
     )]
     Unused {
         /// Its name.
@@ -70,7 +70,7 @@ pub enum Error {
         by: Hash,
     },
     /// Open runs could not move.
-    #[error("runs of {from} at `{site}` cannot move: {refusal}")]
+    #[error("runs of {from} at `{site}` cannot migrate: {refusal}")]
     Refused {
         /// Their definition.
         from: Hash,
@@ -171,16 +171,13 @@ impl FromStr for File {
         })?;
         for version in &file.versions {
             if version.checksum != version.sum() {
-                return Err(Error::Damaged(format!(
-                    "the definition {} was changed or cut off",
-                    version.hash
-                )));
+                return Err(Error::Damaged(format!("the version {} was changed or cut off", version.hash)));
             }
             version.check().map_err(Error::Damaged)?;
         }
         match file.position(file.current) {
             Some(_) => Ok(file),
-            None => Err(Error::Damaged(format!("its current definition {} is missing", file.current))),
+            None => Err(Error::Damaged(format!("its current version {} is missing", file.current))),
         }
     }
 }

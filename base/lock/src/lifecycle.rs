@@ -20,7 +20,7 @@ impl File {
         match self.position(added_by).or(heir) {
             None if self.versions.iter().any(Version::translates_compensations) => Err(Refusal {
                 why: format!(
-                    "a compensation is of the definition {added_by}, which the lock file does not have"
+                    "a compensation is from the version {added_by}, which the lock file does not have"
                 ),
                 help: "restore it there".to_owned(),
             }),
@@ -64,7 +64,7 @@ impl Move<'_> {
     /// The user has not accepted the loss.
     pub fn check_loss_of(self, key: &str) -> Result<(), Refusal> {
         let why = format!("a run has a {key}, and the workflow no longer has one");
-        self.unless_accepted(key, why, &format!("keep `{key}`; or to move runs without it"))
+        self.unless_accepted(key, why, &format!("keep `{key}`; or to migrate runs without it"))
     }
 
     /// Refuses with this reason, unless `accepts` has the key. `choice` begins the help.
@@ -95,7 +95,7 @@ impl Move<'_> {
                 let why =
                     format!("they are past the new `{}`, so a cleanup would not undo that effect", site.text);
                 let id = &self.old().sites[at].id;
-                let choice = format!("set {id:?} in `moves` to {STAYS:?}; or to move them without it");
+                let choice = format!("set {id:?} in `moves` to {STAYS:?}; or to migrate them without it");
                 self.unless_accepted(&site.id, why, &choice)?;
             }
         }

@@ -298,7 +298,7 @@ impl<'a> Move<'a> {
             if is_later || before.is_gt() && after.is_lt() || index > at && same.is_some_and(|now| now < to) {
                 let (side, harm) = if is_later { ("after", "repeat") } else { ("before", "skip") };
                 return Err(Refusal {
-                    why: format!("`{name}` now comes {side} this site, so a moved run would {harm} it"),
+                    why: format!("`{name}` now comes {side} this site, so a migrated run would {harm} it"),
                     help: format!(
                         "if that is harmless, add {name:?} to `accepts` of {} in the lock file; or set {:?} in its `moves` to {STAYS:?}",
                         old.hash, old.sites[at].id
@@ -375,7 +375,7 @@ impl<'a> Move<'a> {
         recipe.map_err(|mut refusal| {
 let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && self.old().variables[usize::from(*index)].shape == variable.shape;
             if let Some((before, _)) = old.keeps.iter().find(is_like).filter(|_| found.is_none()) {
-                refusal.help += &format!("; if it was `{before}`, add `renamed = {{ {before:?} = {name:?} }}` to that definition in the lock file");
+                refusal.help += &format!("; if it was `{before}`, add `renamed = {{ {before:?} = {name:?} }}` to that version in the lock file");
             }
             refusal
         })
@@ -532,7 +532,7 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
                     why: format!(
                         "`{name}` was written for the way back to {hash}, where the value has another meaning"
                     ),
-                    help: "remove that function, run `lock`, and write it for this definition".to_owned(),
+                    help: "remove that function, run `lock`, and write it for this version".to_owned(),
                 });
             }
             (None, _) => LastStep::Keep { line, from: before_line.unwrap_or(self.from) },

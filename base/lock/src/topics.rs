@@ -77,7 +77,7 @@ impl Move<'_> {
         Err(Refusal {
             why: format!("the topic `{name}` is gone, so its messages would be lost"),
             help: format!(
-                "if it has a new name, add `renamed = {{ {key:?} = {:?} }}` to {} in the lock file; or add {key:?} to `accepts` there, and only runs without unread messages move",
+                "if it has a new name, add `renamed = {{ {key:?} = {:?} }}` to {} in the lock file; or add {key:?} to `accepts` there, and only runs without unread messages migrate",
                 added.map_or("NAME", |(own, _)| own),
                 old.hash
             ),

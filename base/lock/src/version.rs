@@ -208,7 +208,7 @@ impl Version {
                 && site.keeps.iter().all(|(_, index)| usize::from(*index) < self.variables.len())
                 && site.branches().all(|(of, _)| of < at && self.sites[of].kind.has_branches());
             if !is_sound {
-                return Err(format!("the site `{}` of {} does not fit its definition", site.id, self.hash));
+                return Err(format!("the site `{}` of {} does not fit its version", site.id, self.hash));
             }
         }
         match self.moves.keys().find(|id| self.site(id).is_none()) {

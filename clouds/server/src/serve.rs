@@ -37,10 +37,10 @@ struct Arguments {
     /// The cloud that this is, where several of the workflow are servers
     #[arg(long, value_name = "NAME")]
     cloud: Option<String>,
-    /// Take events of these functions alone
+    /// Run only the calls of these functions
     #[arg(long, value_name = "FUNCTION,…", value_delimiter = ',')]
     only: Vec<String>,
-    /// The most events that are handled concurrently (default: `concurrency` of the settings, or 64)
+    /// The most invocations that are handled concurrently (default: `concurrency` of the settings, or 64)
     #[arg(long, value_name = "EVENTS")]
     concurrency: Option<usize>,
     /// The memory that functions may have together, in MB: all of the process's, unless given
@@ -61,7 +61,7 @@ struct Arguments {
     /// How long to wait for running functions at shutdown
     #[arg(long, value_name = "TIME", default_value = "25s", value_parser = time)]
     grace: Duration,
-    /// After how long other workers take over the events of a crashed one
+    /// After how long other workers take over the invocations of a crashed worker
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = time)]
     lease: Duration,
     /// Accept a database that loses commits in a crash: for tests

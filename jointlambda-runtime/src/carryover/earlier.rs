@@ -77,7 +77,7 @@ impl<'r> Earlier<'r> {
         let route = file
             .position(Hash(locked.definition))
             .and_then(|from| Move::new(file, &described.functions, from));
-        let route = route.ok_or_else(|| stays("the lock file does not have the run's definition"))?;
+        let route = route.ok_or_else(|| stays("the lock file does not have the run's version"))?;
         route.check()?;
         if locked.tables != current.other_tables() {
             return Err(stays("the run has rows in other tables").into());
@@ -151,7 +151,9 @@ impl<'r> Earlier<'r> {
             let aborted = Aborted { workflow: String::new(), key: String::new(), reason, compensations };
             (site.input)(aborted).map_err(|why| Refusal {
                 why: format!("a compensation of the run {why}"),
-                help: "keep its fields and variants, or restore the definition that has added it in the lock file".to_owned(),
+                help:
+                    "keep its fields and variants, or restore the version that has added it in the lock file"
+                        .to_owned(),
             })?;
         }
         Ok(())

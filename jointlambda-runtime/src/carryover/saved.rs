@@ -89,7 +89,7 @@ mod restore {
             let route = file
                 .position(Hash(self.definition))
                 .and_then(|from| Move::new(file, &described.functions, from));
-            let route = route.ok_or("the lock file does not have the run's definition")?;
+            let route = route.ok_or("the lock file does not have the run's version")?;
             let mut left = Translator::new(described, route)
                 .continuation(&self.left, &[])
                 .map_err(|refusal| refusal.to_string())?;

@@ -20,7 +20,7 @@ pub enum RunError {
     #[error("the run was cancelled")]
     Cancelled,
     /// The run was not cancelled, because a move of it is unfinished.
-    #[error("the run is moving to another definition: finish that with `upgrade`, and try again")]
+    #[error("the run is migrating to another version: finish that with `upgrade`, and try again")]
     Moving,
     /// The run was not cancelled, because it has begun to start its successor, and no worker has finished that.
     #[error("the run is handing over to its successor: start a worker, and try again")]

@@ -75,7 +75,7 @@ pub(super) fn check<'a>(runtime: &'a Runtime, run: &'a Run) -> BoxFuture<'a, Res
 impl Visited {
     pub(super) fn logged(self, run: &Run) -> Self {
         if let Visited::Stranded(why) = &self {
-            tracing::warn!(run = %run.actor.run, %why, "a run without workers cannot move to this version");
+            tracing::warn!(run = %run.actor.run, %why, "a run without workers cannot migrate to this version");
         }
         self
     }

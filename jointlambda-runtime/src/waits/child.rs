@@ -103,7 +103,7 @@ impl<'r> Gate<'r> {
             Cancel::Gone => Ok(false),
             Cancel::Moving => {
                 rows.check_by(child, rows.now()).await?;
-                Err(StoreError::Unavailable("a child run is moving to another definition".to_owned()).into())
+                Err(StoreError::Unavailable("a child run is migrating to another version".to_owned()).into())
             }
         }
     }

@@ -303,7 +303,7 @@ fn an_edit_that_strands_the_runs_in_a_call_fails_the_check_and_moves_a_waiting_o
         (released!(first, removed_step), "note", ""),
         (released!(ships, new_parameter), "ship", "ship 300 by post"),
     ] {
-        assert!(check(releases[1]).contains(&format!("at `{site}` cannot move")));
+        assert!(check(releases[1]).contains(&format!("at `{site}` cannot migrate")));
         assert_eq!((through(&releases), &*effects().concat()), ((Upgraded::Moved, PAID.to_owned()), calls));
     }
 }

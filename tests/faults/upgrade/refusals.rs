@@ -333,7 +333,7 @@ fn refusal(releases: &[AnyWorkflow]) -> String {
 fn the_check_and_the_move_give_the_same_reason() {
     for (releases, expected) in [
         (released!(first, kept_longer), "#[upgrade(from = \"cd054f88\", var = tax)]"),
-        (released!(first, ships_first), "`note` now comes before this site, so a moved run would skip it"),
+        (released!(first, ships_first), "`note` now comes before this site, so a migrated run would skip it"),
         (released!(ships_first, first), "would repeat it"),
         (released!(first, other_signal), "the signal has another type"),
         (released!(asks_early, asks_early_for_more), "the signal of `answer` has another type"),

@@ -26,7 +26,7 @@ fn a_run_waits_for_its_cleanup_and_status_links_the_two() {
     assert!(doctor.code == Some(2) && doctor.stdout.contains(key.as_str().unwrap()), "{}", doctor.stdout);
     with(&["redrive", key.as_str().unwrap()]);
     assert_eq!(with(&["status", key.as_str().unwrap(), "--json"]).json()["redrives"], 1);
-    assert!(with(&["cancel", key.as_str().unwrap()]).stderr.contains("it is given up"));
+    assert!(with(&["cancel", key.as_str().unwrap()]).stderr.contains("it is abandoned"));
     assert_eq!(with(&["doctor"]).code, Some(0));
 }
 

@@ -135,6 +135,17 @@ fn finds_runs_by_tags_and_prints_keys_that_can_be_typed() {
 }
 
 #[test]
+fn overview_and_definition_print_the_same_version() {
+    let store = Store::new();
+    store.order("one", "ada", "", &[]);
+
+    let definition = run(ORDERS, &["definition"]).stdout;
+    let hash = definition.lines().find_map(|line| line.trim().strip_prefix("version")).expect(&definition);
+    let overview = store.ask(&["overview"]).stdout;
+    assert!(overview.contains(&format!("this version, {:.8}, deployment ", hash.trim())), "{overview}");
+}
+
+#[test]
 fn counts_first_and_changes_each_run_of_a_filter_once() {
     let store = Store::new();
     let outage = store.path("outage");

@@ -24,7 +24,7 @@ fn a_page_is_written_of_a_run_that_ends_and_of_one_that_has_ended() {
     let traced = run(WORD_COUNT, &args);
     assert_eq!((traced.code, &*traced.stdout), (Some(0), ""), "{traced:?}");
     let traced = fs::read_to_string(&file).unwrap();
-    assert!(traced.contains("Estimated from the run's rows"), "{traced}");
+    assert!(traced.contains("Estimated from the run's state"), "{traced}");
     assert_eq!(billed(&traced, "invocations"), billed(&ended, "invocations"));
 }
 

@@ -57,7 +57,7 @@ pub(crate) enum Command {
         after_help = "Examples:\n  cargo jointlambda destroy\n  cargo jointlambda destroy --stage dev --stores"
     )]
     Destroy(DestroyArgs),
-    /// Make the secret that events and tickets are signed with
+    /// Create the secret that signs invocations and tickets
     #[command(
         after_help = KEY_HELP,
         subcommand_required = true,
@@ -178,12 +178,12 @@ const BUILD_EXAMPLES: &str = "Examples:
 
 What is written into the output directory (target/jointlambda/WORKFLOW):
   aws/main.tf.json             the root: provider, variables, and a module for each of the following
-  aws/command-policy.json      the policy for the key of the workflow's command
-  aws/key-policy.json          the policy for the key of functions and workers on other clouds
+  aws/command-policy.json      the policy for the access key of the workflow's CLI
+  aws/key-policy.json          the policy for the access key of functions and workers on other clouds
   aws/role-policy.json         with `--module`: the policy for a role of your own
   aws/store/                   table and bucket, which all deployments of the workflow share
   aws/DEPLOYMENT/              the functions of one deployment, with their zip and their settings: of one
-                               definition, with the tables of its clouds
+                               version, with the tables of its clouds
   .jointlambda.json            which files were written
   .gitignore                   keeps Terraform's state and secrets out of git: commit the rest
   jointlambda.toml             a copy of the package's settings, to which `build` adds the names of the stores

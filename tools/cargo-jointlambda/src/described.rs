@@ -454,7 +454,7 @@ pub(crate) fn check_same(one: &DescribedProgram, other: &DescribedProgram) -> Re
         return Ok(());
     }
     Err(Trouble::new(format!(
-        "the binaries are of different definitions of `{}`: `{}` of {}, `{}` of {}",
+        "the binaries are of different versions of `{}`: `{}` of {}, `{}` of {}",
         names.0,
         one.bin,
         a.hash(),

@@ -140,7 +140,7 @@ pub(crate) fn deployed_text(report: &Value, programs: &Programs) -> String {
 
 pub(crate) fn heading(described: &Described) -> String {
     format!(
-        "{}, deployment {}, definition {}, jointlambda {}\n\n",
+        "{}, deployment {}, version {}, jointlambda {}\n\n",
         described.workflow(),
         described.deployment(),
         described.hash(),

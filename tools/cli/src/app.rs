@@ -123,7 +123,7 @@ impl AppProgram {
                 .subcommand_help_heading("Workflows")
                 .disable_help_subcommand(true)
         });
-        Ok(Command::new(self.name)
+        let command = Command::new(self.name)
             .about(format!("The application {}, with the workflows {}", self.name, names.join(", ")))
             .after_help(format!(
                 "Examples:\n  {program} run {} --help\n  {program} list --store runs",
@@ -132,7 +132,8 @@ impl AppProgram {
             .subcommand_required(true)
             .arg_required_else_help(true)
             .disable_help_subcommand(true)
-            .subcommands(verbs))
+            .subcommands(verbs);
+        Ok(crate::help::with_groups(command))
     }
 
     fn names(&self) -> Vec<&'static str> {

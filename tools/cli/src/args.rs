@@ -31,10 +31,10 @@ pub(super) struct RunArgs {
     /// Start the runs that an event would start: a file with the JSON that the cloud delivers, or `-` for stdin
     #[arg(long = "event", id = "run-event", value_name = "FILE|-", conflicts_with_all = ["input", "id"])]
     pub(super) event: Option<String>,
-    /// The idempotency key that names the run; a fresh one unless given
+    /// The run key (default: a new one). Repeating a run key does not start a second run
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     pub(super) id: Option<String>,
-    /// Keep rows and objects in this directory, so that the run can be resumed by its key
+    /// Keep the run state in this directory, so that the run can be resumed by its run key
     #[arg(long, value_name = "DIR")]
     pub(super) store: Option<PathBuf>,
     #[cfg(feature = "deployed")]
@@ -54,10 +54,10 @@ pub(super) struct RunArgs {
     /// Print the whole result, and the table of usage and cost
     #[arg(long = "full", id = FULL, conflicts_with = "json")]
     pub(super) full: bool,
-    /// Also write a page about the run, for a browser: one file that needs nothing else
+    /// Also write an HTML report of the run, as one self-contained file
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
-    /// Put the result on that page, with its pictures
+    /// Include the result and its pictures in the HTML report
     #[arg(long = "show-values", id = "run-show-values", requires = "html")]
     pub(super) show_values: bool,
     /// Only start the run, and print its key
@@ -118,7 +118,7 @@ impl Times {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct StoredRun {
-    /// The idempotency key that names the run, or its id
+    /// The run key, or the run's id
     #[arg(
         value_name = "KEY",
         required_unless_present = "id",
@@ -126,7 +126,7 @@ pub(super) struct StoredRun {
         allow_negative_numbers = true
     )]
     key: Option<String>,
-    /// The same as a flag, as `run` has it
+    /// The run key as a flag, as for `run`
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     id: Option<String>,
     #[command(flatten)]
@@ -145,7 +145,7 @@ impl StoredRun {
 pub(super) struct ListArgs {
     #[command(flatten)]
     pub(super) at: At,
-    /// Also list runs that have ended, as `--status`, `--tag` and `--error` do. Except on PostgreSQL, this reads all rows
+    /// Also list runs that have ended, as `--status`, `--tag` and `--error` do. Except on PostgreSQL, this scans the whole table
     #[arg(long)]
     pub(super) all: bool,
     #[command(flatten)]
@@ -187,7 +187,7 @@ pub(super) struct TraceArgs {
     /// Print one JSON object: every call, when it was dispatched and when it was committed
     #[arg(long)]
     pub(super) json: bool,
-    /// Write a page about the run instead, for a browser: one file that needs nothing else
+    /// Write an HTML report of the run instead, as one self-contained file
     #[arg(long, value_name = "FILE", conflicts_with = "json")]
     pub(super) html: Option<PathBuf>,
     #[command(flatten)]
@@ -224,7 +224,7 @@ impl From<ResumeArgs> for AgainArgs {
 pub(super) struct AgainArgs {
     #[command(flatten)]
     pub(super) run: StoredRun,
-    /// Continue it on this definition, if it has another one of the lock file
+    /// Continue the run on this version, if the run is on another version of the lock file
     #[arg(long)]
     pub(super) upgrade: bool,
     /// How long the services take: none, tokyo, wan or realistic
@@ -340,15 +340,15 @@ pub(super) fn command(
         .about("Print the status of a run and of each of its steps")
         .after_help(format!("Example:\n  {name} status monday --store runs"));
     let result = ResultArgs::augment_args(Command::new("result"))
-        .about("Print what a run returned, without its input")
+        .about("Print what a run returned")
         .after_help(format!("Example:\n  {name} result monday --store runs"));
     let list = ListArgs::augment_args(Command::new("list"))
-        .about("List the runs that have not ended, or all")
+        .about("List the open runs, or all runs")
         .after_help(format!(
             "Examples:\n  {name} list --store runs\n  {name} list --store runs --status failed --since 2h\n  {name} list --store runs --all --json"
         ));
     let trace = TraceArgs::augment_args(Command::new("trace"))
-        .about("Draw when each call of a run was dispatched and committed, and where")
+        .about("Draw a timeline of a run's calls, or export the run as a trace")
         .after_help(format!(
             "Examples:\n  {name} trace monday --store runs\n  {name} trace monday --store runs --html monday.html\n  {name} trace monday --store runs --otlp http://127.0.0.1:4318"
         ));
@@ -361,7 +361,7 @@ pub(super) fn command(
         .about("Send a signal to a waiting run")
         .after_help(format!("Example:\n  {name} signal TICKET --value true --store runs"));
     let cancel = StoredRun::augment_args(Command::new("cancel"))
-        .about("Cancel a run: nothing more of it is started")
+        .about("Cancel a run, so that it starts no further calls")
         .arg(
             Arg::new("skip-cleanup")
                 .long("skip-cleanup")
@@ -374,7 +374,7 @@ pub(super) fn command(
         ));
     let cancel = bulk::augment(cancel, &["key", "id"]);
     let purge = StoredRun::augment_args(Command::new("purge"))
-        .about("Remove all that is kept of a run that has ended; its key can then be used again")
+        .about("Delete the data of a run that has ended, which frees its run key")
         .arg(
             Arg::new("series")
                 .long("series")
@@ -400,10 +400,10 @@ pub(super) fn command(
         ));
     let purge = bulk::augment(purge, &["key", "id", "series"]);
     let resume = named(ResumeArgs::augment_args(Command::new("resume")))
-        .about("Resume a run that stopped half-way, without its input")
+        .about("Continue a run whose process was stopped, and wait for its end")
         .after_help(format!("Example:\n  {name} resume monday --store runs"));
     let redrive = named(AgainArgs::augment_args(Command::new("redrive")))
-        .about("Continue a run that failed, returned an `Err` or was cancelled, keeping what was committed")
+        .about("Retry a failed or cancelled run from where it stopped")
         .after_help(format!("Examples:\n  {name} redrive monday --store runs\n  {name} redrive --error timeout --since 2h --store runs"));
     let redrive = bulk::augment(redrive, &["key", "id", "deadline", "retention"]);
     let graph =
@@ -411,12 +411,12 @@ pub(super) fn command(
             "Examples:\n  {name} graph\n  {name} graph --format svg -o workflow.svg\n  {name} graph --data"
         ));
     let plan = PlanArgs::augment_args(Command::new("plan"))
-        .about("Find the best cloud for each function, by what runs took")
+        .about("Find the best cloud for each function, from the times of earlier runs")
         .after_help(format!(
             "Examples:\n  {name} plan --store runs\n  {name} plan --input input.json --deadline 3s --quantile p95\n  {name} plan --store runs --what-if FUNCTION=CLOUD\n  {name} plan --store runs --budget 0.40/1000 --apply"
         ));
     let show = DefinitionArgs::augment_args(Command::new("definition"))
-        .about("Print the clouds, functions and successor table of the workflow")
+        .about("Print the version, clouds, functions and successor table of the workflow")
         .after_help(format!("Examples:\n  {name} definition\n  {name} definition --json"));
     let about = if definition.doc.is_empty() {
         format!("The workflow `{}`", definition.name)
@@ -463,7 +463,7 @@ pub(super) fn command(
     ]);
     #[cfg(feature = "ui")]
     let command = command.subcommand(super::ui::command(&name));
-    Ok(command)
+    Ok(crate::help::with_groups(command))
 }
 
 /// The name of the flag for the full report. A program's own `--full` keeps its meaning.
@@ -516,7 +516,7 @@ fn run_command(
         examples.push(format!("{} --skip-time", examples[0]));
     }
     let run = yielding(RunArgs::augment_args(own), augment)
-        .about("Run the workflow on embedded clouds, in this process")
+        .about("Start a run, wait for its end, and print its result")
         .after_help(format!("Examples:\n  {}", examples.join("\n  ")));
 
     let needs_input = !has_flags && !definition.params.is_empty();

@@ -42,7 +42,7 @@ pub(super) const CLOCK_OFF_MS: u64 = 10_000;
 pub(super) struct DoctorArgs {
     #[command(flatten)]
     at: At,
-    /// Also scan all rows for open runs of other versions, where the run index cannot list them
+    /// Also scan the whole table for open runs of other versions, where the run index cannot list them
     #[arg(long)]
     all: bool,
     /// Print one JSON object
@@ -379,7 +379,7 @@ fn cleanups(CleanupTrouble { failed, stuck }: &CleanupTrouble) -> impl Iterator<
         (
             failed,
             "these cleanup runs have failed",
-            "`status` says why; mend that and `redrive` them, or `cancel` them to give up",
+            "`status` says why; fix the cause and `redrive` them, or `cancel` them to give up",
         ),
         (
             stuck,
@@ -412,14 +412,14 @@ fn rights(answers: &[StoreProbe]) -> Vec<Finding> {
     all
 }
 
-/// Checks whether events are signed, and whether an old secret can be removed.
+/// Checks whether invocations are signed, and whether an old secret can be removed.
 fn secrets(seen: &Seen, now: u64) -> Finding {
     let count = match seen.secrets {
         _ if seen.shares_secret == Some(false) => {
             return Finding::problem(
                 About::Secrets,
-                "this command and the workers have different secrets, or only one of them has any",
-                "give both the same JOINTLAMBDA_KEYS: workers drop an event that is not signed with theirs",
+                "this CLI and the workers have different secrets, or only one of them has any",
+                "give both the same JOINTLAMBDA_KEYS: workers drop an invocation that is not signed with their secret",
             );
         }
         0 => {
@@ -429,11 +429,11 @@ fn secrets(seen: &Seen, now: u64) -> Finding {
                 "make one with `cargo jointlambda key new`; JOINTLAMBDA_KEYS and Terraform's `keys` take it",
             );
         }
-        1 if seen.shares_secret.is_some() => return Finding::good(About::Secrets, "events are signed"),
+        1 if seen.shares_secret.is_some() => return Finding::good(About::Secrets, "invocations are signed"),
         1 => {
             return Finding::good(
                 About::Secrets,
-                "this command signs its events; no worker says which secret it has",
+                "this CLI signs its invocations; no worker says which secret it has",
             );
         }
         count => count,
@@ -536,7 +536,8 @@ fn unread() -> Finding {
 
 fn unchecked(runs: u64) -> Option<Finding> {
     let text = format!("{} open runs of versions without workers were not read here", figures::count(runs));
-    let todo = "workers try each of them after a release, and this command then names those that cannot move";
+    let todo =
+        "workers try each of them after a release, and this command then names those that cannot migrate";
     (runs > 0).then(|| Finding::note(About::Versions, text, todo))
 }
 
@@ -550,7 +551,7 @@ fn versions(keys: &Keys) -> Finding {
     Finding::note(
         About::Versions,
         format!("{} {are} open: {}", number(keys), some_named(keys)),
-        "keep the functions of those versions until these have ended; with a lock file, `upgrade` moves them",
+        "keep the functions of those versions until these have ended; with a lock file, `upgrade` migrates them",
     )
 }
 
@@ -564,7 +565,7 @@ fn old_tables(open: &Result<Keys, String>) -> Option<Finding> {
                 number(keys),
                 some_named(keys)
             ),
-            "they cannot move here, so keep the workers or functions of those tables until they have ended",
+            "they cannot migrate here, so keep the workers or functions of those tables until they have ended",
         )),
         Err(why) => Some(Finding::problem(
             About::Versions,

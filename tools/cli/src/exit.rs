@@ -45,7 +45,7 @@ impl Trouble {
 
     /// A command line that could not be parsed. `usage` is the command with the help.
     pub(super) fn of_the_command_line(error: &clap::Error, usage: &str) -> Self {
-        let advice = advice(error).map(str::to_owned);
+        let advice = advice(error);
         let text = error.render().to_string();
         let end = ["\nUsage:", "\nFor more information"].iter().filter_map(|part| text.find(part)).min();
         let mut lines =
@@ -140,22 +140,32 @@ pub(super) fn one_line(text: &str) -> String {
 }
 
 /// Advice for the command lines that newcomers try first.
-fn advice(error: &clap::Error) -> Option<&'static str> {
-    let names = |kind, wanted| {
-        error.get(kind).is_some_and(|named| named.to_string().split(", ").any(|name| name == wanted))
-    };
-    match error.kind() {
-        ErrorKind::InvalidSubcommand if names(ContextKind::InvalidSubcommand, "ui") => {
-            Some("`ui` needs the feature `ui` of jointlambda")
+fn advice(error: &clap::Error) -> Option<String> {
+    const NEEDS_A_CLOUD: &str = "needs the feature of a cloud: `aws`, `aliyun` or `server`";
+
+    let named = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let (command, argument) = (named(ContextKind::InvalidSubcommand), named(ContextKind::InvalidArg));
+    let has_clouds = cfg!(feature = "deployed");
+
+    Some(match (error.kind(), command.as_str()) {
+        (ErrorKind::InvalidSubcommand, "ui") => "`ui` needs the feature `ui` of jointlambda".to_owned(),
+        (ErrorKind::InvalidSubcommand, "logs" | "token" | "quorum") if !has_clouds => {
+            format!("`{command}` {NEEDS_A_CLOUD}")
         }
-        ErrorKind::InvalidSubcommand if names(ContextKind::InvalidSubcommand, "logs") => {
-            Some("`logs` needs the feature of a cloud: `aws`, `aliyun` or `server`")
+        (ErrorKind::InvalidSubcommand, "retry") => "`redrive` retries a run that has failed".to_owned(),
+        (ErrorKind::InvalidSubcommand, "migrate") => "`upgrade` migrates open runs".to_owned(),
+        (ErrorKind::UnknownArgument, _) if argument == "--target" && !has_clouds => {
+            format!("`--target` {NEEDS_A_CLOUD}")
         }
-        ErrorKind::MissingRequiredArgument if names(ContextKind::InvalidArg, "--store <DIR>") => Some(
-            "`run --store DIR` keeps runs, and this command needs the same directory; for a deployment, pass `--target`",
-        ),
-        _ => None,
-    }
+        (ErrorKind::MissingRequiredArgument, _) if argument.contains("--store <DIR>") => {
+            let how = if has_clouds { "" } else { "build with the feature of its cloud, and " };
+            format!(
+                "`run --store DIR` keeps runs, and this command needs the same directory; \
+                 for a deployment, {how}pass `--target`"
+            )
+        }
+        _ => return None,
+    })
 }
 
 /// The command whose `--help` explains a command line: the program, with those first `words` that are subcommands.
@@ -197,8 +207,12 @@ mod tests {
             Trouble::of_the_command_line(&error, "program").hint.unwrap_or_default()
         };
         assert!(hint("ui").starts_with("`ui` needs the feature `ui`"), "{}", hint("ui"));
-        assert!(hint("logs").starts_with("`logs` needs the feature of a cloud"), "{}", hint("logs"));
+        for command in ["logs", "token", "quorum"] {
+            let names_feature = hint(command).contains("needs the feature of a cloud");
+            assert_eq!(names_feature, !cfg!(feature = "deployed"), "{}", hint(command));
+        }
         assert!(hint("list").starts_with("`run --store DIR` keeps runs"), "{}", hint("list"));
+        assert!(hint("retry").starts_with("`redrive`"), "{}", hint("retry"));
         assert_eq!(hint("xyz"), "see `program --help`");
     }
 }

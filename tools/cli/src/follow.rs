@@ -50,7 +50,7 @@ pub(super) struct FollowArgs {
 /// The command, and its help.
 pub(super) fn command(name: &str) -> Command {
     FollowArgs::augment_args(Command::new("follow"))
-        .about("Print what the functions of a run emit to a stream, until the run ends")
+        .about("Print a stream of a run, until the run ends")
         .after_help(format!("Example:\n  {name} follow KEY STREAM --store runs"))
 }
 

@@ -20,6 +20,7 @@ mod event;
 mod exit;
 mod filter;
 mod follow;
+mod help;
 mod input;
 mod interrupt;
 mod json;

@@ -26,7 +26,7 @@ pub(super) struct LimitArgs {
     action: Action,
     /// The name of the limit. Only `list` needs none
     name: Option<String>,
-    /// Only this key, and not all
+    /// Only this limit key, instead of all limit keys
     key: Option<String>,
     #[command(flatten)]
     at: At,
@@ -46,7 +46,7 @@ pub(super) struct LimitArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum Action {
-    /// Print the numbers, the rules, and the keys with the longest queues
+    /// Print the numbers, the rules, and the limit keys with the longest queues
     List,
     /// Replace numbers, in all versions
     Set,

@@ -23,20 +23,20 @@ use crate::{
 /// `lock`.
 #[derive(Debug, Args)]
 pub(super) struct LockArgs {
-    /// Write nothing, and fail if the file is stale, or if open runs could not move
+    /// Write nothing, and fail if the file is stale, or if open runs could not migrate
     #[arg(long, conflicts_with_all = ["new", "forget"])]
     check: bool,
-    /// Record a new definition, also if the edit could go in place
+    /// Record a new version, even if the edit could go in place
     #[arg(long)]
     new: bool,
-    /// Remove a definition that has no open runs any more
+    /// Remove a version that has no open runs any more
     #[arg(long, value_name = "HASH")]
     forget: Vec<String>,
 }
 
 pub(super) fn command(name: &str) -> Command {
     LockArgs::augment_args(Command::new("lock"))
-        .about("Record this source in the lock file, and check that open runs can follow")
+        .about("Record this version in the lock file, and check that open runs can migrate")
         .after_help(format!("Examples:\n  {name} lock\n  {name} lock --check"))
 }
 
@@ -99,7 +99,7 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
         let mut file = before.clone();
         let recorded = described.record(&mut file, args.new).map_err(|error| match error {
             Error::Unknown(_) => {
-                trouble(&error).hint("after a rollback to that definition, remove the functions that name it")
+                trouble(&error).hint("after a rollback to that version, remove the functions that name it")
             }
             _ => trouble(&error),
         })?;
@@ -186,20 +186,20 @@ fn untranslated_copies(function: &Function, all: &[Function], reviews: &[Review]
 fn headline(file: &File, recorded: &Recorded) -> String {
     let hash = file.current;
     match recorded {
-        Recorded::First => format!("recorded the first definition, {hash}"),
-        Recorded::Known => format!("the definition {hash} is up to date"),
+        Recorded::First => format!("recorded the first version, {hash}"),
+        Recorded::Known => format!("the version {hash} is up to date"),
         Recorded::InPlace(changed) if !changed.is_empty() => format!(
-            "recorded an edit in place: the definition stays {hash}\nnote: open runs keep `{}` as the old code has computed it; if the new code must not use that, write an `#[upgrade]` function",
+            "recorded an edit in place: the version stays {hash}\nnote: open runs keep `{}` as the old code has computed it; if the new code must not use that, write an `#[upgrade]` function",
             changed.join("`, `")
         ),
         Recorded::InPlace(_) => {
-            format!("recorded an edit in place: the definition stays {hash}, and no run has to move")
+            format!("recorded an edit in place: the version stays {hash}, and no run has to migrate")
         }
-        Recorded::New(kept) if kept.is_empty() => format!("recorded the new definition {hash}"),
+        Recorded::New(kept) if kept.is_empty() => format!("recorded the new version {hash}"),
         Recorded::New(kept) => {
-            format!("recorded the new definition {hash}, whose runs also keep `{}`", kept.join("`, `"))
+            format!("recorded the new version {hash}, whose runs also keep `{}`", kept.join("`, `"))
         }
-        Recorded::Rollback => format!("went back to the definition {hash}"),
+        Recorded::Rollback => format!("went back to the version {hash}"),
     }
 }
 

@@ -72,7 +72,7 @@ fn other_version(told: &Told) -> String {
     };
     let RunReport { started_at, deadline, .. } = told.report;
     format!(
-        "{}started {}, deadline {}\nit belongs to another version of the workflow, whose command shows its steps\n",
+        "{}started {}, deadline {}\nit belongs to another version of the workflow, whose CLI shows its steps\n",
         headline(&told.report, told.error()),
         time(started_at),
         time(deadline)
@@ -171,7 +171,7 @@ pub(super) fn cancel(run: &StoredRun, matches: &ArgMatches, cli: &Cli) -> Result
         ended @ (Status::Failed(_) | Status::Err)
             if crate::children::names_a_cleanup_run("cancel", matches) =>
         {
-            say(format!("run {key} {ended}; it is given up, and `doctor` no longer reports it"));
+            say(format!("run {key} {ended}; it is abandoned, and `doctor` no longer reports it"));
             Ok(ExitCode::SUCCESS)
         }
         ended if skips_cleanup && cleanup.is_some() => {
@@ -210,7 +210,7 @@ pub(super) fn purge(run: &StoredRun, mode: RepairMode, cli: &Cli) -> Result<Exit
     })?;
     purged.map_err(|error| match error {
         PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::of(&error)
-            .hint("or as soon as the process that has the store open has ended: its events end with it"),
+            .hint("or as soon as the process that has the store open has ended: its invocations end with it"),
         error => Trouble::of(&error),
     })?;
 
@@ -309,7 +309,7 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
         text.push_str(&format!("; its version is {}", report.version_name));
     }
     if report.moves > 0 {
-        text.push_str("; it has moved from another definition");
+        text.push_str("; it has migrated from another version");
     }
     if report.redrives > 0 {
         let times = if report.redrives == 1 { "time" } else { "times" };
@@ -333,7 +333,7 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     text.extend(report.cleans_up.as_ref().map(|run| format!("it cleans up after {run}\n")));
     for version in &report.unknown_versions {
         text.push_str(&format!(
-            "its steps on version {version} are left out: this binary does not have that definition\n"
+            "its steps on version {version} are left out, because this binary does not know that version\n"
         ));
     }
     for unseen in &report.unseen {

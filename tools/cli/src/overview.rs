@@ -3,6 +3,7 @@
 use std::{fmt::Write as _, process::ExitCode, time::Duration};
 
 use clap::{Args, Command};
+use jointlambda_lock::Hash;
 use jointlambda_runtime::{Client, Overview, Period};
 use serde::Serialize;
 
@@ -36,13 +37,16 @@ struct Document {
 #[derive(Serialize)]
 struct OfWorkflow {
     workflow: &'static str,
+    /// The hash of this binary's version, which `definition` prints in full.
+    #[serde(skip)]
+    hash: Hash,
     #[serde(flatten)]
     overview: Overview,
 }
 
 pub(super) fn command(name: &str) -> Command {
     OverviewArgs::augment_args(Command::new("overview"))
-        .about("Print runs and failures over time, frequent errors, queues, workers and versions")
+        .about("Summarise recent runs, errors, queues, workers and versions")
         .after_help(format!("Example:\n  {name} overview --store runs --last 7d"))
 }
 
@@ -51,7 +55,8 @@ pub(super) fn overview(args: &OverviewArgs, all: &[Cli]) -> Result<ExitCode, Tro
     for cli in args.at.with_runs(all) {
         let asked = args.at.ask(cli, Use::Look, async |client: &Client| client.overview(args.last).await);
         let overview = runtime.block_on(asked)?.map_err(|error| Trouble::of(&error))?;
-        workflows.push(OfWorkflow { workflow: cli.definition().name, overview });
+        let definition = cli.definition();
+        workflows.push(OfWorkflow { workflow: definition.name, hash: Hash(definition.hash), overview });
     }
     print(&match args.json {
         true => json::document(crate::name_of(all), Document { workflows })?,
@@ -60,7 +65,7 @@ pub(super) fn overview(args: &OverviewArgs, all: &[Cli]) -> Result<ExitCode, Tro
     Ok(ExitCode::SUCCESS)
 }
 
-fn text(OfWorkflow { workflow, overview }: &OfWorkflow) -> String {
+fn text(OfWorkflow { workflow, hash, overview }: &OfWorkflow) -> String {
     let over_time = |name: &str, of: fn(&Period) -> u64| {
         let counts = || overview.periods.iter().map(of);
         let highest = counts().max().unwrap_or(0).max(1);
@@ -74,10 +79,15 @@ fn text(OfWorkflow { workflow, overview }: &OfWorkflow) -> String {
     let mut row = |name: &str, count, about| rows.push(vec![name.to_owned(), figures::count(count), about]);
     for (at, version) in overview.versions.iter().enumerate() {
         let workers = version.workers.map(|workers| format!(", workers: {workers}")).unwrap_or_default();
+        let which = match (at, version.locked_hash()) {
+            (0, _) => format!("this version, {hash}"),
+            (_, Some(other)) => format!("another version, {other}"),
+            (_, None) => "another version".to_owned(),
+        };
         row(
             "open",
             version.open_runs,
-            format!("{} version, {}{workers}", if at == 0 { "this" } else { "another" }, version.name),
+            format!("{which}, deployment {}{workers}", version.short_deployment()),
         );
     }
     for queue in overview.queues.iter().flatten().filter(|queue| queue.depth > 0) {

@@ -49,7 +49,7 @@ pub(super) fn write(
     let source = source(definition);
     let run = Run { definition, id, report, error, value, bill, source: source.as_deref(), now: now() };
     fs::write(file, jointlambda_page::file(&run)).map_err(|error| not_written(file, &error))?;
-    say(format!("the page of the run is in {}", file.display()));
+    say(format!("the HTML report of the run is in {}", file.display()));
     Ok(())
 }
 

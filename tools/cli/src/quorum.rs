@@ -49,7 +49,7 @@ enum Action {
 /// The command; `name` is that of the program.
 pub(super) fn command(name: &str) -> Command {
     QuorumArgs::augment_args(Command::new("quorum"))
-        .about("Set up the three stores with which runs survive the loss of a cloud")
+        .about("Set up three stores, so that runs survive the loss of any cloud")
         .after_help(format!("Examples:\n  {name} quorum init --settings jointlambda.toml"))
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn check_deployed(at: &Deployed, cli: &Cli) -> Result<(), Troub
         cli.definition().name,
         one_line(&why)
     ))
-    .hint("apply it, and start its workers if it has any; with the settings of an earlier deployment, use the command of that deployment"))
+    .hint("apply it, and start its workers if it has any; with the settings of an earlier deployment, use the CLI of that deployment"))
 }
 
 /// The findings about the functions on each cloud. Workers cannot be asked.
@@ -87,8 +87,8 @@ fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding
         }
         Ok(Some(Reach::OtherSecret {})) => Finding::problem(
             About::Secrets,
-            format!("{functions} do not have the secret of this command"),
-            "give both the same JOINTLAMBDA_KEYS: functions drop an event that is not signed with theirs",
+            format!("{functions} do not have the signing secret of this CLI"),
+            "give both the same JOINTLAMBDA_KEYS: functions drop an invocation that is not signed with their secret",
         ),
         Ok(None | Some(Reach::StillStarting {})) => {
             Finding::note(About::Rights, format!("{functions} cannot say what they reach"), EARLIER)

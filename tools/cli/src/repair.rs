@@ -60,7 +60,7 @@ struct RepairArgs {
     /// Edit this child, which has ended, and redrive the run with it
     #[arg(long, value_name = "KEY|WORKFLOW", allow_hyphen_values = true, conflicts_with = "fail")]
     child: Option<String>,
-    /// Also take a run of another definition in the lock file. Names are those of this one
+    /// Also accept a run of another version in the lock file. Use the names of this version
     #[arg(long)]
     upgrade: bool,
 }
@@ -89,12 +89,12 @@ pub(super) struct ForkArgs {
 pub(super) fn commands(name: &str) -> [Command; 2] {
     let repair = RepairArgs::augment_args(StoredRun::augment_args(Command::new("repair")))
         .group(ArgGroup::new("edits").args(["set", "give", "fail", "back_to"]).multiple(true).required(true))
-        .about("Change the variables of a run, or give or fail one of its calls, and continue it")
+        .about("Edit a run's variables or the result of a call, and continue the run")
         .after_help(format!(
             "`status KEY --show-values` prints the names.\n\nExamples:\n  {name} repair monday --set 'ship::address.zip=\"10115\"' --why 'ticket 812' --dry-run --store runs\n  {name} repair --error 'unknown carrier' --set 'carrier=\"dhl\"' --why 'incident 7' --store runs"
         ));
     let fork = ForkArgs::augment_args(Command::new("fork"))
-        .about("Start a new run from an earlier call of another one. This repeats effects")
+        .about("Start a new run from an earlier call of a run, which repeats effects")
         .after_help(format!("Example:\n  {name} fork monday --from quote --id monday-2 --set total=1500 --why 'wrong price' --store runs"));
     [bulk::augment(repair, &["key", "id"]), fork]
 }

@@ -559,8 +559,9 @@ pub(super) fn not_run(error: &EmbeddedError) -> Trouble {
         }
         EmbeddedError::Run(RunError::Cancelled) => return cancelled(),
         EmbeddedError::Run(RunError::OtherDeployment(_))
-        | EmbeddedError::Redrive(RedriveError::OtherDeployment(_)) => Trouble::of(error)
-            .hint("with a lock file, `upgrade` moves an open run here, and `redrive --upgrade` a failed one"),
+        | EmbeddedError::Redrive(RedriveError::OtherDeployment(_)) => Trouble::of(error).hint(
+            "with a lock file, `upgrade` migrates an open run here, and `redrive --upgrade` a failed one",
+        ),
         EmbeddedError::Redrive(RedriveError::Child { why, .. })
             if matches!(**why, RedriveError::OtherDeployment(_)) =>
         {

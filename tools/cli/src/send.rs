@@ -23,7 +23,7 @@ use crate::{
 /// `send`.
 #[derive(Debug, Args)]
 pub(super) struct SendArgs {
-    /// The idempotency key that names the run
+    /// The run key
     #[arg(value_name = "KEY", allow_negative_numbers = true)]
     key: String,
     /// The name of the topic

@@ -115,7 +115,7 @@ fn send(url: &str, lines: Vec<String>, spans: &[Span]) -> Result<(), Trouble> {
     traces.dedup();
     let names: Vec<_> = traces.iter().map(ToString::to_string).collect();
     let count = figures::count(spans.len() as u64);
-    say(format!("{count} spans are in the trace {}", names.join(", and after a move or a redrive in ")));
+    say(format!("{count} spans are in the trace {}", names.join(", and after a migration or a redrive in ")));
     Ok(())
 }
 

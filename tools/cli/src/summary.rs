@@ -16,8 +16,8 @@ pub(super) fn summary(definition: &Definition) -> String {
     }
     let home = definition.clouds.get(usize::from(definition.home)).map_or("", |cloud| cloud.name);
     let facts = [
-        ("definition", format!("{:016x}", definition.hash)),
-        ("run rows", format!("on {home}")),
+        ("version", format!("{:016x}", definition.hash)),
+        ("run state", format!("on {home}")),
         (
             "bounds",
             format!(
@@ -108,14 +108,14 @@ fn node_cells(definition: &Definition, node: &NodeDef, fan_in: Option<NodeIndex>
             let home = definition.clouds.get(usize::from(home)).map_or("?", |cloud| cloud.name);
             let branches = branches.map_or("branches".to_owned(), |branches| format!("{branches} branches"));
             match (wait, first) {
-                (Some(WaitKind::Time), _) => format!("waits for a time, with a row on {home}"),
-                (Some(WaitKind::PreciseTime), _) => format!("waits for a precise time, with a row on {home}"),
-                (Some(WaitKind::Answers), _) => format!("waits for signals, with a row on {home}"),
-                (Some(WaitKind::Child), _) => format!("starts a child run, with a row on {home}"),
-                (Some(WaitKind::Message), _) => format!("waits for a message, with a row on {home}"),
-                (Some(WaitKind::Send), _) => format!("sends a message, with a row on {home}"),
-                (Some(WaitKind::Write), _) => format!("writes a row on {home}"),
-                (Some(WaitKind::Call), _) => format!("waits for a call and a time, with a row on {home}"),
+                (Some(WaitKind::Time), _) => format!("waits for a time, with state on {home}"),
+                (Some(WaitKind::PreciseTime), _) => format!("waits for a precise time, with state on {home}"),
+                (Some(WaitKind::Answers), _) => format!("waits for signals, with state on {home}"),
+                (Some(WaitKind::Child), _) => format!("starts a child run, with state on {home}"),
+                (Some(WaitKind::Message), _) => format!("waits for a message, with state on {home}"),
+                (Some(WaitKind::Send), _) => format!("sends a message, with state on {home}"),
+                (Some(WaitKind::Write), _) => format!("saves state on {home}"),
+                (Some(WaitKind::Call), _) => format!("waits for a call and a time, with state on {home}"),
                 (None, None) => format!("fan-in of {branches} on {home}"),
                 (None, Some(UNTIL_ERR)) => format!("fan-in of {branches} on {home}, or of the first `Err`"),
                 (None, Some(first)) => {

@@ -67,7 +67,7 @@ pub(super) struct UiArgs {
 /// The command, and its help.
 pub(super) fn command(name: &str) -> Command {
     UiArgs::augment_args(Command::new("ui"))
-        .about("View runs in a browser, and act on them")
+        .about("Serve the web UI, which shows runs and lets you act on them")
         .after_help(format!("Example:\n  {name} ui --store runs"))
 }
 

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// `upgrade`.
 #[derive(Debug, Args)]
 pub(super) struct UpgradeArgs {
-    /// The runs to move; all open runs of other definitions unless given
+    /// The runs to migrate (default: all open runs of other versions)
     #[arg(value_name = "KEY", allow_negative_numbers = true)]
     keys: Vec<String>,
     #[command(flatten)]
@@ -65,7 +65,7 @@ struct Entry<'a> {
 
 pub(super) fn command(name: &str) -> Command {
     UpgradeArgs::augment_args(Command::new("upgrade"))
-        .about("Move the open runs of other definitions to this one, and their children")
+        .about("Migrate the open runs of other versions to this version, with their children")
         .after_help(format!(
             "Examples:\n  {name} upgrade --dry-run --store runs\n  {name} upgrade monday --store runs"
         ))
@@ -124,18 +124,18 @@ pub(super) fn upgrade(args: &UpgradeArgs, all: &[Cli]) -> Result<ExitCode, Troub
     print(&if args.json {
         json::document(crate::name_of(all), Document { dry_run: args.dry_run, truncated, runs })?
     } else if runs.is_empty() && is_rest_done {
-        "no run of another definition is open\n".to_owned()
+        "no run of another version is open\n".to_owned()
     } else {
         moved.iter().map(|(cli, runs)| table(cli, runs, args.dry_run, all.len() > 1)).collect()
     })?;
     if refused > 0 {
-        Err(Trouble::new(format!("{} cannot move", figures::runs(refused)))
+        Err(Trouble::new(format!("{} cannot migrate", figures::runs(refused)))
             .hint("a refused run is unchanged: keep its binary running"))
     } else if !unlocked.is_empty() {
-        Err(Trouble::new(format!("{} cannot move without a lock file", unlocked.join(" and ")))
+        Err(Trouble::new(format!("{} cannot migrate without a lock file", unlocked.join(" and ")))
             .hint("keep the old binary running until they have ended"))
     } else if busy > 0 && !args.dry_run {
-        Err(Trouble::new(format!("{} did not move yet", figures::runs(busy)))
+        Err(Trouble::new(format!("{} did not migrate yet", figures::runs(busy)))
             .hint("old workers are in a call: stop them and repeat this, or pass `--wait`"))
     } else {
         none_left(elsewhere).map(|()| ExitCode::SUCCESS)
@@ -152,7 +152,7 @@ fn none_left(elsewhere: Vec<Result<Option<String>, RunError>>) -> Result<(), Tro
     if left.is_empty() {
         return Ok(());
     }
-    Err(Trouble::new(format!("{} cannot move from an earlier home table", left.join(" and ")))
+    Err(Trouble::new(format!("{} cannot migrate from an earlier home table", left.join(" and ")))
         .hint("keep the old functions until they have ended; `--settings` takes the jointlambda.toml in the folder of their deployment"))
 }
 
@@ -213,7 +213,7 @@ async fn save(args: &UpgradeArgs, client: &Client) -> Result<(), Trouble> {
     let run = client.run_named(key).await.map_err(|error| Trouble::of(&error))?;
     let saved = client.save(&run).await.map_err(|fault| Trouble::of(&fault))?;
     let saved = saved
-        .ok_or_else(|| Trouble::new("`--save` takes a waiting run of another definition in the lock file"))?;
+        .ok_or_else(|| Trouble::new("`--save` takes a waiting run of another version in the lock file"))?;
     fs::write(file, saved)
         .map_err(|error| Trouble::new(format!("failed to write {}: {error}", file.display())))
 }
@@ -233,13 +233,13 @@ fn table(cli: &Cli, runs: &[RunUpgrade], is_dry_run: bool, names_workflow: bool)
             let place = if sites.is_empty() { String::new() } else { format!(" at {}", sites.join(" and ")) };
             let example = typable(keys[0]);
             let outcome = match outcome {
-                Upgraded::Moved if is_dry_run => "can move".to_owned(),
-                Upgraded::Moved => "moved".to_owned(),
+                Upgraded::Moved if is_dry_run => "can migrate".to_owned(),
+                Upgraded::Moved => "migrated".to_owned(),
                 Upgraded::Busy => format!("in a call, such as `{example}`"),
                 Upgraded::Refused { why, help } => {
                     format!("refused, such as `{example}`: {}\n      help: {help}", one_line(why))
                 }
-                _ => "ended, or on this definition".to_owned(),
+                _ => "ended, or on this version".to_owned(),
             };
             _ = writeln!(text, "  {}{place}: {outcome}", figures::runs(keys.len()));
         }

@@ -95,9 +95,7 @@ impl Cause {
             Cause::RunRow => {
                 ("run row", "a function reads the row of its run, to see whether it is still open")
             }
-            Cause::Redrive => {
-                ("redrive", "a move to a new release, a redrive, a repair or a fork copies the open steps")
-            }
+            Cause::Redrive => ("redrive", "a migration, a redrive, a repair or a fork copies the open steps"),
         }
     }
 }
@@ -172,7 +170,10 @@ pub fn render(workflow: AnyWorkflow, settings: &Settings) -> String {
         );
     }
     if settings.quorum.is_empty() {
-        notes.push("There is no quorum. One would copy every stored value to its three stores.".to_owned());
+        notes.push(
+            "The settings have no quorum. A quorum would copy every stored value to its three stores."
+                .to_owned(),
+        );
     }
     let parts = [table(&rows), table(&Vec::from_iter(legend)), notes];
     let parts = parts.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n") + "\n");

@@ -98,7 +98,7 @@ pub(crate) fn table(definition: &Definition, bill: &Bill) -> Markup {
             }
             p.note { (match bill.basis {
                 Basis::Counted => "Counted by embedded clouds, with the prices of the real ones.",
-                Basis::Estimated => "Estimated from the run's rows: without objects, traffic between clouds, and deliveries in vain.",
+                Basis::Estimated => "Estimated from the run's state, without objects, traffic between clouds and repeated deliveries.",
             }) }
         }
     }

@@ -27,8 +27,8 @@ pub(crate) fn table(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Ma
             h2 { "Calls" span #found role="status" {} }
             form.filters #filters {
                 input type="search" name="text" placeholder="Name, index or error" aria-label="Name, index or error";
-                select name="node" aria-label="Node" {
-                    option value="" { "all nodes" }
+                select name="node" aria-label="Step" {
+                    option value="" { "all steps" }
                     @for (node, name) in &nodes { option value=(node) { (name) } }
                 }
                 select name="state" aria-label="State" {

@@ -39,11 +39,12 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
                 div { dt { "started" } dd { (time(calls.from)) } }
                 div { dt { @if has_ended { "took" } @else { "runs for" } } dd { (figures::duration(took)) } }
                 @if !has_ended { div { dt { "deadline" } dd { (time(report.deadline)) } } }
-                @if report.moves > 0 { div { dt { "moved" } dd { (times(report.moves)) } } }
+                @if report.moves > 0 { div { dt { "migrated" } dd { (times(report.moves)) } } }
                 @if report.redrives > 0 { div { dt { "redriven" } dd { (times(report.redrives)) } } }
                 div { dt { "run id" } dd { code { (run.id.to_string()) } } }
                 div { dt { "trace id" } dd { code { (report.trace_id.to_string()) } } }
-                div { dt { "version" } dd { code { (report.version_name) } } }
+                // Without a lock file, a run knows only the id of its deployment.
+                div { dt { @if run.definition.lock.is_some() { "version" } @else { "deployment" } } dd { code { (report.version_name) } } }
             }
             @if let Status::Failed(failure) = &report.status {
                 p.trouble dir="auto" { (cut(&failure.to_string())) }
@@ -51,13 +52,13 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Mark
             @if let Some(error) = run.error { p.trouble dir="auto" { (cut(error)) } }
             @if report.has_no_worker { p.trouble { "No worker runs the version of this run." } }
             @if report.is_of_another_version && report.instances.is_empty() {
-                p.note { "The run belongs to another version of the workflow, whose page shows its steps." }
+                p.note { "The run belongs to another version of the workflow, whose web UI shows its steps." }
             } @else {
                 @if report.instances.iter().any(|step| step.definition.is_some()) {
                     p.note { "Steps of other versions are drawn where this version has them." }
                 }
                 @for version in &report.unknown_versions {
-                    p.note { "Its steps on version " (version) " are left out: this binary does not have that definition." }
+                    p.note { "Its steps on version " (version) " are left out, because this binary does not know that version." }
                 }
             }
             (progress(calls))

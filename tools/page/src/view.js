@@ -130,7 +130,7 @@
       fact("sent", `${took(since)} after the start`);
       if (queue >= 0) fact("in a queue", took(queue));
       if (ran >= 0) fact(queue >= 0 ? "ran" : "since it was sent", took(ran));
-      if (queue >= 0 && ran >= 0) fact("decided", `${took(since + queue + ran)} after the start`);
+      if (queue >= 0 && ran >= 0) fact("committed", `${took(since + queue + ran)} after the start`);
       if (delivery > 1) fact("delivery", delivery);
       if (attempts > 1) fact("attempts", attempts);
       fact("needs", of.needs);
@@ -276,7 +276,7 @@
       news.onmessage = heard;
       news.addEventListener("end", () => { news.close(); news = null; });
       news.addEventListener("trouble", (event) => tell(JSON.parse(event.data)));
-      news.onerror = () => tell("The command does not answer: it may have ended. This page is as it was then.");
+      news.onerror = () => tell("The web UI's server does not respond, and may have stopped. This page is no longer updated.");
     };
     listen();
     // Disconnect a hidden page: a browser allows only a few connections to one server.

@@ -265,7 +265,7 @@ pub enum Action {
 #[non_exhaustive]
 pub enum Refused {
     /// No run was started with this key, or its rows have expired.
-    #[error("there is no run `{0}`: its rows may have expired")]
+    #[error("there is no run `{0}`: the run may have expired")]
     NoSuchRun(String),
     /// The error of the clouds or the store, with advice.
     #[error("{0}")]

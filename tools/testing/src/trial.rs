@@ -408,7 +408,7 @@ impl<'c> Trials<'c> {
                 .expect("it was read before")
                 .restore(&harness.sweeper, self.conditions.run_key())
                 .await
-                .map_err(|why| format!("the run cannot move: {why}"))?,
+                .map_err(|why| format!("the run cannot migrate: {why}"))?,
         };
         drop(starting);
         canceller.into_iter().for_each(|canceller| canceller.spawn(harness, run.clone()));

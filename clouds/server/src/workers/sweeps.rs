@@ -62,7 +62,7 @@ impl Sweeps {
         if versions != Some(0)
             && let Err(why) = locked.check()
         {
-            tracing::error!(workflow = self.runtime.definition().name, %why, "open runs of other versions may be unable to move");
+            tracing::error!(workflow = self.runtime.definition().name, %why, "open runs of other versions may be unable to migrate");
         }
         if versions > Some(1) { TAKEOVERS_PER_SWEEP } else { 1 }
     }

@@ -52,13 +52,15 @@ pub(crate) enum ForkRefusal {
     HasCompensations,
     #[error("the run has reached no call {} outside of branches and `within`; those calls are {}", listed([.wanted]), listed(.titles))]
     NoSuchCall { wanted: String, titles: Vec<String> },
-    #[error("the run's large values were deleted when it returned, moved or was redriven: start another run")]
+    #[error(
+        "the run's large values were deleted when it returned, migrated or was redriven: start another run"
+    )]
     Gone,
     #[error(
         "`{variable}` waits for a signal at `{step}`, and its ticket leads to the old run: fork from another call"
     )]
     LiveAnswer { variable: &'static str, step: String },
-    #[error("this definition does not have that call: fork from another one")]
+    #[error("this version does not have that call: fork from another one")]
     CallIsGone,
     #[error("{0}")]
     Context(String),

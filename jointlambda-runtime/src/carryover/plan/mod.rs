@@ -185,7 +185,7 @@ pub(super) fn of_move<'a>(open: &'a OpenRun<'_>) -> BoxFuture<'a, Result<Plan, O
         let Source { runtime, run, .. } = open.source;
         // A run of this definition moves only to finish what has begun, or for a redrive, which counts for itself.
         if !runtime.owns(run) && is_at_link_limit(runtime, run).await? {
-            let why = format!("the run was moved {MAX_REDRIVES} times");
+            let why = format!("the run was migrated {MAX_REDRIVES} times");
             return Err(Refusal { why, help: "let it end on its own binary".to_owned() }.into());
         }
 

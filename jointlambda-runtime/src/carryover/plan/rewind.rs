@@ -84,7 +84,7 @@ impl<'a> Planner<'a> {
             match self.assemble(&mut search, term, children).await {
                 Err(RedriveError::Fault(Fault::Store(StoreError::Corrupt(_)))) => {
                     Err(RedriveError::NoWayBack(
-                        "the large values of that step were deleted when the run moved or was redriven"
+                        "the large values of that step were deleted when the run migrated or was redriven"
                             .to_owned(),
                     ))
                 }

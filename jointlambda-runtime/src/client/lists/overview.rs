@@ -83,6 +83,20 @@ pub struct VersionLoad {
     pub workers: Option<u64>,
 }
 
+impl VersionLoad {
+    /// The first digits of the version's hash. Without a lock file, runs know only their deployment.
+    #[doc(hidden)]
+    pub fn locked_hash(&self) -> Option<&str> {
+        (self.name != self.short_deployment()).then_some(&self.name)
+    }
+
+    /// The first digits of the deployment's id, as `cargo jointlambda` prints them.
+    #[doc(hidden)]
+    pub fn short_deployment(&self) -> String {
+        format!("{:.8}", self.deployment)
+    }
+}
+
 impl<W> Client<W> {
     /// The overview of about the `last` span of time. Except on PostgreSQL, this reads the whole table.
     ///

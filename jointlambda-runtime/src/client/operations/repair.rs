@@ -78,7 +78,7 @@ pub enum RepairError {
     Refused(String),
     /// The run is in a call, or is changing.
     #[error(
-        "the run or one of its branches is in a call, or it is moving: repeat this when all branches wait or have ended; only the run's own version can give or fail an open call"
+        "the run or one of its branches is in a call, or the run is migrating: repeat this when all branches wait or have ended; only the run's own version can give or fail an open call"
     )]
     Busy,
     /// Something else has continued the run first: its function, a redrive, a move or another repair.
@@ -419,7 +419,7 @@ impl From<RedriveError> for RepairError {
                 )
             }
             RedriveError::TooOften => RepairError::Refused(format!(
-                "the run was moved, redriven or repaired {MAX_REDRIVES} times: fork it"
+                "the run was migrated, redriven or repaired {MAX_REDRIVES} times: fork it"
             )),
             RedriveError::Fault(fault) => RepairError::Fault(fault),
             RedriveError::NoSuchRun(run) => RepairError::NoSuchRun(run),
@@ -441,7 +441,7 @@ impl From<RunError> for RepairError {
 impl From<OtherDeployment> for RepairError {
     fn from(other: OtherDeployment) -> Self {
         RepairError::Refused(format!(
-            "{other}, or repair it with `--upgrade` if the lock file has its definition"
+            "{other}, or repair it with `--upgrade` if the lock file has its version"
         ))
     }
 }

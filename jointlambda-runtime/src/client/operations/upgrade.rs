@@ -78,14 +78,14 @@ pub enum Upgraded {
 pub enum UpgradeError {
     /// The workflow has no lock file.
     #[error(
-        "the workflow has no lock file, so its runs cannot move: write `#[workflow(lock = \"NAME.lock\")]`"
+        "the workflow has no lock file, so its runs cannot migrate: write `#[workflow(lock = \"NAME.lock\")]`"
     )]
     NoLock,
     /// The lock file is damaged or stale.
     #[error("{0}")]
     Lock(String),
     /// Nothing would continue the runs. AWS and Alibaba Cloud cannot tell.
-    #[error("no worker runs this version: start one, and then move runs to it")]
+    #[error("no worker runs this version: start one, and then migrate runs to it")]
     NoWorker,
     /// There is no such run.
     #[error("there is no run {0}")]

@@ -242,7 +242,7 @@ impl Described {
         let name = self.code.links.topics[topic].name;
         let unknown = || Refusal {
             why: format!("a message of `{name}` has a type that the lock file does not have"),
-            help: "restore its definition there, and run `lock`".to_owned(),
+            help: "restore the run's version there, and run `lock`".to_owned(),
         };
         let file = self.file().map_err(|_| unknown())?;
         let from = file
@@ -303,7 +303,7 @@ fn over(bound: &str) -> Refusal {
 
 fn misfit() -> Refusal {
     Refusal {
-        why: "the run does not fit its definition in the lock file".to_owned(),
+        why: "the run does not fit its version in the lock file".to_owned(),
         help: "restore the file from version control".to_owned(),
     }
 }

@@ -102,7 +102,8 @@ pub struct OpenSignals {
 }
 
 impl Kept {
-    const DELETED: Kept = Kept::Missing("large values are deleted when a run returns, moves or is redriven");
+    const DELETED: Kept =
+        Kept::Missing("large values are deleted when a run returns, migrates or is redriven");
     pub(crate) const OF_FORK: Kept =
         Kept::Missing("a fork begins at a call, so only its source has an input");
     const IN_LINE: Kept = Kept::Missing("values between `pure` calls are not stored");

@@ -184,7 +184,7 @@ fn a_run_at_a_step_that_an_edit_removes_stays_on_its_version() {
 
     write_stubs::<first::Review>(package.folder.path());
     dev.line_with(&["1 migrated"]);
-    dev.line_with(&["note:", "`sleep", "cannot move"]);
+    dev.line_with(&["note:", "`sleep", "cannot migrate"]);
     dev.line_with(&["note: some runs stay on their version"]);
 
     approve(&url);

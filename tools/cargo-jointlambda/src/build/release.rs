@@ -40,7 +40,7 @@ pub(crate) fn locks(programs: &Programs, is_dry_run: bool) -> Result<Vec<String>
                 fs::write(path, text).map_err(|error| Trouble::of(format!("write {name}"), &error))?;
             }
             notes.push(format!(
-                "{} the first definition in {name}: commit that file",
+                "{} the first version in {name}: commit that file",
                 if is_dry_run { "would record" } else { "recorded" }
             ));
         }
@@ -100,7 +100,7 @@ pub(super) fn check_pruning(programs: &Programs, out: &Path, changes: &[Change])
             typable(&key)
         ))
         .hint(
-            "let the runs end that have moved; or pass `--force`, if signals come through a URL of your own",
+            "let the migrated runs end; or pass `--force`, if signals come through a URL of your own",
         ),
     })
 }

@@ -75,7 +75,7 @@ fn programs_that_disagree_are_refused() {
     let stale = with(|described| described.definition.hash += 1).unwrap_err();
     assert_eq!(
         stale,
-        "error: the binaries are of different definitions of `two_seas`: `two-seas-aws` of \
+        "error: the binaries are of different versions of `two_seas`: `two-seas-aws` of \
          fedc4567012389ab, `two-seas-aliyun` of fedc4567012389ac\n\
          hint: compile both from the same sources, with the same features: `build` does so without \
          `--compiled`\n"

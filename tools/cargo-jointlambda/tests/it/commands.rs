@@ -14,7 +14,7 @@ fn describe_says_what_would_be_deployed() {
     let text = project.run(&["describe", "--profile", "dev"]).ok();
     assert!(
         text.starts_with(
-            "two-seas, deployment 0123456789abcdef, definition fedcba9876543210, jointlambda 0.1.0\n"
+            "two-seas, deployment 0123456789abcdef, version fedcba9876543210, jointlambda 0.1.0\n"
         ),
         "{text}"
     );

@@ -163,7 +163,7 @@ fn programs_that_disagree() {
     project.build(&[]);
     project.redefine();
     let error = refused(&project, &[]);
-    let what = "error: the binaries are of different definitions of `two_seas`: `two-seas-aws` of \
+    let what = "error: the binaries are of different versions of `two_seas`: `two-seas-aws` of \
                 edcba98765432100, `two-seas-aliyun` of fedcba9876543210\n";
     assert!(error.starts_with(what), "{error}");
     assert!(error.contains("compile both from the same sources, with the same features"), "{error}");

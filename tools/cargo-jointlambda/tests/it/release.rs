@@ -62,7 +62,7 @@ fn an_empty_lock_file_is_filled_and_a_stale_one_refused() {
         r#""definition": {"#,
         r#""lock": { "path": "seas.lock", "first": { "Ok": "the text" } }, "definition": {"#,
     );
-    assert!(project.build(&[])["notes"].to_string().contains("recorded the first definition in seas.lock"));
+    assert!(project.build(&[])["notes"].to_string().contains("recorded the first version in seas.lock"));
     assert_eq!(fs::read_to_string(project.path("seas.lock")).unwrap(), "the text");
     project.replace("src/aws.json", r#""Ok": "the text""#, r#""Err": "run `lock`""#);
     assert!(project.run(&["build", "--profile", "dev"]).error().contains("seas.lock: run `lock`"));

@@ -212,7 +212,7 @@ impl Job {
                 @if phase == Phase::Counted {
                     h1 { (title) "?" }
                     @if matches!(self.action, Action::Change(Bulk::Redrive) | Action::Repair(_)) && app.runs.definition().lock.is_some() {
-                        p.note { "Runs of other versions move to this one." }
+                        p.note { "Runs of other versions migrate to this version." }
                     }
                     ul {
                         @for run in self.keys.iter().take(MAX_NAMED) { li { (link(run)) } }

@@ -74,7 +74,7 @@ impl Session {
 
     /// Checks that a form of this server has sent this token.
     pub(crate) fn check_form(&self, form: &str) -> Result<(), Refusal> {
-        let why = "The form is not one of this server: go back, and load the page again.";
+        let why = "This form did not come from this server. Go back, and reload the page.";
         if is_same(form, &self.form) { Ok(()) } else { Err(Refusal(StatusCode::FORBIDDEN, why.to_owned())) }
     }
 }
@@ -117,7 +117,7 @@ fn admit(session: &Session, request: &Request) -> Result<Option<Response>, Refus
     let headers = request.headers();
     let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
     if !text(header::HOST).is_some_and(|host| session.is_here(host)) {
-        return Err(refused("This server accepts only the host 127.0.0.1."));
+        return Err(refused("This server accepts only the hosts 127.0.0.1 and localhost."));
     }
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let origin = text(header::ORIGIN).and_then(|origin| origin.strip_prefix("http://"));
@@ -133,7 +133,7 @@ fn admit(session: &Session, request: &Request) -> Result<Option<Response>, Refus
     if !session.knows(headers) {
         return Err(Refusal(
             StatusCode::UNAUTHORIZED,
-            "Open the URL that the command has printed: it has a token in it.".to_owned(),
+            "Open the URL that the CLI has printed, because that URL contains the token.".to_owned(),
         ));
     }
     Ok(None)

@@ -130,7 +130,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
 
     // The table of the quorum has no run of an earlier deployment.
     both.project.build(&["--prune"]).fails_with("needs the earlier deployment");
-    both.project.command::<Second>("upgrade").fails_with("2 runs of `order` cannot move");
+    both.project.command::<Second>("upgrade").fails_with("2 runs of `order` cannot migrate");
     both.project.command_with::<Second>(&old_settings, "upgrade").ok();
     both.finish::<Second>("first", &old_settings, 112).await;
     both.project.build(&["--prune"]).fails_with("the run `second` needs the earlier deployment");

@@ -61,7 +61,7 @@ async fn the_alerts_are_valid_and_their_counters_begin_at_zero() {
 async fn doctor_and_the_metrics_show_a_secret_that_the_workers_lack() {
     let shop = Shop::open("").await;
     let (is_well, said) = shop.operate("one", &["doctor"]);
-    assert!(is_well && said.contains("events are signed"), "{said}");
+    assert!(is_well && said.contains("invocations are signed"), "{said}");
     let (is_well, said) = shop.operate("other", &["doctor"]);
     assert!(!is_well && said.contains("different secrets"), "{said}");
     assert!(shop.operate("other", &["run", "--detach", "--input", &item("tea")]).0);

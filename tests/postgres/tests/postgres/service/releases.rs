@@ -130,6 +130,13 @@ async fn orders_stay_open_through_three_releases_and_a_rollback() {
         assert_eq!((shop.moved(release, "--dry-run"), shop.blocks_a_prune(release)), (moved, moved > 0));
         let early = shop.upgrade(release, "--wait").output().expect("it was built");
         assert_eq!(String::from_utf8_lossy(&early.stderr).contains("no worker runs this version"), moved > 0);
+
+        // The lock file names the earlier version, so `overview` prints its hash before its deployment.
+        let at = ["--target", "server", "--database", &shop.server.address()];
+        let overview = output(command(release).args(["overview", "order"]).args(at)).0;
+        let other = overview.split_once("another version, ").map(|(_, name)| name);
+        assert_eq!(other.is_some_and(|name| !name.starts_with("deployment")), moved > 0, "{overview}");
+
         let old = std::mem::replace(&mut service, shop.release(release).await);
         assert_eq!(shop.moved(release, "--wait"), moved);
         assert!(old.program.terminate().success());
