@@ -156,6 +156,9 @@ fn has_try(outline: &[Outline]) -> bool {
 /// The legend for the mark of a `?`.
 const TRY: &str = "an Err ends the run there, or the branch";
 
+/// The mark of a `?` after a title in words. A bare `?` would turn the title into a question.
+const THEN_TRY: &str = ", then `?`";
+
 /// An early exit, such as `return`, in words. `None` for other parts.
 pub fn jump(part: &Outline) -> Option<String> {
     match part {

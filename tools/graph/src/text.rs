@@ -1,7 +1,7 @@
 //! Draws a workflow as a text tree in the order of the source, with placements in a column on the right.
 
 use super::{
-    ONE_INSTANCE, TRY, begins_with, bounded, has_try, join_title, jump, map_title, needs, one_line,
+    ONE_INSTANCE, THEN_TRY, TRY, begins_with, bounded, has_try, join_title, jump, map_title, needs, one_line,
     placement, signature, stretches,
 };
 use jointlambda_runtime::definition::{Definition, NodeIndex, Outline};
@@ -92,6 +92,7 @@ impl Tree<'_> {
             self.line(indent, is_last, (&format!("{name} {within}"), tried), note);
             return;
         }
+        let then_try = if tried.is_empty() { "" } else { THEN_TRY };
         match part {
             Outline::Call { node } => {
                 let (name, note) = self.call(*node);
@@ -102,12 +103,12 @@ impl Tree<'_> {
             }
             Outline::Map { node, over, body } => {
                 let title = map_title(self.definition, *node, over);
-                let inside = self.line(indent, is_last, (&title, tried), String::new());
+                let inside = self.line(indent, is_last, (&title, then_try), String::new());
                 self.sequence(&inside, body);
             }
             Outline::Join { node, branches } => {
                 let title = join_title(self.definition, *node);
-                let inside = self.line(indent, is_last, (title, tried), String::new());
+                let inside = self.line(indent, is_last, (title, then_try), String::new());
                 for (at, branch) in branches.iter().enumerate() {
                     let is_last = at + 1 == branches.len();
                     self.arm(&inside, is_last, &format!("branch {}", at + 1), branch);

@@ -3,8 +3,8 @@
 
 use super::{
     super::{
-        ONE_INSTANCE, ONE_PROCESS, Piece, bounded, colours, join_title, jump, map_title, needs, one_line,
-        placement, stretches, way_past,
+        ONE_INSTANCE, ONE_PROCESS, Piece, THEN_TRY, bounded, colours, join_title, jump, map_title, needs,
+        one_line, placement, stretches, way_past,
     },
     paint::Paper,
 };
@@ -146,10 +146,11 @@ impl Block {
             _ if !is_tried => {}
             Kind::Call { lines, .. } => lines[0].push('?'),
             Kind::Wait(text) => text.push('?'),
-            Kind::Frame { title, .. }
-            | Kind::Map { title, .. }
-            | Kind::Join { title, .. }
-            | Kind::Choice { title, .. } => title.push('?'),
+            Kind::Frame { title, .. } | Kind::Choice { title, .. } => title.push('?'),
+            Kind::Map { title, .. } | Kind::Join { title, .. } => {
+                title.push_str(THEN_TRY);
+                block.width = block.width.max(text_width(title) + 2.0 * (PADDING + SHEET));
+            }
             Kind::Pill(_) | Kind::Sequence(_) | Kind::Loop { .. } => {}
         }
         block
