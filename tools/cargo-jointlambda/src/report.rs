@@ -140,10 +140,9 @@ pub(crate) fn deployed_text(report: &Value, programs: &Programs) -> String {
 
 pub(crate) fn heading(described: &Described) -> String {
     format!(
-        "{}, deployment {}, version {}, jointlambda {}\n\n",
+        "{}, deployment {}, jointlambda {}\n\n",
         described.workflow(),
         described.deployment(),
-        described.hash(),
         described.runtime_version
     )
 }

@@ -98,7 +98,10 @@ fn a_run_says_which_lost_cloud_it_waits_for_and_with_the_state_at_home_needs_tha
     let settings = package.path("jointlambda.toml");
     fs::write(&settings, format!("state = 'home'\n{}", fs::read_to_string(&settings).unwrap())).unwrap();
     dev.line_with(&["1 migrated"]);
-    dev.line_with(&["Released"]);
+    let released = dev.line_with(&["Released"]);
+    let id = released.split(' ').skip_while(|word| *word != "deployment").nth(1).expect(&released);
+    let overview = package.cli("overview").ok();
+    assert!(overview.contains(&format!("deployment {}", id.trim_end_matches(','))), "{released}\n{overview}");
 
     package.tool("dev down ALI --all").ok();
     package.tool("dev upload Cargo.toml clips/in/continues").ok();

@@ -12,12 +12,7 @@ const OUT: &str = "target/jointlambda/two-seas";
 fn describe_says_what_would_be_deployed() {
     let project = Project::new();
     let text = project.run(&["describe", "--profile", "dev"]).ok();
-    assert!(
-        text.starts_with(
-            "two-seas, deployment 0123456789abcdef, version fedcba9876543210, jointlambda 0.1.0\n"
-        ),
-        "{text}"
-    );
+    assert!(text.starts_with("two-seas, deployment 0123456789abcdef, jointlambda 0.1.0\n"), "{text}");
     assert!(text.contains("join       AWS    two-seas-01234567-join     2048 MB  120 s"), "{text}");
     assert!(text.contains("cut        AWS    two-seas-01234567-cut      512 MB   60 s     ALI\n"), "{text}");
     assert!(text.contains("(sweeper)  AWS    two-seas-01234567-sweeper  256 MB"), "{text}");

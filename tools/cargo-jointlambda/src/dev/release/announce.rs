@@ -8,7 +8,6 @@ use jointlambda_text::shell_word;
 use super::Release;
 use crate::{
     deploy::{say, summary},
-    described::short,
     dev::clouds::Clouds,
     terraform::entrance::PUBLIC_URLS,
 };
@@ -65,8 +64,9 @@ impl Release {
 
     pub(in crate::dev) fn announce(&self, took: Duration) {
         let described = self.programs.workflows.iter().filter_map(|workflow| workflow.described.first());
-        let versions = Vec::from_iter(described.map(|described| short(&described.hash()).to_owned()));
-        say(&format!("Released the version {} after {:.1} s.", versions.join(", "), took.as_secs_f64()));
+        // `overview` shows the same id. The hash would differ from the CLI's, because it also covers the settings.
+        let ids = Vec::from_iter(described.map(|described| described.short_deployment()));
+        say(&format!("Released the deployment {} after {:.1} s.", ids.join(", "), took.as_secs_f64()));
         self.notes.iter().for_each(|note| say(&format!("note: {note}")));
     }
 
