@@ -25,6 +25,8 @@ pub(crate) fn told(written: &Written, fate: &Fate) -> String {
     for _ in 0..ROUNDS {
         let Ok(block) = syn::parse_str::<Block>(&body) else { break };
         let mut smaller = smaller(&block);
+        // Some variants are no Rust, such as a `let … else` whose value has become a block.
+        smaller.retain(|body| syn::parse_str::<Block>(body).is_ok());
         smaller.sort_by_key(String::len);
         // Takes candidates from the whole range, because the smallest one rarely works.
         let step = smaller.len().div_ceil(AT_ONCE).max(1);

@@ -35,10 +35,13 @@ impl Rewriter<'_> {
                 return Some(moved);
             }
             head = match head {
-                Expr::Call(call) => matches!(*call.func, Expr::Path(_)).then(|| call.args.first_mut())??,
+                Expr::Call(call) => {
+                    matches!(unwrapped(&call.func), Expr::Path(_)).then(|| call.args.first_mut())??
+                }
                 Expr::Assign(assign) => &mut assign.right,
                 Expr::Await(awaited) => &mut awaited.base,
                 Expr::ForLoop(looped) => &mut looped.expr,
+                Expr::Group(fragment) => &mut fragment.expr,
                 Expr::If(branch) => &mut branch.cond,
                 Expr::Let(binding) => &mut binding.expr,
                 Expr::Match(matched) => &mut matched.expr,

@@ -61,6 +61,43 @@ fn a_fragment_keeps_its_precedence() {
     assert_eq!(run::<pricing::Price>(10).unwrap(), [20, 200, 20, 20, 4, 3, 1, 5]);
 }
 
+macro_rules! postponing {
+    ($n:ident, $future:ident, $awaited:expr, $joined:expr, $wrap:path) => {
+        #[jointlambda::workflow_mod]
+        mod postponing {
+            use futures_util::future::join_all;
+            use jointlambda::prelude::*;
+
+            const HOME: Cloud = Cloud::server("home");
+
+            #[workflow]
+            pub(super) async fn postpone($n: u32) -> (u32, Vec<u32>, Option<u32>) {
+                let $future = double($n);
+                let first = $awaited;
+
+                let $future = (0..$n).map(|index| double(index));
+                let all = $joined.await;
+
+                let $future = double(first);
+                let last = $wrap($future.await);
+                (first, all, last)
+            }
+
+            #[function]
+            async fn double(n: u32) -> u32 {
+                2 * n
+            }
+        }
+    };
+}
+
+postponing!(n, future, future.await, join_all(future), Some);
+
+#[test]
+fn a_fragment_may_await_the_future_of_the_let_before_it() {
+    assert_eq!(run::<postponing::Postpone>(3).unwrap(), (6, vec![0, 2, 4], Some(12)));
+}
+
 macro_rules! counting {
     ($n:ident, $first:block, $second:expr, $arm:block) => {
         #[jointlambda::workflow_mod]
