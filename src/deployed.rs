@@ -16,7 +16,8 @@ pub const PLATFORMS: &[Platform] = &[
 
 /// A client of the workflow `W` where it is deployed, as `settings` say: the content of the
 /// `jointlambda.toml` that `cargo jointlambda build` writes, with its `deadline` and `retention`. What it sends is signed with the secret in
-/// `JOINTLAMBDA_KEYS`. Nothing is connected yet. Keys for AWS are renewed before they expire.
+/// `JOINTLAMBDA_KEYS`. Nothing is connected yet. Before the client first starts or changes a run, it compares that secret with the
+/// deployment's, and fails if they differ. On a cloud, that invokes the sweeper once. Keys for AWS are renewed before they expire.
 /// Those for Alibaba Cloud are looked up once: make a new client before temporary ones expire.
 ///
 /// # Errors

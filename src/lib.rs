@@ -305,10 +305,11 @@ pub use jointlambda_runtime::{
     App, Cause, Client, Cloud, Error, ErrorChain, Failed, Fault, Fusion, Limit, NotSent, Object, Options,
     Result, RunError, StartError, Status, Tick, Travel, Workflow,
     backend::{StoreError, Transaction, TransactionError},
+    cache,
     child::{Child, Successor, child},
     cleanup::{AbortReason, Aborted, Cleanup, add_compensation},
     context,
-    current::{CurrentCall, call},
+    current::{CurrentCall, call, direct_call},
     envelope::Failure,
     id::RunId,
     keys::{Keys, NoSecret},
@@ -416,13 +417,13 @@ pub mod events {
 pub mod runs {
     pub use jointlambda_runtime::{
         Activity, Asking, BadBookmark, Bookmark, ChildReport, CleanupReport, CleanupState, Condition,
-        EditKind, EditRecord, ErrorGroup, FailedAttempt, Filter, FollowError, Follower, ForkSource,
-        InstanceReport, InstanceState, Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED, NoTicket,
-        OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period, PurgeError,
-        Rate, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError, RunList, RunRepair,
-        RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport, SendError, Series,
-        Shown, SignalError, Stall, StepValues, UnseenCloud, UpgradeError, UpgradeMode, Upgraded, ValuesOf,
-        VersionLoad, WaitsFor,
+        DeadlineError, EditKind, EditRecord, ErrorGroup, FailedAttempt, Filter, FollowError, Follower,
+        ForkSource, InstanceReport, InstanceState, Kept, LimitError, LimitNumbers, LimitReport, MAX_UPGRADED,
+        NoTicket, OpenFanOut, OpenSignals, OtherDeployment, Overlap, Overview, ParentRun, Part, Period,
+        PurgeError, Rate, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError, RunList,
+        RunRepair, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError, ScheduleReport,
+        SendError, Series, Shown, SignalError, Stall, StepValues, UnseenCloud, UpgradeError, UpgradeMode,
+        Upgraded, ValuesOf, VersionLoad, WaitsFor,
         backend::{KeyLoad, LimitChange, LimitRule, LimitWait, Queue, Timestamp},
         envelope::LimitKey,
         id::DeploymentId,
@@ -453,13 +454,13 @@ pub mod language {
 #[cfg_attr(doc, doc(hidden))] // Otherwise rustc would name them by their private paths.
 pub mod rules {
     pub use jointlambda_runtime::private::{
-        AllOk, Amount, AnyTime, Argument, Carried, Claim, ErrorsKeepTheirTypes, Fallible, Fine, FromResidual,
-        Indexed, InitError, Lend, Machine, Main, NotShared, NotSharedByBranches, Ordered, Owned, PointInTime,
-        Receives, Returned, ReturnedAs, SameMethod, Scalars, Stays, Stored, Travels, Whole, Wrong,
-        as_returned, contender, count_elements, encoded, fail_fast_ok, is_no_cell, is_no_lock, is_not_shared,
-        is_ordered, is_owned, is_program, is_whole, lend, list, make, may_downcast, outcomes, read, receive,
-        returns, right_first, same_method, sends, start, start_batch, start_unless, stays, travels,
-        type_made, var, with_pause, word,
+        AllOk, Amount, AnyTime, Argument, Carried, Claim, ErrorsKeepTheirTypes, ErrorsStayInSight, Fallible,
+        Fine, FromResidual, Indexed, InitError, Lend, Machine, Main, NotShared, NotSharedByBranches, Ordered,
+        Owned, PointInTime, Receives, Returned, ReturnedAs, SameMethod, Scalars, Stays, Stored, Travels,
+        Whole, Wrong, as_returned, contender, count_elements, encoded, fail_fast_ok, is_no_cell, is_no_lock,
+        is_not_shared, is_ordered, is_owned, is_program, is_whole, lend, list, make, may_downcast,
+        may_pass_on, outcomes, read, receive, returns, right_first, same_method, sends, start, start_batch,
+        stays, travels, type_made, var, with_pause, with_unless, word,
     };
 }
 

@@ -85,26 +85,23 @@ fn program<W: Workflow>(show: Show<W::Output>) -> Program<W> {
     program
 }
 
-/// Workers that run beside a command, with the database at `address`.
+/// Workers that run beside a command, with the database at `address`. They take only the command's own `runs`.
 #[cfg(feature = "server")]
 fn start_workers(
     workflow: AnyWorkflow,
     address: String,
-    policies: jointlambda_deploy::Policies,
+    file: Option<String>,
+    runs: jointlambda_runtime::runtime::OwnRuns,
 ) -> jointlambda_cli::workers::Starting {
     Box::pin(async move {
         use crate::server::{Ended, Settings, Workers};
-        // They may have taken calls of other runs, and must finish those: an interrupted call may fail its run.
+        // They may have begun calls of detached runs, and must finish those: an interrupted call may fail its run.
         // No other workers exist for large functions.
         let grace = std::time::Duration::MAX;
         let workers = std::sync::Arc::new(
             Workers::start_any(
                 workflow.into(),
-                Settings::database(address)
-                    .policies(policies)
-                    .grace(grace)
-                    .memory_mb(u64::MAX)
-                    .without_schedules(),
+                Settings::of_command(address, file).grace(grace).memory_mb(u64::MAX).limited_to(runs),
             )
             .await?,
         );

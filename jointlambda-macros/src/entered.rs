@@ -2,13 +2,15 @@
 //! second is empty unless the feature `testing` is on. Then a test sees each call and can replace the function, also in
 //! the direct call of the workflow function.
 //!
+//! A workflow function gets one first statement, which tells the runtime that this is a direct call.
+//!
 //! The statements are located in their function. Otherwise rustc would check all functions again after an edit of one.
 
 use std::collections::HashSet;
 
-use proc_macro2::{Ident, Span, TokenStream, TokenTree};
-use quote::{ToTokens, format_ident, quote, quote_spanned};
-use syn::{FnArg, LitStr, Pat, Type, ext::IdentExt as _, parse_quote};
+use proc_macro2::{Delimiter, Ident, Span, TokenStream, TokenTree};
+use quote::{ToTokens, quote, quote_spanned};
+use syn::{FnArg, LitStr, Pat, Signature, Type, ext::IdentExt as _, parse_quote};
 
 use crate::{
     attr::FunctionArgs,
@@ -22,7 +24,7 @@ use crate::{
 /// The tokens of a function, with these statements.
 pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
     let (Role::Function(keys), Some(body)) = (&item.role, &item.body) else {
-        return fragments::protect(item.tokens.clone());
+        return fragments::protect(with_direct_scope(item));
     };
     let here = Span::call_site().located_at(body.span_open());
     let (mut sig, mut params, mut patterns) = (item.sig.clone(), Vec::new(), Vec::new());
@@ -49,8 +51,7 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
     let call = call_of_mock(&mocked, &params, here);
     let running = private("_running", here);
     let is_shared = keys.shared.is_some();
-    let (callee, alias) = own_name(item, here);
-    let nested = unless_nested(item, keys, &callee, &params, here);
+    let nested = unless_nested(item, keys, &params, here);
     let first = quote_spanned! {here=>
         #nested
         ::jointlambda::private::in_tests! {
@@ -68,58 +69,65 @@ pub(crate) fn with_first_statement(item: &FnItem) -> TokenStream {
             };
         }
     };
-    let unused = unused_parameters(item, keys, here);
-    let statements =
-        after_inner_attributes(fragments::protect(body.stream()), &quote!(#first #(#patterns)* #unused));
-    let new = fragments::regrouped(body, statements);
+    let unused = unused_parameters(item, keys, &mut sig, here);
+
+    let (inner_attributes, mut written) = split_inner_attributes(fragments::protect(body.stream()));
+    // An item of the body could hide the function from our statements.
+    if has_word(&written, &[&sig.ident.to_string(), "use"]) {
+        written = quote_spanned!(here=> { #written });
+    }
+
+    let new = fragments::regrouped(body, quote!(#inner_attributes #first #(#patterns)* #unused #written));
     let sig = fragments::protect_all(sig.into_token_stream());
     let (attributes, vis) = (&item.attributes, &item.vis);
-    quote!(#attributes #vis #sig #new #alias)
+    quote!(#attributes #vis #sig #new)
+}
+
+/// The tokens of a workflow function, with its first statement. Any other tokens stay as they are.
+fn with_direct_scope(item: &FnItem) -> TokenStream {
+    let mut tokens = Vec::from_iter(item.tokens.clone());
+    if let (Role::Workflow(_), Some(TokenTree::Group(body))) = (&item.role, tokens.last_mut())
+        && body.delimiter() == Delimiter::Brace
+    {
+        // In rust-analyzer the span of a brace covers its whole block, so each name in the body would lead to this statement too.
+        let here = Span::call_site().located_at(item.sig.fn_token.span);
+        let scope = private("_direct", here);
+        let first = quote_spanned!(here=> let #scope = ::jointlambda::private::DirectScope::open(););
+        *body = fragments::regrouped(body, after_inner_attributes(fragments::protect(body.stream()), &first));
+    }
+    tokens.into_iter().collect()
 }
 
 /// Puts some statements at the beginning of a body.
 pub(crate) fn after_inner_attributes(body: TokenStream, first: &TokenStream) -> TokenStream {
+    let (inner_attributes, statements) = split_inner_attributes(body);
+    quote!(#inner_attributes #first #statements)
+}
+
+/// The inner attributes of a body, and its statements.
+fn split_inner_attributes(body: TokenStream) -> (TokenStream, TokenStream) {
     let tokens = Vec::from_iter(body);
     let is_inner = |attribute: &&[TokenTree]| match attribute {
         [TokenTree::Punct(pound), TokenTree::Punct(_), _] => pound.as_char() == '#',
         _ => false,
     };
     let (inner, rest) = tokens.split_at(3 * tokens.chunks(3).take_while(is_inner).count());
-    quote!(#(#inner)* #first #(#rest)*)
-}
-
-/// A name for the function inside its own body. If its name has another meaning there, this also returns the import of
-/// another name.
-fn own_name(item: &FnItem, here: Span) -> (Ident, Option<TokenStream>) {
-    let text = item.sig.ident.to_string();
-    let mut own = item.sig.ident.clone();
-    own.set_span(here.resolved_at(item.sig.ident.span()));
-
-    let is_hidden = has_word(&item.sig.inputs.to_token_stream(), &[&text])
-        || has_word(&item.body.to_token_stream(), &[&text, "use"]);
-    if !is_hidden {
-        return (own, None);
-    }
-    let callee = format_ident!("__{}", own.unraw(), span = here);
-    let alias = quote!(use #own as #callee;);
-    (callee, Some(alias))
+    (quote!(#(#inner)*), quote!(#(#rest)*))
 }
 
 /// The statement that makes a nested call begin again, inside a future of the runtime.
-fn unless_nested(
-    item: &FnItem,
-    keys: &FunctionArgs,
-    callee: &Ident,
-    params: &[(Ident, Type)],
-    here: Span,
-) -> TokenStream {
+fn unless_nested(item: &FnItem, keys: &FunctionArgs, params: &[(Ident, Type)], here: Span) -> TokenStream {
     let text = item.sig.ident.to_string();
+    // With this hygiene, no parameter hides the function.
+    let mut callee = item.sig.ident.clone();
+    callee.set_span(Span::mixed_site().located_at(here));
+
     let guarantee = match keys.guarantee().map(|key| LitStr::new(key, here)) {
         Some(key) => quote_spanned!(here=> ::core::option::Option::Some(#key)),
         None => quote_spanned!(here=> ::core::option::Option::None),
     };
     let (names, text) = (params.iter().map(|(name, _)| name), LitStr::new(&text, here));
-    let [level, nested] = ["_level", "nested"].map(|name| private(name, here));
+    let [level, nested] = ["_level", "__nested"].map(|name| private(name, here));
     quote_spanned! {here=>
         let #level = match ::jointlambda::private::begin(&::jointlambda::private::Declared { name: #text, guarantee: #guarantee }) {
             ::core::ops::ControlFlow::Break(#nested) => return #nested.run(#callee(#(#names),*)).await,
@@ -129,22 +137,28 @@ fn unless_nested(
 }
 
 /// Binds each parameter again that neither the body nor the limit uses. Our statements use them all, and rustc shall still warn.
-fn unused_parameters(item: &FnItem, keys: &FunctionArgs, here: Span) -> TokenStream {
+/// So the attributes about that warning move from the signature to the new binding.
+fn unused_parameters(item: &FnItem, keys: &FunctionArgs, sig: &mut Signature, here: Span) -> TokenStream {
     let body = &item.body;
     let of_limit = keys.limit.iter().flat_map(|limit| &limit.methods).map(|(_, argument)| argument);
-    let (mut used, inputs) = (HashSet::new(), item.sig.inputs.iter());
+    let mut used = HashSet::new();
     add_names(quote!(#body #(#of_limit)*), &mut used);
 
-    let unused = inputs.filter_map(|input| match input {
-        FnArg::Typed(syn::PatType { pat, attrs, .. }) if let Pat::Ident(pat) = &**pat => {
-            let name = &pat.ident;
-            let is_unused = !name.to_string().starts_with('_') && !used.contains(&name.unraw().to_string());
-            (is_unused && attrs.is_empty() && pat.by_ref.is_none())
-                .then(|| quote_spanned!(here=> let #name = #name;))
+    let mut bindings = TokenStream::new();
+    for input in &mut sig.inputs {
+        if let FnArg::Typed(syn::PatType { pat, attrs, .. }) = input
+            && let Pat::Ident(syn::PatIdent { ident: name, by_ref: None, .. }) = &**pat
+            && !name.to_string().starts_with('_')
+            && !used.contains(&name.unraw().to_string())
+        {
+            let lints = attrs.extract_if(.., |attribute| {
+                has_word(&attribute.to_token_stream(), &["unused", "unused_variables", "warnings"])
+            });
+            let lints = Vec::from_iter(lints);
+            bindings.extend(quote_spanned!(here=> #(#lints)* let #name = #name;));
         }
-        _ => None,
-    });
-    unused.collect()
+    }
+    bindings
 }
 
 /// Adds the names that may be variables. Those of fields and methods are left out.

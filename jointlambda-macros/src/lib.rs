@@ -16,6 +16,7 @@ mod attr;
 mod conditions;
 mod crate_name;
 mod diagnostics;
+mod doubtful;
 mod entered;
 mod expand;
 mod fallback;
@@ -181,6 +182,10 @@ fn expand_items(input: TokenStream, conditions: Conditions, mut diagnostics: Dia
         Ok(generated) => {
             let items = source.items.iter().map(source::Item::emitted);
             let declared = source.workflows().map(|(item, args)| expand::declare(&source, item, args));
+            let generated = match expand::allowed_deprecation(&input) {
+                Some(allowed) => quote!(#allowed const _: () = { #generated };),
+                None => generated,
+            };
             quote! { #(#items)* #(#declared)* #generated }
         }
         Err(diagnostics) => fallback::fallback(&source, diagnostics),

@@ -55,6 +55,10 @@ pub(crate) struct Model {
     pub(crate) shadowed_methods: BTreeMap<String, Ident>,
     /// The names of the `fn`s beside them that downcast an error, or call one that does.
     pub(crate) downcasting: BTreeSet<String>,
+    /// The functions and methods of the module, with their bodies.
+    pub(crate) seen_code: crate::lower::Helpers,
+    /// The types of the module that serde may not restore.
+    pub(crate) doubtful: BTreeSet<crate::doubtful::Doubtful>,
 }
 
 impl Model {

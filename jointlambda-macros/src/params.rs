@@ -87,9 +87,7 @@ pub(crate) fn any_error(ty: &Type) -> Option<&Type> {
             object.bounds.len() >= 3 && object.bounds.iter().any(is_error)
         }
         (Type::Path(path), _) => {
-            let is_alias =
-                |last: &syn::PathSegment| last.ident.to_string().starts_with(crate::shared::ANY_ERROR);
-            is_path(path, &["anyhow", "Error"]) || path.path.segments.last().is_some_and(is_alias)
+            is_path(path, &["anyhow", "Error"]) || is_path(path, &[crate::shared::ANY_ERROR])
         }
         _ => false,
     };

@@ -11,8 +11,8 @@ use syn::{Block, FnArg, ReturnType, Signature, Type, ext::IdentExt, parse_quote}
 
 use crate::{
     attr::{Choices, FunctionArgs, RetryArgs, WorkflowArgs},
-    crate_name,
-    lower::{ImportedMacros, advancing_methods, downcasting, reading_methods},
+    crate_name, doubtful,
+    lower::{Helpers, ImportedMacros, advancing_methods, downcasting, reading_methods},
     model::{Batch, Cloud, Function, Model, Param, Placement, Retry, Workflow},
     shared,
     source::{CloudItem, Declares, FnItem, OtherItem, Source, camel_case},
@@ -109,6 +109,8 @@ pub(crate) fn resolve(
         named: subroutines::named_by(&source.declared, item),
         shadowed_methods: subroutines::shadowed_methods(source),
         downcasting: downcasting(source),
+        seen_code: Helpers::of(source),
+        doubtful: doubtful::find(source),
         advancing_methods: advancing_methods(
             source.others().filter(|other| other.declares.is_none()).map(|other| other.tokens.clone()),
         ),
@@ -155,7 +157,7 @@ pub(crate) fn function(item: &FnItem, args: &FunctionArgs, clouds: &[Cloud]) -> 
 
     function.written_types = function.travelling();
     if let Some(import) = &item.import {
-        shared::use_aliases(&mut function, &import.handle);
+        shared::use_aliases(&mut function, &import.id);
     }
     Some(function)
 }

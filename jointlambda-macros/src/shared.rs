@@ -1,8 +1,8 @@
 //! Functions and clouds in other modules and crates.
 //!
-//! A macro sees only its own tokens. So an exported name means three things: the item, a macro that describes it, and a
-//! module with what the generated code needs. One `use` imports all three. A workflow asks each path that it awaits and
-//! does not know, by a chain of these macros. The last one calls `link`, which has one flat module again.
+//! A macro sees only its own tokens. So an exported name means two things: the item, and a macro that describes it. One `use`
+//! imports both. A workflow asks each path that it awaits and does not know, by a chain of these macros. The last one calls
+//! `link`, which has one flat module again. With the id in a description, generated code reaches the function's types and keys.
 
 mod answers;
 mod awaited;
@@ -14,13 +14,13 @@ mod types;
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{ToTokens as _, quote};
-use syn::Path;
+use syn::{LitInt, Path};
 
 pub(crate) use self::{
     chain::{Direct, ask, link},
     export::{broken, function as export},
     questions::{Marked, Questions},
-    types::{ANY_ERROR, use_aliases},
+    types::{ANY_ERROR, is_alias, use_aliases},
 };
 use crate::{
     diagnostics::Diagnostics,
@@ -32,8 +32,12 @@ use crate::{
 /// Where a function of another module comes from.
 #[derive(Clone, Debug)]
 pub(crate) struct Import {
-    /// The name of its hidden module in the generated code.
+    /// The id in its description.
+    pub(crate) id: LitInt,
+    /// Its name in the generated code.
     pub(crate) handle: Ident,
+    /// The path from which the generated code imports that name.
+    origin: TokenStream,
     /// The paths by which it is called.
     pub(crate) paths: Vec<Path>,
     /// The clouds that its own keys name, each with its position in their list. The workflow must mean the same ones.
@@ -45,9 +49,10 @@ pub(crate) struct Import {
 impl Import {
     /// One of the constants that its module has compiled.
     pub(crate) fn part(&self, name: &str) -> TokenStream {
-        let handle = &self.handle;
-        let name = Ident::new(name, handle.span());
-        quote::quote_spanned!(handle.span()=> #handle::Parts::#name)
+        let id = &self.id;
+        let span = self.handle.span();
+        let name = Ident::new(name, span);
+        quote::quote_spanned!(span=> <::jointlambda::private::Export<#id> as ::jointlambda::private::SharedKeys<_>>::#name)
     }
 }
 

@@ -39,7 +39,10 @@ fn as_written(output: TokenStream) -> TokenStream {
     let mut tokens: Vec<TokenTree> = output.into_iter().collect();
     let position =
         |word| tokens.iter().position(|token| matches!(token, TokenTree::Ident(name) if name == word));
-    if let (Some(level), Some(in_tests)) = (position("_level"), position("in_tests")) {
+    if let Some(scope) = position("_direct") {
+        let length = tokens[scope..].iter().position(|token| crate::positions::is(token, ';')).unwrap();
+        tokens.drain(scope - 1..=scope + length);
+    } else if let (Some(level), Some(in_tests)) = (position("_level"), position("in_tests")) {
         // From `let _level` to the end of `in_tests! { … }`.
         tokens.drain(level - 1..in_tests + 3);
 
@@ -64,10 +67,10 @@ fn assert_holds(output: &str, item: TokenStream) {
     assert!(output.contains(&item.to_string()), "`{item}` is not in:\n{output}");
 }
 
-/// The words of an expansion. The name of a shared item ends with how often this process has expanded it, which is left out.
+/// The words of an expansion. The id of a shared item ends with how often this process has expanded it, which is left out.
 fn without_counts(expansion: &TokenStream) -> Vec<String> {
     let uncounted = |word: &str| match word.rsplit_once('_') {
-        Some((name, _)) if name.contains("__shared_") => name.to_owned(),
+        Some((name, _)) if name.contains("0x") => name.to_owned(),
         _ => word.to_owned(),
     };
     expansion.to_string().split(' ').map(uncounted).collect()

@@ -197,12 +197,28 @@ pub enum Fault {
     /// A value does not survive its own serialisation. A retry cannot help.
     #[error("failed to {action} {what}: {cause}")]
     Value {
-        /// `encode` or `decode`.
+        /// `encode`, `decode` or `keep`.
         action: &'static str,
         /// Which value.
         what: String,
         /// The error of serde.
         cause: String,
+    },
+    /// Storage would change a value. A run of a release without this check waits for corrected code, and any other gets a [`Fault::Value`].
+    #[error("failed to keep {what}: {why}")]
+    Lossy {
+        /// Which value.
+        what: String,
+        /// The cause, and what to change.
+        why: String,
+    },
+    /// This code would read a stored value as another one. The run waits for code that can read it.
+    #[error("failed to restore {what}: {why}")]
+    Unreadable {
+        /// Which value.
+        what: String,
+        /// The cause, and what to change.
+        why: String,
     },
     /// A limit was exceeded. A retry cannot help.
     #[error("{0}")]
@@ -282,6 +298,24 @@ pub enum Fault {
         /// The time of the delivery.
         given_ms: u64,
     },
+    /// The client has no signing secret, and needs one for the tickets of its workflow.
+    #[error(
+        "`{workflow}` makes tickets, which anyone could forge without a secret: set JOINTLAMBDA_KEYS to the secret of its workers"
+    )]
+    #[non_exhaustive]
+    NoSecret {
+        /// The workflow, or the descendant that makes tickets.
+        workflow: &'static str,
+    },
+    /// The workers or functions do not have the signing secret of the client, and would drop what it sends.
+    #[error(
+        "this client does not have the signing secret of the deployment: set JOINTLAMBDA_KEYS to {wanted}"
+    )]
+    #[non_exhaustive]
+    OtherSecret {
+        /// Where the right secret is.
+        wanted: String,
+    },
 }
 
 impl Fault {
@@ -309,10 +343,14 @@ impl Fault {
             | Fault::Exhausted { .. }
             | Fault::Interrupted { .. } => Cause::Function,
             Fault::Store(_)
+            | Fault::Lossy { .. }
+            | Fault::Unreadable { .. }
             | Fault::Startup { .. }
             | Fault::Underway { .. }
             | Fault::Invoke { .. }
             | Fault::Foreign(_)
+            | Fault::NoSecret { .. }
+            | Fault::OtherSecret { .. }
             | Fault::OutOfTime { .. } => Cause::Surroundings,
         }
     }
@@ -348,14 +386,28 @@ impl Fault {
         }
     }
 
-    /// Adds the name of the function, if the fault is about the arguments of a call.
-    pub(crate) fn of_call(self, function: &str) -> Self {
+    /// Whether a check has found that storage would change a value.
+    pub(crate) fn is_of_a_value_check(&self) -> bool {
+        matches!(self, Fault::Lossy { .. } | Fault::Unreadable { .. })
+    }
+
+    /// Turns a loss into a fault of the value itself, where no run of an earlier release depends on that value.
+    pub(crate) fn of_new_value(self) -> Self {
         match self {
-            Fault::Value { action, what, cause } if what == ARGS => {
-                Fault::Value { action, what: format!("the arguments of `{function}`"), cause }
-            }
+            Fault::Lossy { what, why } => Fault::Value { action: "keep", what, cause: why },
             fault => fault,
         }
+    }
+
+    /// Adds the name of the function, if the fault is about the arguments of a call.
+    pub(crate) fn of_call(mut self, function: &str) -> Self {
+        if let Fault::Value { what, .. } | Fault::Lossy { what, .. } | Fault::Unreadable { what, .. } =
+            &mut self
+            && what == ARGS
+        {
+            *what = format!("the arguments of `{function}`");
+        }
+        self
     }
 
     /// Marks the fault as the end of the last allowed attempt.
@@ -371,8 +423,12 @@ impl Fault {
             Fault::Store(error) => !matches!(error, StoreError::TooLarge { .. } | StoreError::Corrupt(_)),
             Fault::Poison(_)
             | Fault::Value { .. }
+            | Fault::Lossy { .. }
+            | Fault::Unreadable { .. }
             | Fault::Bound(_)
             | Fault::Foreign(_)
+            | Fault::NoSecret { .. }
+            | Fault::OtherSecret { .. }
             | Fault::Interrupted { .. }
             | Fault::Exhausted { .. } => false,
             Fault::Glue { .. }

@@ -315,6 +315,11 @@ impl RowKey {
         RowKey(format!("{origin}/g"))
     }
 
+    /// The row with the times of the starts that have lost against this incarnation.
+    pub(crate) fn lost_starts(of: &Incarnation) -> Self {
+        RowKey(format!("{of}/o"))
+    }
+
     /// The ticket for the removal of a run, by its first incarnation.
     pub fn removal(origin: &Incarnation) -> Self {
         RowKey(format!("{origin}/z"))
@@ -380,6 +385,11 @@ impl RowKey {
     /// A row in the log of a cell's anchors that expires on this day. It belongs to no run.
     pub(crate) fn anchor(cell: &Digest, last_day: u32, position: u32) -> Self {
         RowKey(format!("{cell}/s/a{last_day}.{position}"))
+    }
+
+    /// The mark of a deployment whose functions may be removed. It has the form of a cell's version, so that every table lets it last.
+    pub(crate) fn pruned(deployment: DeploymentId) -> Self {
+        RowKey::cell(&Digest::of(format!("pruned {deployment}").as_bytes()), 0, 0)
     }
 
     /// Whether this is a version or an anchor of a cell. Such a row may have to outlive every run.

@@ -50,15 +50,16 @@ pub mod testing;
 pub use carryover::saved::Saved;
 pub use client::{
     Activity, Asking, BadBookmark, Bookmark, ChildReport, CleanupReport, CleanupState, Client, Condition,
-    EditKind, EditRecord, ErrorGroup, Filter, FollowError, Follower, ForkSource, LimitError, LimitReport,
-    MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview, ParentRun,
-    Part, Period, PurgeError, RedriveError, Repair, RepairError, RepairMode, RepairRecord, ResetError,
-    RunError, RunList, RunRepair, RunReport, RunSummary, RunUpgrade, ScheduleChange, ScheduleError,
-    ScheduleReport, SendError, Series, Shown, SignalError, StartError, Status, UpgradeError, UpgradeMode,
-    Upgraded, VersionLoad, Which,
+    DeadlineError, EditKind, EditRecord, ErrorGroup, Filter, FollowError, Follower, ForkSource, LimitError,
+    LimitReport, MAX_LISTED, MAX_REDRIVES, MAX_REPORTED, MAX_UPGRADED, OpenFanOut, OtherDeployment, Overview,
+    ParentRun, Part, Period, PurgeError, RedriveError, Repair, RepairError, RepairMode, RepairRecord,
+    ResetError, RunError, RunList, RunRepair, RunReport, RunSummary, RunUpgrade, ScheduleChange,
+    ScheduleError, ScheduleReport, SendError, Series, Shown, SignalError, StartError, Status, UpgradeError,
+    UpgradeMode, Upgraded, VersionLoad, Which,
 };
+pub use codec::cache::cache;
 #[doc(hidden)]
-pub use codec::from_json;
+pub use codec::{from_json, json::Tree};
 pub use definition::{
     fusion_plan::Fusion,
     limit::{Limit, LimitNumbers, Rate},

@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 pub use crate::{
-    client::messaging::ask::replies_of,
+    client::messaging::ask::{heir_of, replies_of},
     id::remembered::RememberedDigests,
     lang::cleanup::direct::with_cleanup,
     lang::direct::{Address, Starter, run as direct_run},

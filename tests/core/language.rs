@@ -20,6 +20,8 @@ mod peers;
 mod select;
 mod shadows;
 mod shapes;
+mod spawned;
 mod subroutines;
 mod test_kit;
+mod values;
 mod waits;

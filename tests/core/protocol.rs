@@ -1,9 +1,11 @@
 //! The promises of the protocol, on the embedded clouds.
 
+mod attempts;
 mod backlog;
 mod bounds;
 mod clocks;
 mod deadlines;
+mod default_deadlines;
 mod endings;
 mod failover;
 mod moved_home;

@@ -132,7 +132,7 @@ fn members_find_room_at_once_whatever_comes_before_their_call() {
 }
 
 #[test]
-fn a_member_costs_one_write_beside_its_own_row() {
+fn a_member_costs_two_writes_beside_its_own_row() {
     // Each batch holds four members. With five runs, the last one waits alone.
     let usage = |runs: u64| {
         virtual_time(0, async {
@@ -146,13 +146,13 @@ fn a_member_costs_one_write_beside_its_own_row() {
         })
     };
     let (four, eight) = (usage(4), usage(8));
-    // The run rows, and one seal for each batch. Then a call and an end for each run.
-    assert_eq!(four.table_creates, 4 + 1);
+    // The run rows, the envelopes, and one seal for each batch. Then a call and an end for each run.
+    assert_eq!(four.table_creates, 2 * 4 + 1);
     assert_eq!(four.table_arrives, 2 * 4);
-    // Each run reads its own row. The batch's row is read when it is full, and when its wait is over.
-    assert_eq!(four.table_gets, 4 + 2);
+    // Each run reads its own row and its envelope. The batch's row is read when it is full, and when its wait is over.
+    assert_eq!(four.table_gets, 2 * 4 + 2);
     // The second batch costs the same, because its members do not try the first one.
-    assert_eq!(eight.table_creates, 8 + 2);
+    assert_eq!(eight.table_creates, 2 * 8 + 2);
     assert_eq!(eight.table_arrives, 2 * 8);
     assert_eq!(eight.invocations, 2 * four.invocations);
 }

@@ -306,7 +306,7 @@ impl Trial {
         let family = self.with_state(workflow);
         options = options.placed(self.placed.unwrap_or(family[0]));
         for child in &family[1..] {
-            options = options.child(child, Options::default().deadline_of(child));
+            options = options.child(child, None);
         }
 
         let mut config = config_of(options.placement_of(workflow));

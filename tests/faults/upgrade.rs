@@ -1,9 +1,11 @@
 //! Workflows that change while their runs wait, on the embedded clouds.
 
+mod appended;
 mod back;
 mod calls;
 mod carryover;
 mod chains;
+mod deadlines;
 mod differential;
 mod everyday;
 mod family;
@@ -25,6 +27,7 @@ mod state;
 mod turns;
 mod undone_children;
 mod units;
+mod unknown_outcomes;
 
 use jointlambda_trials::releases as world;
 

@@ -402,6 +402,27 @@ fn a_redriven_run_has_the_answers_and_the_times_of_the_failed_one() {
     }
 }
 
+mod computed {
+    use std::time::Duration;
+
+    use jointlambda::prelude::*;
+
+    jointlambda::workflow! {
+        const AWS: Cloud = Cloud::aws("ap-northeast-1");
+
+        #[workflow]
+        pub(crate) async fn computed(sleeps: u64, waits: u64) -> Option<u64> {
+            sleep(Duration::from_mins(sleeps)).await;
+            let (_, answer) = callback::<u64>();
+            let waits = same(waits).await;
+            answer.within(Duration::from_mins(waits)).await.ok()
+        }
+
+        #[function]
+        async fn same(minutes: u64) -> u64 { minutes }
+    }
+}
+
 #[test]
 fn a_wait_that_would_end_after_its_run_is_refused_in_a_line() {
     /// The failure of a run with a deadline of five minutes.
@@ -414,9 +435,9 @@ fn a_wait_that_would_end_after_its_run_is_refused_in_a_line() {
         })
     }
     // The client begins the first wait, and a function begins the second.
-    for (name, why) in [("hops", failure::<hops::Hops>(1)), ("asked", failure::<asked::Asked>(()))] {
-        let says = format!("a wait of `{name}` would end ");
+    for why in [failure::<computed::Computed>((10, 0)), failure::<computed::Computed>((0, 10))] {
+        let says = "a wait of `computed` would end ";
         let advice = "after the deadline of its run: set a later one, by `#[workflow(deadline";
-        assert!(why.contains(&says) && why.contains(advice) && why.lines().count() == 1, "{why}");
+        assert!(why.contains(says) && why.contains(advice) && why.lines().count() == 1, "{why}");
     }
 }

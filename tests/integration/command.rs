@@ -18,6 +18,7 @@ mod residency;
 mod resume;
 mod signal;
 mod store;
+mod unknown_outcomes;
 
 use std::{
     collections::HashMap,
@@ -38,6 +39,8 @@ const ASKING: &str = "asking";
 const GREETER: &str = "greeter";
 const OFFICE: &str = "office";
 const ORDERS: &str = "orders";
+const SCANNER: &str = "scanner";
+const TICKER: &str = "ticker";
 const WORD_COUNT: &str = "word_count";
 const WORD_COUNT_2: &str = "word_count_2";
 

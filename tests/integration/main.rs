@@ -3,6 +3,7 @@
 mod api;
 mod bills;
 mod command;
+mod described_deadlines;
 mod documents;
 mod release_930fd55;
 mod release_a99bd8b;

@@ -9,14 +9,18 @@ mod detached_starts;
 mod events;
 mod filters;
 mod http;
+mod json_values;
 mod lifecycle;
 mod live;
 mod messages;
 mod parallel_tests;
 mod policies;
+mod pruned;
 mod randomness;
 mod references;
 mod schedules;
+mod secrets;
+mod series;
 mod shown;
 
 use jointlambda_trials::{deployments::deploy, releases::settle};

@@ -84,7 +84,7 @@ impl Move<'_> {
     /// Asks the user where the runs at a site continue.
     pub(crate) fn without_successor(self, at: usize) -> Refusal {
         let old = &self.old().sites[at];
-        if self.old().moves.get(&old.id).is_some_and(|to| to == STAYS) {
+        if self.old().stays_at(&old.id) {
             return Refusal {
                 why: "the lock file says `stays`".to_owned(),
                 help: "keep their binary running until they have left this site".to_owned(),
@@ -109,11 +109,15 @@ impl Move<'_> {
         let before = (0..at).rev().find_map(|earlier| self.successor(earlier));
         let next = before.map_or(0, |before| before + 1);
 
-        let is_alike = |site: &Site| {
-            self.is_alike(old, site) && (old.kind != Kind::Call || self.old().site(&site.id).is_none())
+        let is_alike = |to: usize| {
+            self.difference(at, to).is_none()
+                && (old.kind != Kind::Call || self.old().site(&sites[to].id).is_none())
         };
-        let entered = (0..sites.len()).filter(|&to| is_alike(&sites[to]) || to == next && fits(to, false));
-        let left = before.filter(|&to| fits(to, true)).map(|to| format!("{AFTER}{}", sites[to].id));
+        let entered = (0..sites.len()).filter(|&to| is_alike(to) || to == next && fits(to, false));
+
+        let is_stored = |to: &usize| self.compiled.is_none_or(|compiled| !compiled.unstored.contains(to));
+        let left = before.filter(is_stored).filter(|&to| fits(to, true));
+        let left = left.map(|to| format!("{AFTER}{}", sites[to].id));
         entered.map(|to| sites[to].id.clone()).chain(left).chain([STAYS.to_owned()]).collect()
     }
 
@@ -203,9 +207,22 @@ impl Move<'_> {
     }
 }
 
-/// The source of each argument of a call, without a borrow or a clone. `None` if it is cut off, or has further commas.
-fn argument_texts(site: &Site) -> Option<Vec<&str>> {
+/// The source of each argument of a call, without a borrow or a clone. `None` if the commas do not tell where each one ends.
+pub(crate) fn argument_texts(site: &Site) -> Option<Vec<&str>> {
     let all = site.text.split_once('(').filter(|_| site.kind == Kind::Call)?.1.strip_suffix(')')?;
-    let each = all.split(',').map(|text| text.trim().trim_start_matches('&').trim_end_matches(".clone()"));
+
+    // A string, or an argument that is cut off, may have brackets without a partner.
+    let counts_brackets = !all.contains(['"', '\'', '…']);
+    let mut depth = 0;
+    let is_end = move |letter| {
+        match letter {
+            '(' | '[' | '{' if counts_brackets => depth += 1,
+            ')' | ']' | '}' if counts_brackets => depth -= 1,
+            _ => {}
+        }
+        letter == ',' && depth == 0
+    };
+
+    let each = all.split(is_end).map(|text| text.trim().trim_start_matches('&').trim_end_matches(".clone()"));
     Some(Vec::from_iter(each.filter(|text| !text.is_empty()))).filter(|texts| texts.len() == site.takes.len())
 }

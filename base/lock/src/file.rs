@@ -43,6 +43,18 @@ pub enum Error {
     /// The source has changed since `lock` ran.
     #[error("the lock file does not have this source of the workflow: run `lock`, and commit the file")]
     Stale,
+    /// An earlier release has recorded too little about the subroutines of the current definition.
+    #[error(
+        "an earlier release of jointlambda has recorded the version {version} without the calls of its subroutines, so after this edit \
+         a run at `{step}` might skip or repeat a step: restore the source of {version}, as with `git stash`, run `lock` with this \
+         release, and then make the edit again"
+    )]
+    NoRoutes {
+        /// That definition.
+        version: Hash,
+        /// The source of a step that cannot be told from another.
+        step: String,
+    },
     /// A new definition was asked for, and the hash would be the same.
     #[error(
         "the workflow function has not changed, so this is not a new version: set another `#[workflow(version = …)]`"
@@ -115,6 +127,8 @@ impl Version {
     /// Sets [`layout`](Self::layout) and [`checksum`](Self::checksum). `rest` covers what this crate does not know.
     #[must_use]
     pub fn sealed(mut self, rest: &[u8]) -> Self {
+        self.mark_routes_as_known();
+
         let mut sites = self.sites.clone();
         for site in &mut sites {
             site.id.clear();

@@ -9,15 +9,18 @@ mod fill;
 mod forget;
 mod lifecycle;
 mod pair;
+mod passed;
 mod plan;
 mod record;
 mod review;
+mod routes;
 mod topics;
 mod tree;
 mod version;
 
 pub use detour::Detour;
 pub use file::{Error, File};
+pub use passed::{Compiled, Passed};
 pub use plan::{Conversion, Function, Input, Move, Plan, Recipe, Refusal};
 pub use record::Recorded;
 pub use review::{Review, Trial, Verdict};

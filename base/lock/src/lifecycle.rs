@@ -86,7 +86,10 @@ impl Move<'_> {
         let shares_loop = |site: &Site| {
             site.inside.iter().any(|around| matches!(around, Around::Loop(_)) && own.inside.contains(around))
         };
-        let is_new = |index| (0..self.old().sites.len()).all(|old| self.successor(old) != Some(index));
+        let is_new = |index: usize| {
+            let has_predecessor = (0..self.old().sites.len()).any(|old| self.successor(old) == Some(index));
+            !has_predecessor && !self.old().stays_at(&sites[index].id)
+        };
 
         for (index, site) in sites.iter().enumerate().filter(|(_, site)| site.kind == Kind::Compensation) {
             // Another branch, or an earlier iteration, may have ended.

@@ -1,8 +1,11 @@
 //! How a run gets from a site of one definition to the current definition, or why it cannot.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
-use crate::{Around, Detour, File, Kind, Site, Variable, Version, version::unformatted};
+use crate::{
+    Around, Compiled, Detour, File, Kind, Site, Variable, Version, detour::argument_texts,
+    version::unformatted,
+};
 
 /// In `moves`: the user has yet to say where the runs go.
 pub(crate) const UNDECIDED: &str = "?";
@@ -28,6 +31,7 @@ pub struct Function {
 /// A move from one definition to another.
 #[derive(Clone, Copy)]
 pub struct Move<'a> {
+    pub(crate) compiled: Option<&'a Compiled>,
     pub(crate) file: &'a File,
     pub(crate) functions: &'a [Function],
     pub(crate) from: usize,
@@ -114,7 +118,7 @@ enum LastStep {
 impl<'a> Move<'a> {
     /// The move from the definition at `from` in a file to the current one. `None` if the file is empty.
     pub fn new(file: &'a File, functions: &'a [Function], from: usize) -> Option<Self> {
-        Some(Move { file, functions, from, to: file.position(file.current)? })
+        Some(Move { compiled: None, file, functions, from, to: file.position(file.current)? })
     }
 
     /// The definition that runs leave.
@@ -151,6 +155,21 @@ impl<'a> Move<'a> {
     pub fn plan(self, at: usize) -> Result<Plan, Refusal> {
         self.check()?;
         self.check_topics()?;
+        self.plan_site(at).map_err(|refusal| self.or_stay(at, refusal))
+    }
+
+    /// Adds the choice that lifts every refusal of a site.
+    pub(crate) fn or_stay(self, at: usize, mut refusal: Refusal) -> Refusal {
+        let id = &self.old().sites[at].id;
+
+        if !self.old().stays_at(id) && !refusal.help.contains(&format!("{STAYS:?}")) {
+            let hash = self.old().hash;
+            refusal.help += &format!("; or in the lock file, set {id:?} in `moves` of {hash} to {STAYS:?}");
+        }
+        refusal
+    }
+
+    fn plan_site(self, at: usize) -> Result<Plan, Refusal> {
         if let Some(destination) = self.destination(at) {
             return self.plan_detour(at, destination);
         }
@@ -159,7 +178,7 @@ impl<'a> Move<'a> {
         let to = self.successor(at).ok_or_else(|| self.without_successor(at))?;
         let new = &self.target().sites[to];
         if let Some(why) = self.difference(at, to) {
-            return Err(self.cannot(at, why));
+            return Err(cannot(why));
         }
         self.check_sides(at, to)?;
         self.check_compensations(at, to)?;
@@ -170,7 +189,10 @@ impl<'a> Move<'a> {
                 shape: Some(*shape),
                 found: argument(old, name),
             };
-            self.recipe(old, &wanted, self.to)
+            self.recipe(old, &wanted, self.to).map(|recipe| match recipe {
+                Recipe::Call(..) => recipe,
+                _ => self.follow_variable(old, new, &wanted).unwrap_or(recipe),
+            })
         });
         let results =
             new.results.iter().zip(&old.results).enumerate().filter(|_| new.kind.has_branches()).map(
@@ -229,17 +251,8 @@ impl<'a> Move<'a> {
             && (old.of == new.of || old.kind.is_of_topic() && self.file.is_one_topic(&old.of, &new.of))
     }
 
-    /// A refusal that no function can lift.
-    fn cannot(self, at: usize, why: impl Into<String>) -> Refusal {
-        let (id, hash) = (&self.old().sites[at].id, self.old().hash);
-        Refusal {
-            why: why.into(),
-            help: format!("undo that; or in the lock file, set {id:?} in `moves` of {hash} to {STAYS:?}"),
-        }
-    }
-
     /// What keeps the stored state of a site from fitting another.
-    fn difference(self, at: usize, to: usize) -> Option<&'static str> {
+    pub(crate) fn difference(self, at: usize, to: usize) -> Option<&'static str> {
         let (old, new) = (&self.old().sites[at], &self.target().sites[to]);
         let has_other_branch = |(inner, branch)| {
             self.target().within(to).any(|(now, other)| Some(now) == self.successor(inner) && other != branch)
@@ -324,19 +337,17 @@ impl<'a> Move<'a> {
                 return Ok(Recipe::Open(topic.clone()));
             }
             (None, Some(topic)) => {
-                return Err(self.cannot(
-                    at,
-                    format!("these runs no longer know how far they have read the topic `{topic}`"),
-                ));
+                return Err(cannot(format!(
+                    "these runs no longer know how far they have read the topic `{topic}`"
+                )));
             }
             (None, _) if !variable.signals.is_empty() => {
-                return Err(self.cannot(at, format!("these runs have made no ticket for `{name}`")));
+                return Err(cannot(format!("these runs have made no ticket for `{name}`")));
             }
             (Some((_, before)), _) if !before.signals.is_subset(&variable.signals) => {
-                return Err(self.cannot(
-                    at,
-                    format!("the signal of `{name}` has another type, and tickets were sent for the old one"),
-                ));
+                return Err(cannot(format!(
+                    "the signal of `{name}` has another type, and tickets were sent for the old one"
+                )));
             }
             _ => {}
         }
@@ -362,6 +373,15 @@ impl<'a> Move<'a> {
             return Ok(Recipe::Same(input));
         }
         let recipe = self.recipe(old, &wanted, self.to);
+        if found.is_none()
+            && let Some((_, position)) = self.passed_at(old, new).into_iter().find(|(own, _)| own == index)
+        {
+            // The run's own value comes first, and then a function that supplies one.
+            return match self.recover(old, position, &wanted, self.to) {
+                same @ Ok(Recipe::Same(_)) => same,
+                recovered => recipe.or(recovered),
+            };
+        }
         if let Some(before) = before.filter(|before| *before != own)
             && matches!(recipe, Ok(Recipe::Same(_) | Recipe::ByValue(..)))
             && self.file.translation_between(self.from, self.to, &target("var", before)).is_some()
@@ -428,10 +448,13 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
         let own =
             self.functions.iter().enumerate().filter(|(_, function)| is_one_target(&function.target, target));
         let own = own.filter_map(|(index, function)| Some((self.file.named(function.from)?, index)));
-        let has_variable = found.is_some_and(|(input, _)| {
-            let Input::Variable(index) = input else { return false };
-            let variable = &self.old().variables[usize::from(index)];
-            variable.copy_of.as_ref().unwrap_or(&variable.name) == name
+        let has_variable = found.is_some_and(|(input, before)| match input {
+            Input::Variable(index) => {
+                let variable = &self.old().variables[usize::from(index)];
+                variable.copy_of.as_ref().unwrap_or(&variable.name) == name
+            }
+            Input::Argument(_) => target.starts_with("var ") && shape.is_none_or(|shape| shape == before),
+            Input::Itself => false,
         });
         let own = own.filter(|&(from, index)| {
             !has_variable || !self.file.versions[from].translated.contains(&self.functions[index].fill_mark())
@@ -441,7 +464,12 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
             LastStep::Keep { line, from: last } => {
                 return match (*found, line) {
                     (None, _) => {
-                        Err(write(format!("`{name}` is needed now, and these runs have not kept it"), last))
+                        let why = format!("`{name}` is needed now, and these runs have not kept it");
+                        let mut refusal = write(why, last);
+                        if target.starts_with("var ") {
+                            refusal.help += &format!(" ({})", self.kept_at(site));
+                        }
+                        Err(refusal)
                     }
                     (_, Some(_)) => Err(write(
                         format!("an `#[upgrade]` function has changed the meaning of `{name}`"),
@@ -475,18 +503,15 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
                 }
                 _ => self.parameter(site, param, target.starts_with("arg ") || target.starts_with("step ")),
             };
+            if let (None, Some(passed)) = (wanted.found, site.passes(param)) {
+                return self.recover(site, passed, &wanted, upto);
+            }
+
             self.recipe(site, &wanted, upto).map_err(|refusal| match wanted.found {
                 Some(_) => refusal,
                 None => Refusal {
                     why: format!("`{}` takes `{param}`, which these runs have not kept", function.name),
-                    help: format!(
-                        "they have: {}",
-                        self.scope(site)
-                            .flat_map(|site| &site.keeps)
-                            .map(|(name, _)| &**name)
-                            .collect::<Vec<_>>()
-                            .join(", ")
-                    ),
+                    help: format!("change its parameters: {}", self.kept_at(site)),
                 },
             })
         });
@@ -556,6 +581,26 @@ let is_like = |(before, index): &&(String, u16)| new.kept(before).is_none() && s
         }
     }
 
+    /// Says which variables a function can take at a site.
+    fn kept_at(self, site: &Site) -> String {
+        let kept = self.scope(site).flat_map(|site| &site.keeps).map(|(name, index)| {
+            self.old().variables[usize::from(*index)].copy_of.as_ref().unwrap_or(name).as_str()
+        });
+        let passed = argument_texts(site).filter(|_| site.via.is_empty()).unwrap_or_default();
+
+        let is_name = |text: &&str| {
+            text.starts_with(char::is_lowercase)
+                && !["true", "false"].contains(text)
+                && text.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
+        };
+        let names = Vec::from_iter(BTreeSet::from_iter(kept.chain(passed).filter(is_name)));
+
+        if names.is_empty() {
+            return "these runs have no variable that it could take".to_owned();
+        }
+        format!("it can take `{}`", names.join("`, `"))
+    }
+
     /// A site, and the fan-ins around it.
     fn scope<'s>(self, site: &'s Site) -> impl Iterator<Item = &'s Site>
     where
@@ -574,6 +619,11 @@ impl Function {
 }
 
 impl Version {
+    /// Whether the user has decided that the runs at a site do not move.
+    pub(crate) fn stays_at(&self, id: &str) -> bool {
+        self.moves.get(id).is_some_and(|to| to == STAYS)
+    }
+
     /// Whether a function with this target has anything to translate.
     pub(crate) fn has_target(&self, wanted: &str) -> bool {
         let mut all: Vec<_> = self.topics.iter().map(|(name, _)| Function::target("topic", name)).collect();
@@ -601,6 +651,11 @@ impl Site {
     pub(crate) fn kept(&self, name: &str) -> Option<u16> {
         self.keeps.iter().find(|(own, _)| own == name).map(|(_, index)| *index)
     }
+}
+
+/// A refusal that no function can lift.
+fn cannot(why: impl Into<String>) -> Refusal {
+    Refusal { why: why.into(), help: "undo that".to_owned() }
 }
 
 fn argument(site: &Site, name: &str) -> Option<(Input, u32)> {

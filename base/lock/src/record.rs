@@ -27,7 +27,7 @@ impl File {
     /// Makes `own` the current definition. `is_new` rules out an edit in place.
     ///
     /// # Errors
-    /// The file is that of another workflow, or a function does not fit it.
+    /// The file is that of another workflow, says too little to judge the edit, or a function does not fit it.
     pub fn record(
         &mut self,
         workflow: &str,
@@ -40,6 +40,12 @@ impl File {
         }
         workflow.clone_into(&mut self.workflow);
         let before = self.position(self.current);
+        if let Some(old) = before.filter(|_| self.position(own.hash).is_none()).map(|at| &self.versions[at])
+            && let Some(site) = old.sites.iter().find(|site| old.lacks_route_of(site, own))
+        {
+            return Err(Error::NoRoutes { version: old.hash, step: site.text.clone() });
+        }
+
         let is_new = is_new || functions.iter().any(|function| self.named(function.from) == before);
         if let Some(before) = before.filter(|_| is_new) {
             if self.current == own.hash {
@@ -78,7 +84,8 @@ impl File {
                 self.versions[from].moves.remove(&id);
             }
 
-            let gone = Move { file: self, functions, from, to: current }.sites_that_are_gone();
+            let gone =
+                Move { compiled: None, file: self, functions, from, to: current }.sites_that_are_gone();
             let old = &mut self.versions[from];
             old.moves.retain(|_, to| to != UNDECIDED);
             gone.into_iter().for_each(|id| _ = old.moves.entry(id).or_insert_with(|| UNDECIDED.to_owned()));
@@ -87,23 +94,13 @@ impl File {
         Ok(recorded)
     }
 
-    /// Says how runs reach the sites in subroutines, if an earlier release has recorded `own` without that. Such a file is not stale.
-    pub fn add_missing_routes(&mut self, own: &Version) {
-        let Some(known) = self.position(own.hash).map(|at| &mut self.versions[at]) else { return };
-
-        if known.layout == own.layout && known.sites.iter().all(|site| site.via.is_empty()) {
-            let in_subroutines =
-                known.sites.iter_mut().zip(&own.sites).filter(|(_, own)| !own.via.is_empty());
-            in_subroutines.for_each(|(known, own)| known.set_source(own));
-        }
-    }
-
     /// Gives each site the id that it has in the nearest definition, or a new one.
     fn with_ids(&self, mut new: Version, before: usize) -> Version {
         let mut ids: Vec<Option<String>> = vec![None; new.sites.len()];
         for old in self.versions[..=before].iter().rev().chain(&self.versions[before + 1..]) {
             for (at, paired) in pair(old, &new).into_iter().enumerate() {
-                let id = paired.map(|paired| old.sites[paired].id.clone());
+                let paired = paired.map(|paired| &old.sites[paired]);
+                let id = paired.filter(|site| !old.lacks_route_of(site, &new)).map(|site| site.id.clone());
                 if ids[at].is_none() && !ids.contains(&id) {
                     ids[at] = id;
                 }
@@ -184,7 +181,7 @@ impl File {
 
     /// Marks a function that only stands in for a missing variable. Returns whether it is one.
     fn note_fill(&mut self, function: &Function, from: usize, current: usize) -> bool {
-        let route = Move { file: self, functions: &[], from, to: current };
+        let route = Move { compiled: None, file: self, functions: &[], from, to: current };
         let is_marked = self.versions[from].translated.contains(&function.fill_mark());
         let takes_it = function.params.iter().any(|param| Function::target("var", param) == function.target);
         let next = self.next_towards(from, current);

@@ -1,12 +1,15 @@
 //! Says for each step of the other definitions whether its runs can move. This needs no run.
 
 use crate::{
-    Around, Detour, Error, File, Function, Hash, Kind, Move, Plan, Recipe, Refusal, Site, Version,
-    plan::STAYS, version::unformatted,
+    Around, Compiled, Detour, Error, File, Function, Hash, Kind, Move, Plan, Recipe, Refusal, Site, Version,
+    version::unformatted,
 };
 
 /// The part of a review that needs the types of the current definition.
 pub trait Trial {
+    /// What the compiler knows about the current definition.
+    fn compiled(&self) -> &Compiled;
+
     /// Tries what a run has at any site: its messages, compensations, cleanup, context and bounds.
     ///
     /// # Errors
@@ -31,6 +34,8 @@ pub struct Review {
     pub text: String,
     /// The least safe verdict of the step, of the fan-ins around it, and of the topics.
     pub verdict: Verdict,
+    /// Whether a function makes one of its arguments.
+    pub translates_argument: bool,
     /// What the user should confirm.
     pub notes: Vec<String>,
 }
@@ -69,6 +74,7 @@ impl File {
     /// The same, with the types of the current definition.
     pub fn review_with(&self, functions: &[Function], trial: Option<&dyn Trial>) -> Vec<Review> {
         let all = (0..self.versions.len()).filter_map(|from| Move::new(self, functions, from));
+        let all = all.map(|one| Move { compiled: trial.map(Trial::compiled), ..one });
         all.filter(|one| one.from != one.to).flat_map(|one| one.review(trial)).collect()
     }
 
@@ -76,7 +82,7 @@ impl File {
     pub fn review_rollback(&self) -> Vec<Review> {
         let Some(from) = self.position(self.current) else { return Vec::new() };
         self.made_from(from)
-            .map(|to| Move { file: self, functions: &[], from, to }.review(None))
+            .map(|to| Move { compiled: None, file: self, functions: &[], from, to }.review(None))
             .unwrap_or_default()
     }
 }
@@ -120,6 +126,7 @@ impl Move<'_> {
                 site: site.id.clone(),
                 text: site.source().to_owned(),
                 verdict,
+                translates_argument: self.translates_argument(at),
                 notes,
             }
         });
@@ -127,12 +134,12 @@ impl Move<'_> {
     }
 
     fn verdict(self, at: usize, trial: Option<&dyn Trial>) -> Verdict {
-        if self.old().moves.get(&self.old().sites[at].id).is_some_and(|to| to == STAYS) {
+        if self.old().stays_at(&self.old().sites[at].id) {
             return Verdict::Stays;
         }
         self.plan(at).map_or_else(Verdict::Refused, |plan| {
             if let Some(Err(refusal)) = trial.map(|trial| trial.try_site(self, at, &plan)) {
-                return Verdict::Refused(refusal);
+                return Verdict::Refused(self.or_stay(at, refusal));
             }
 
             let of_detour =
@@ -148,14 +155,17 @@ impl Move<'_> {
         })
     }
 
+    fn translates_argument(self, at: usize) -> bool {
+        self.plan(at).is_ok_and(|plan| plan.arguments.iter().any(|one| verdict(one) == Verdict::ByFunction))
+    }
+
     fn notes(self, at: usize) -> Vec<String> {
         let detour = self.destination(at).map(|destination| destination.to);
         let Some(to) = detour.or(self.successor(at)) else { return Vec::new() };
         let (old, new) = (&self.old().sites[at], &self.target().sites[to]);
-        let is_translated = |plan: Plan| plan.arguments.iter().any(|one| verdict(one) == Verdict::ByFunction);
         let kept = match old.kind.is_wait() {
             true => "old end time",
-            false if self.plan(at).is_ok_and(is_translated) => "translated arguments",
+            false if self.translates_argument(at) => "translated arguments",
             false => "old arguments",
         };
         let changed = (unformatted(old.source()) != unformatted(new.source()))

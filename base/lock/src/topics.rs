@@ -35,7 +35,13 @@ impl File {
 
     /// The index in the definition `to` of a site of the definition `from`, also if it reads a topic with a new name.
     pub fn same_site(&self, from: Hash, id: &str, to: Hash) -> Option<usize> {
-        let step = Move { file: self, functions: &[], from: self.position(from)?, to: self.position(to)? };
+        let step = Move {
+            compiled: None,
+            file: self,
+            functions: &[],
+            from: self.position(from)?,
+            to: self.position(to)?,
+        };
         step.target().site(id).or_else(|| step.renamed_site(step.old().site(id)?))
     }
 

@@ -90,7 +90,8 @@ pub struct Site {
     /// and they all have the same `text`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub via: String,
-    /// Its `text` with the arguments of those calls in the place of their parameters, if that makes a difference.
+    /// Its `text` with the arguments of those calls in the place of their parameters, if that makes a difference. A definition
+    /// without subroutines may repeat one `text` here, which tells it from those that an earlier release has recorded without `via`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub inlined: String,
     /// The source of the conditions and loops around it.

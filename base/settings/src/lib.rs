@@ -12,6 +12,7 @@ pub mod description;
 pub mod dev;
 mod events;
 mod home_table;
+mod one_database;
 mod placement;
 mod policy;
 pub mod quorum;
@@ -30,11 +31,15 @@ use jointlambda_providers::{Provider, Storage, span};
 pub use self::{
     events::{EventSection, EventSource},
     home_table::HomeTable,
+    one_database::with_database,
     placement::with_placement,
-    policy::{FunctionsByWorkflow, Policies, PolicySection},
+    policy::{FunctionsByWorkflow, PolicySection},
     resolve::{check_clouds, check_endpoint, is_stage, resolve, resolve_with},
     workflow::{WorkflowSection, for_workflow},
 };
+
+/// The variable with the path of the settings, if no flag names them.
+pub const FILE_VARIABLE: &str = "JOINTLAMBDA_SETTINGS";
 
 /// Words that no key may contain.
 const SECRETS: [&str; 5] = ["secret", "password", "access_key", "token", "credential"];
@@ -92,7 +97,7 @@ pub struct File {
     /// Timeouts and retries, by the names of functions.
     #[serde(default)]
     pub functions: BTreeMap<String, PolicySection>,
-    /// How long after its start an open run fails; 7 days by default.
+    /// How long after its start an open run fails. By default the workflow's attribute or its waits decide.
     #[serde(default)]
     pub deadline: Option<Span>,
     /// How long the data of a run is kept after its end; 8 days by default.
@@ -379,6 +384,11 @@ impl CloudSettings {
 }
 
 impl File {
+    /// The stage of the deployment, which all clouds share.
+    pub fn stage(&self) -> Option<&str> {
+        self.clouds.values().find_map(|section| section.stage.as_deref())
+    }
+
     /// The placement that is written for `workflow`, or at the top.
     pub fn placement_of(&self, workflow: Option<&str>) -> Placement {
         match workflow {

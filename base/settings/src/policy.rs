@@ -5,36 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jointlambda_providers::deployed::{Called, Policy};
 use serde::Deserialize;
 
-use crate::{FILE, File, Mistake, Placement, Span, for_workflow};
+use crate::{FILE, File, Mistake, Placement, Span};
 
 /// The functions that a program's workflows call, by the names of the workflows.
 pub type FunctionsByWorkflow = BTreeMap<String, Vec<Called>>;
-
-/// The timeouts and retries of a `jointlambda.toml`, for runs that take nothing else from the file: those on embedded clouds, and those
-/// in a database that a flag names.
-#[derive(Clone, Debug, Default)]
-pub struct Policies {
-    text: String,
-}
-
-impl Policies {
-    /// Reads the content of a `jointlambda.toml`.
-    ///
-    /// # Errors
-    /// The text is no valid `jointlambda.toml`.
-    pub fn read(text: &str) -> Result<Self, Mistake> {
-        File::read(text).map(|_| Policies { text: text.to_owned() })
-    }
-
-    /// A placement that changes only the policies of a workflow, and so keeps its version.
-    pub fn of(&self, workflow: &str) -> Placement {
-        let own = for_workflow(&self.text, workflow, &[]).and_then(|own| File::read(&own));
-        Placement {
-            policies: own.map(|own| own.placement_with_policies().policies).unwrap_or_default(),
-            ..Placement::default()
-        }
-    }
-}
 
 /// The keys of one function.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]

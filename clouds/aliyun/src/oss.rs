@@ -18,7 +18,7 @@ use super::{
     client::{ANSWER, Answer, Client, NoAnswer, Request, host, is_of_provider},
     error::{OfObjects, ServiceError, of_objects},
 };
-use jointlambda_deploy::{table_clock::local_ms, timeouts::OBJECT_REQUEST};
+use jointlambda_deploy::{lifecycle, table_clock::local_ms, timeouts::OBJECT_REQUEST};
 use jointlambda_runtime::{
     backend::{self, StoreError},
     id::{Incarnation, ObjectKey, ObjectsOf},
@@ -160,6 +160,12 @@ impl backend::Objects for Objects {
             409 if code_of(&answer) == "FileAlreadyExists" => Ok(()),
             _ => Err(self.error(&answer, "PutObject", bytes.len())),
         }
+    }
+
+    async fn lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        let query = vec![("lifecycle".to_owned(), None)];
+        let answer = self.ask(Method::GET, "", query, Vec::new(), b"", ANSWER).await?;
+        lifecycle::lifetime(answer.status.as_u16(), &answer.body, "oss:GetBucketLifecycle")
     }
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError> {

@@ -251,6 +251,15 @@ impl Clients {
         Ok(operator.layer(TimeoutLayer::new().with_timeout(REQUEST).with_io_timeout(OBJECT_REQUEST)))
     }
 
+    /// The URL of the bucket. The FIPS endpoints take the bucket only in the host.
+    pub(super) fn bucket_url(&self) -> String {
+        let endpoint = self.endpoint("S3").unwrap_or_else(|| service_endpoint("s3", &self.region, is_on));
+        match endpoint.strip_prefix("https://").filter(|host| host.starts_with("s3-fips.")) {
+            Some(host) => format!("https://{}.{host}/", self.bucket),
+            None => format!("{}/{}", endpoint.trim_end_matches('/'), self.bucket),
+        }
+    }
+
     /// The endpoint of SQS.
     pub(super) fn sqs(&self) -> String {
         self.endpoint("SQS").unwrap_or_else(|| service_endpoint("sqs", &self.region, is_on))

@@ -88,7 +88,10 @@ fn ask(
     Box::pin(async move {
         client::check_endpoints().map_err(not_invoked)?;
         let cloud = settings.name.clone();
-        let keys = Keys::found(move || credentials::find(&cloud)).map_err(not_invoked)?;
+
+        // The AWS CLI may take seconds, and a service asks while it handles a request.
+        let found = tokio::task::spawn_blocking(move || Keys::found(move || credentials::find(&cloud))).await;
+        let keys = found.map_err(|error| NoResponse::NotInvoked(error.to_string()))?.map_err(not_invoked)?;
         lambda::Functions::new(Arc::new(Clients::new(&settings, keys)), names, settings.qualifier)
             .ask(function, event)
             .await

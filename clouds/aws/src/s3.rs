@@ -1,21 +1,26 @@
 //! Objects on S3.
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use opendal::{Buffer, Error, ErrorKind, Operator};
+use reqwest::Method;
 
 use super::{
     client::Clients,
-    error::{advice, clock, is_of_the_clock, is_throttle, line, without_right},
+    error::{RequestError, advice, clock, is_of_the_clock, is_throttle, line, without_right},
+    request::{self, Signable},
 };
-use jointlambda_deploy::{CloudSettings, timeouts::OBJECT_REQUEST};
+use jointlambda_deploy::{CloudSettings, lifecycle, timeouts::OBJECT_REQUEST};
 use jointlambda_runtime::{
     backend::{self, StoreError},
     id::{Incarnation, ObjectKey, ObjectsOf},
 };
+
+/// The longest lifecycle configuration that is read, in bytes.
+const LONGEST_RULES: usize = 1024 * 1024;
 
 /// A bucket.
 pub(super) struct Objects {
@@ -131,6 +136,30 @@ impl backend::Objects for Objects {
             }
         })
         .await
+    }
+
+    async fn lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        // The library has no request for the rules of a bucket.
+        let url = format!("{}?lifecycle=", self.clients.bucket_url());
+        let signable = Signable {
+            method: Method::GET,
+            service: "s3",
+            region: &self.clients.region,
+            url: &url,
+            headers: &[],
+            body: Bytes::new(),
+            longest: LONGEST_RULES,
+        };
+
+        let client = request::client().map_err(StoreError::Unavailable)?;
+        let keys = self.clients.keys.get().await;
+        match signable.send(&client, &keys).await {
+            Ok((status, body)) => lifecycle::lifetime(status.as_u16(), &body, "s3:GetLifecycleConfiguration"),
+            Err(RequestError::Unreachable(why) | RequestError::NoAnswer(why)) => {
+                Err(StoreError::Unavailable(why))
+            }
+            Err(RequestError::Refused { message, .. }) => Err(StoreError::Unknown(message)),
+        }
     }
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError> {

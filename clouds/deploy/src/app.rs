@@ -99,10 +99,7 @@ pub(crate) fn with_children(mut options: Options, workflow: AnyWorkflow) -> Resu
         let WorkflowSection { deadline, placement, .. } =
             sections.remove(child.definition.name).unwrap_or_default();
         let placed = crate::placed_as(&placement.unwrap_or_default(), child.definition, CHILDREN)?;
-        options = options.child(
-            placed,
-            deadline.map_or_else(|| Options::default().deadline_of(placed), |span| span.duration()),
-        );
+        options = options.child(placed, deadline.map(|span| span.duration()));
     }
     Ok(options)
 }

@@ -101,7 +101,9 @@ impl PassedSignal {
 impl Callbacks {
     /// Accepts answers for runs of a workflow on these clouds.
     pub fn of(workflow: AnyWorkflow, clouds: Vec<Backend>, options: Options) -> Self {
-        Callbacks { client: Client::of(workflow, clouds, options), other_versions: None }
+        // Anyone can reach this endpoint, so it never accepts a ticket that anyone could make.
+        let keys = options.keys.clone().without_none();
+        Callbacks { client: Client::of(workflow, clouds, options.keys(keys)), other_versions: None }
     }
 
     pub(crate) fn passing_to(self, other_versions: Option<OtherVersions>) -> Self {

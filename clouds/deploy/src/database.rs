@@ -3,7 +3,7 @@
 use std::env;
 
 use jointlambda_runtime::definition::Definition;
-use jointlambda_settings::{CloudSettings, Mistake, Section, Sections, database::variable};
+use jointlambda_settings::{CloudSettings, File, Mistake, database::variable, with_database};
 
 use crate::{SettingsError, declared, resolve};
 
@@ -13,17 +13,26 @@ use crate::{SettingsError, declared, resolve};
 /// # Errors
 /// The text is not a PostgreSQL URL, or it has a password.
 pub fn on_database(definition: &Definition, address: &str) -> Result<Vec<CloudSettings>, SettingsError> {
-    let Some(first) = definition.clouds.first() else { return Ok(Vec::new()) };
-    let variable = variable(first.name);
-    if env::var_os(&variable).is_some_and(|address| !address.is_empty()) {
+    Ok(replace_stores("", definition, address)?.1)
+}
+
+/// The workflow's part of the settings in `text`, and its clouds, with the database at `address` as their only store.
+pub(crate) fn replace_stores(
+    text: &str,
+    definition: &Definition,
+    address: &str,
+) -> Result<(String, Vec<CloudSettings>), SettingsError> {
+    let names: Vec<_> = definition.clouds.iter().map(|cloud| cloud.name).collect();
+    let text = with_database(text, definition.name, &names, address)?;
+    let sections = File::read(&text)?.clouds;
+    let clouds = resolve((&sections, &Default::default()), &declared(definition), "the settings")?;
+
+    // That variable would replace the address.
+    if let Some(variable) = clouds.first().map(|cloud| variable(&cloud.name))
+        && env::var_os(&variable).is_some_and(|address| !address.is_empty())
+    {
         let mistake = Mistake::new(format!("{variable} names a database, too"), format!("unset {variable}"));
         return Err(mistake.into());
     }
-    let section = |name: &str| match name == first.name {
-        true => Section { database: Some(address.to_owned()), ..Section::default() },
-        false => Section { same_as: Some(first.name.to_owned()), ..Section::default() },
-    };
-    let sections: Sections =
-        definition.clouds.iter().map(|def| (def.name.to_owned(), section(def.name))).collect();
-    Ok(resolve((&sections, &Default::default()), &declared(definition), "the settings")?)
+    Ok((text, clouds))
 }

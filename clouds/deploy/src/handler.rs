@@ -135,8 +135,9 @@ impl Function {
         let mut made = Backends::new(platforms, definition, &clouds);
         let quorum = made.quorum(&clouds[0])?.zip(clouds[0].quorum.as_ref().map(|quorum| quorum.stores()));
         let backends = made.of_clouds(&clouds)?;
-        let options =
-            crate::app::with_children(deployment::options_of_environment()?.placed(definition), workflow)?;
+        let stage = clouds[usize::from(here)].stage.as_deref();
+        let options = deployment::options_of_environment()?.placed(definition).stage(stage);
+        let options = crate::app::with_children(options, workflow)?;
         if is_public && options.keys.is_empty() {
             let what = "the public endpoint is off: without a secret anyone could forge tickets";
             return Err(

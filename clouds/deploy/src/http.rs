@@ -132,8 +132,9 @@ impl Api {
         Streaming(self)
     }
 
-    /// Signs a token, for example for the browser of one customer.
+    /// Signs a token, for example for the browser of one customer. The token is valid only in the stage of this API.
     pub fn token(&self, scope: &Scope) -> String {
+        let scope = scope.clone().only_stage(self.workflows[0].client.stage());
         scope.sign(&self.keys).expect("there is no API without a secret")
     }
 }
@@ -262,6 +263,15 @@ impl Api {
     async fn try_answer(&self, request: Request<Body>, bodies: Bodies) -> Result<Answer, Refusal> {
         let route = Route::of(request.method(), request.uri())?;
         let scope = self.scope_of(request.headers(), route.token())?;
+
+        // The workflows that share an address may be of different stages.
+        if self.workflows.iter().any(|one| scope.names(one.name()) && !scope.is_for_stage(one.client.stage()))
+        {
+            return Err(Refusal::unauthorised(
+                "the token is for another stage: make it with the settings of this one",
+            ));
+        }
+
         let Route::Run { workflow, target, action } = route else {
             let named = self.workflows.iter().filter(|one| scope.names(one.name()));
             return Ok(Answer::Whole(json(StatusCode::OK, &openapi::document(named))));

@@ -17,7 +17,6 @@ use jointlambda_runtime::{
     error::{chain, message_of},
     events::{self, Event, Message, Origin, ReadInput, Start},
     id::MAX_KEY_BYTES,
-    tags::MAX_TAG_BYTES,
     untyped::AnyWorkflow,
 };
 use serde_json::Value;
@@ -34,9 +33,6 @@ const TO_START: Duration = Duration::from_secs(12);
 const TO_KEEP: Duration = Duration::from_secs(6);
 /// How long the bucket may take to read or write the progress of a batch.
 const TO_MARK: Duration = Duration::from_secs(2);
-
-/// The tag that names the object of an upload.
-const OBJECT_TAG: &str = "object";
 
 const MISFIT: &str = "the input of the event does not fit the workflow";
 const NO_RESPONSE: &str = "the stores have not responded in time";
@@ -243,7 +239,12 @@ impl Intake {
     }
 
     async fn start_run(&self, start: Start, is_suspect: bool) -> Result<(), NoRun> {
-        let Start { key, is_key_chosen, object, input, ignored } = start;
+        let Start { key, is_key_chosen, earlier_key, tag, input, ignored } = start;
+        if let Some(earlier_key) = &earlier_key
+            && self.has_run(earlier_key).await?
+        {
+            return Ok(());
+        }
         if self.workflow.is_key_of_tick(&key) {
             return Err(NoRun::bad("such keys belong to the ticks of the schedule: use another key"));
         }
@@ -256,7 +257,7 @@ impl Intake {
             );
         }
 
-        match self.starter(&key, object.as_deref(), is_suspect).await?.start_any(&key, input).await {
+        match self.starter(&key, tag, is_suspect).await?.start_any(&key, input).await {
             Ok(_) | Err(StartError::OtherDeployment { .. }) => Ok(()),
             Err(StartError::OtherInput { .. }) if !is_key_chosen => Ok(()),
             Err(
@@ -272,9 +273,14 @@ impl Intake {
     }
 
     /// The client that starts an event's run.
-    async fn starter(&self, key: &str, object: Option<&str>, is_suspect: bool) -> Result<Client, NoRun> {
-        let client = match object {
-            Some(name) => self.client.tagged(OBJECT_TAG, end_of(name)),
+    async fn starter(
+        &self,
+        key: &str,
+        tag: Option<(&str, String)>,
+        is_suspect: bool,
+    ) -> Result<Client, NoRun> {
+        let client = match tag {
+            Some((name, value)) => self.client.tagged(name, &value),
             None => self.client.clone(),
         };
 
@@ -344,10 +350,4 @@ fn items_of(
 /// The key for the log. That of a bad event may have any length.
 fn short_key(event: &Event) -> &str {
     &event.key[..event.key.floor_char_boundary(MAX_KEY_BYTES)]
-}
-
-/// As much of an object's name as fits into a tag. The end of a name tells more than its folders.
-fn end_of(name: &str) -> &str {
-    let room = MAX_TAG_BYTES - OBJECT_TAG.len() - "=".len();
-    &name[name.ceil_char_boundary(name.len().saturating_sub(room))..]
 }

@@ -26,6 +26,7 @@ pub mod http;
 pub mod https;
 pub mod in_flight;
 pub mod intake;
+pub mod lifecycle;
 pub mod logs;
 mod names;
 mod old_tables;
@@ -35,6 +36,7 @@ pub mod process;
 pub mod reach;
 mod releases;
 pub mod secret;
+mod signing_secret;
 pub mod state_bucket;
 pub mod table_clock;
 pub mod timeouts;
@@ -84,7 +86,7 @@ pub use jointlambda_providers::deployed::{
     SECRET, SWEEPER, SWEEPER_MEMORY_MB, SWEEPER_TIMEOUT_S,
 };
 pub use jointlambda_quorum as quorum;
-pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Policies, Telemetry};
+pub use jointlambda_settings::{CloudSettings, Endpoints, ErrorTexts, FILE, Mistake, Telemetry};
 
 /// The id of the deployment of `definition` on `clouds`, given in the order of the definition.
 pub fn deployment_of(definition: &Definition, clouds: &[CloudSettings]) -> DeploymentId {
@@ -297,11 +299,7 @@ pub fn describe(
         sweeper: own_function(SWEEPER, SWEEPER_MEMORY_MB),
         callbacks: definition.public_callbacks.then(|| own_function(CALLBACKS, CALLBACKS_MEMORY_MB)),
         has_precise_waits: definition.has_precise_waits(),
-        // Rows and objects outlast the deadline by a day.
-        retention_s: Options::default()
-            .retention
-            .as_secs()
-            .max(definition.deadline_ms.map_or(0, |ms| ms.div_ceil(1000) + 24 * 3600)),
+        retention_s: Options::default().retention.as_secs(),
         backends: platforms.iter().map(|platform| platform.provider).collect(),
         runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
         app: None,
@@ -400,7 +398,12 @@ fn described(
         timeout_s: CALLBACKS_TIMEOUT_S,
     };
 
+    // Rows and objects outlast the deadline by a day.
+    let options = app::with_children(Options::default(), workflow)?;
+    let kept_s = options.deadline_of(workflow).as_millis().div_ceil(1000) as u64 + 24 * 3600;
+
     Ok(Description {
+        retention_s: kept_s.max(options.retention.as_secs()),
         app: app::described(app),
         called: app::called(app),
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),

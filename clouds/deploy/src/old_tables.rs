@@ -24,7 +24,7 @@ pub fn moved_from(
     Ok(old_tables(platforms, text, definition)?.into_iter().map(|old| old.table).collect())
 }
 
-/// Like [`moved_from`], and each database comes with its objects. The text is empty without a file.
+/// Like [`moved_from`], and each database comes with its objects.
 ///
 /// # Errors
 /// Those of [`moved_from`].
@@ -60,10 +60,6 @@ fn only(
     definition: &Definition,
     is_wanted: fn(&CloudSettings) -> bool,
 ) -> Result<Vec<OldTable>, SettingsError> {
-    if text.is_empty() {
-        return Ok(Vec::new());
-    }
-
     let clouds = from_toml(text, definition)?;
     let home = &clouds[usize::from(definition.home)];
     let mut backends = Backends::new(platforms, definition, &clouds);

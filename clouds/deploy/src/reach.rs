@@ -82,6 +82,19 @@ pub async fn ask(
     Ok(serde_json::from_str(&response).ok())
 }
 
+/// Asks the sweeper of a cloud whether it accepts what these keys sign. `None` if it does not say.
+pub(crate) async fn shares_secret(
+    ask: Ask,
+    cloud: &CloudSettings,
+    names: &Names,
+    keys: &Keys,
+) -> Option<bool> {
+    // A sweeper has nothing to load, so it responds to this question at once.
+    let response = ask(cloud.clone(), names.clone(), SWEEPER, Question::Start(token(keys)).to_json()).await;
+    let reach: Reach = serde_json::from_str(&response.ok()?).ok()?;
+    Some(!matches!(reach, Reach::OtherSecret {}))
+}
+
 /// Asks functions of a cloud whether they start. `None` if their sweeper does not take that question.
 pub async fn ask_to_start(
     ask: Ask,

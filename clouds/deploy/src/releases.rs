@@ -42,7 +42,8 @@ pub(crate) fn lock(workflow: AnyWorkflow) -> Option<Lock> {
     Some(Lock { path: described.lock.path.to_owned(), first: first.map_err(|error| error.to_string()) })
 }
 
-/// The first reason to keep the deployments in `pruned`, which is JSON. The settings are on stdin.
+/// The first reason to keep the deployments in `pruned`, which is JSON. The settings are on stdin. This [marks](mark) them, because
+/// `--force` may remove them anyway.
 pub(crate) fn obstacle(
     app: &AnyApp,
     platforms: &'static [Platform],
@@ -53,32 +54,56 @@ pub(crate) fn obstacle(
     process::threads().map_err(|error| chain(&error))?.block_on(async {
         let current = app.workflows.iter().map(|workflow| Current::of(*workflow, &text, platforms));
         let current: Vec<_> = current.collect::<Result<_, _>>()?;
-        let mut not_deployed = None;
-        // This comes first: until it holds, earlier deployments may start runs behind the search.
-        for one in &current {
-            not_deployed = not_deployed.or(in_time(one.deployed.absence(platforms))
-                .await?
-                .map(|why| Obstacle::NotDeployed { workflow: one.name().to_owned(), why }));
-        }
-        let mut starter = None;
+
+        let obstacle = find_obstacle(&pruned, &current).await?;
         for one in &pruned {
             let of_table = |why| format!("the table {} of {}: {why}", one.home, one.name);
-            starter = starter.or(in_time(starter_of(one, &current)).await.map_err(of_table)?);
-            if let Some(key) = in_time(open_run(one, &current)).await.map_err(of_table)? {
-                return Ok(Some(Obstacle::OpenRun { name: one.name.clone(), key }));
-            }
-        }
-        let mut obstacle = not_deployed.or(starter);
-        for one in &current {
-            if obstacle.is_none() && pruned.iter().any(|version| version.has_own_url) {
-                obstacle = in_time(one.tickets()).await?;
-            }
+            in_time(mark(one, &current)).await.map_err(of_table)?;
         }
         Ok(obstacle)
     })
 }
 
-/// What still needs each of these versions. `text` is the content of the settings.
+async fn find_obstacle(pruned: &[Pruned], current: &[Current]) -> Result<Option<Obstacle>, String> {
+    let mut not_deployed = None;
+    // This comes first: until it holds, earlier deployments may start runs behind the search.
+    for one in current {
+        not_deployed = not_deployed.or(in_time(one.deployed.absence(one.platforms))
+            .await?
+            .map(|why| Obstacle::NotDeployed { workflow: one.name().to_owned(), why }));
+    }
+    let mut starter = None;
+    for one in pruned {
+        let of_table = |why| format!("the table {} of {}: {why}", one.home, one.name);
+        starter = starter.or(in_time(starter_of(one, current)).await.map_err(of_table)?);
+        if let Some(key) = in_time(open_run(one, current)).await.map_err(of_table)? {
+            return Ok(Some(Obstacle::OpenRun { name: one.name.clone(), key }));
+        }
+    }
+    let mut obstacle = not_deployed.or(starter);
+    for one in current {
+        if obstacle.is_none() && pruned.iter().any(|version| version.has_own_url) {
+            obstacle = in_time(one.tickets()).await?;
+        }
+    }
+    Ok(obstacle)
+}
+
+/// Makes the clients of a deployment ask its cloud whether its functions still exist, before they start a run. Workers say themselves
+/// which versions they have replaced.
+async fn mark(pruned: &Pruned, current: &[Current]) -> Result<(), String> {
+    let deployment = pruned.deployment.as_deref().and_then(DeploymentId::of_part);
+    let Some(deployment) = deployment.filter(|_| pruned.home.provider.row().storage != Storage::Database)
+    else {
+        return Ok(());
+    };
+
+    let table = current[0].table(&pruned.home)?;
+    current[0].client.mark_as_pruned(deployment, &table).await.map_err(|fault| chain(&fault))
+}
+
+/// What still needs each of these versions. `text` is the content of the settings. A search of all runs precedes a removal, so it
+/// also warns the clients of each version without open runs.
 ///
 /// # Errors
 /// The settings are wrong, or a table does not respond.
@@ -123,6 +148,11 @@ async fn use_of(Version { place, started_after }: &Version, current: &[Current])
         && let Some(Obstacle::Tickets { key, .. }) = in_time(own.tickets()).await?
     {
         found.open_run = Some(key);
+    }
+
+    // Only `deploy --prune` gives that time.
+    if started_after.is_some() && found.open_run.is_none() {
+        in_time(mark(place, current)).await?;
     }
     Ok(found)
 }
@@ -245,8 +275,10 @@ impl Deployed {
         let home =
             platforms.iter().find(|home| home.provider == clouds[usize::from(definition.home)].provider);
         let located = match home.and_then(|home| home.locate) {
-            // This starts no run, so it needs no old keys.
-            Some(locate) => locate(definition, clouds.clone(), true).await.map_err(|error| chain(&error))?,
+            // This starts no run, so it needs neither old keys nor settings.
+            Some(locate) => {
+                locate(definition, clouds.clone(), true, true).await.map_err(|error| chain(&error))?
+            }
             None => None,
         };
         let clouds = located.as_ref().unwrap_or(clouds);

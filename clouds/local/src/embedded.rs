@@ -204,6 +204,7 @@ impl Embedded {
             give_memory(options.placement_of(workflow), &mut config);
         }
         let is_kept = !matches!(config.storage, Storage::Memory);
+        let options = if is_kept { options.keeps_runs() } else { options };
         let clouds = LocalClouds::new(config)?;
         let home = usize::from(workflow.definition.home);
         let backends = clouds.backends_for_client();

@@ -143,9 +143,10 @@ impl Python {
         let name = format!("`{}.{function}`", self.module);
         let request = arguments::request(function, arguments)
             .map_err(|why| Error::new(format!("failed to pass the arguments of {name}: {why}")))?;
+        let call = current::call_or_new();
         let (began, waiting) = (Instant::now(), waiting_for("Python process"));
         let lease = self.lease().await;
-        let has_queued = began.elapsed() > current::call().remaining() / 10;
+        let has_queued = began.elapsed() > call.remaining() / 10;
         let mut lease = match lease.loaded().await {
             Ok(lease) => lease,
             Err(error) => return Err(missing(error).await),
@@ -154,7 +155,7 @@ impl Python {
         let _waiting = has_queued.then_some(waiting);
 
         let (replies, mut received) = mpsc::channel(CHUNKS_AHEAD);
-        let work = current::call().begin_external_work();
+        let work = call.begin_external_work();
         spawn_blocking(move || {
             let last = lease.with(|process| process.call(&request, &replies, work.as_ref()));
             drop(work);

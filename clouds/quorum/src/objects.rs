@@ -4,7 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures_util::{
+    StreamExt as _,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
 use jointlambda_runtime::{
     backend::{Objects, Timestamp},
     id::{Incarnation, ObjectKey, ObjectsOf},
@@ -33,6 +37,13 @@ impl Objects for Replicated {
     async fn put_until(&self, key: &ObjectKey, bytes: Bytes, expires_at: Timestamp) -> Result<()> {
         let put = |store| self.at(store).put_until(key, bytes.clone(), expires_at);
         self.hedged((FIRST, 2), bytes.len(), put, |()| false).await
+    }
+
+    async fn lifetime(&self) -> Result<Option<Duration>> {
+        // Any store may hold one of the two copies. A rule that cannot be read says nothing about the health of its store.
+        let asked = (0..self.quorum.stores.len()).map(|store| self.at(store).lifetime());
+        let lifetimes = join_all(asked).await.into_iter().collect::<Result<Vec<_>>>()?;
+        Ok(lifetimes.into_iter().flatten().min())
     }
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>> {

@@ -297,7 +297,8 @@ impl Quorum {
             |at: usize| if at == last { Some(error.clone()) } else { self.stores[at].health().error.clone() };
         let down: Vec<_> =
             ALL.into_iter().filter_map(|at| Some((&self.stores[at].backend.name, error_of(at)?))).collect();
-        if down.len() > 1 && down.iter().all(|(_, error)| *error == identity::missing()) {
+        // Before `quorum init`, the spare may not even have tables.
+        if down.iter().filter(|(_, error)| *error == identity::missing()).count() > 1 {
             return StoreError::Denied(identity::NO_INIT.to_owned());
         }
         let each: Vec<_> = down.iter().map(|(name, error)| format!("`{name}` ({error})")).collect();

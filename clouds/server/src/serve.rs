@@ -1,13 +1,7 @@
 //! The program of a server: all functions and sweepers of its workflows, in one process. You can run any
 //! number of these processes, anywhere.
 
-use std::{
-    env, fs,
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    process::ExitCode,
-    time::Duration,
-};
+use std::{env, fs, io::ErrorKind, net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
@@ -16,23 +10,26 @@ use tracing::Level;
 use crate::{
     connect::is_child,
     upkeep::schema::{Durability, SCHEMA},
-    workers::{Ended, Settings, StartError, Workers},
+    workers::{Ended, Settings, Source, StartError, Workers},
 };
 use jointlambda_deploy::{self as deployment, FILE, Platform, announce};
 use jointlambda_providers::{Provider, span};
 use jointlambda_runtime::app::{AnyApp, App};
-use jointlambda_settings::database::{SCHEMA_NAME, from_variable, in_schema, is_schema};
+use jointlambda_settings::{
+    FILE_VARIABLE,
+    database::{SCHEMA_NAME, from_variable, in_schema, is_schema},
+};
 
 /// Runs the functions of workflows on a server of your own.
 #[derive(Debug, Parser)]
 #[command(version, disable_help_subcommand = true)]
 struct Arguments {
-    /// The file that says where the workflow is deployed
-    #[arg(long, value_name = "FILE", default_value = FILE)]
-    settings: PathBuf,
-    /// The database of all clouds of the workflow, instead of that file: `postgres://USER@HOST/DATABASE`.
+    /// The file that says where the workflow is deployed; `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml`, unless given
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// The database of all clouds of the workflow, instead of the stores in that file: `postgres://USER@HOST/DATABASE`.
     /// `$DATABASE_URL` if there is no such file
-    #[arg(long, value_name = "ADDRESS", conflicts_with = "settings")]
+    #[arg(long, value_name = "ADDRESS")]
     database: Option<String>,
     /// The cloud that this is, where several of the workflow are servers
     #[arg(long, value_name = "NAME")]
@@ -111,7 +108,7 @@ fn start(app: AnyApp, platforms: &[Platform]) -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let file = arguments.settings.display().to_string();
+    let file = arguments.named_file().unwrap_or_else(|| FILE.into()).display().to_string();
     let settings = arguments.applied(settings).platforms(platforms);
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let threads = match threads {
@@ -128,20 +125,32 @@ fn start(app: AnyApp, platforms: &[Platform]) -> ExitCode {
 }
 
 impl Arguments {
-    /// The settings that say where the database is.
+    /// The settings file that the flag or the variable names.
+    fn named_file(&self) -> Option<PathBuf> {
+        self.settings.clone().or_else(|| env::var_os(FILE_VARIABLE).map(PathBuf::from))
+    }
+
+    /// The settings file, and the database that replaces its stores.
     fn source(&self, app: &AnyApp) -> Result<Settings, String> {
         if let Some(address) = &self.database {
             // This refuses a password, which everybody on the machine could read in the arguments.
             deployment::on_database(app.workflows[0].definition, address)
                 .map_err(|error| error.to_string())?;
-            return Ok(Settings::database(address));
         }
-        let has_no_file = self.settings == Path::new(FILE) && !self.settings.exists();
-        if has_no_file && from_variable(DATABASE_URL, &|name| env::var(name).ok()).is_some() {
-            return Ok(Settings::database(DATABASE_URL));
-        }
-        fs::read_to_string(&self.settings).map(Settings::toml).map_err(|error| {
-            let file = self.settings.display();
+
+        let path = self.named_file().unwrap_or_else(|| FILE.into());
+        let error = match fs::read_to_string(&path) {
+            Ok(text) => {
+                return Ok(Settings::of(Source { file: Some(text), database: self.database.clone() }));
+            }
+            Err(error) => error,
+        };
+
+        let has_no_file = self.named_file().is_none() && error.kind() == ErrorKind::NotFound;
+        let of_variable = from_variable(DATABASE_URL, &|name| env::var(name).ok()).map(|_| DATABASE_URL);
+        let database = self.database.as_deref().or(of_variable).filter(|_| has_no_file);
+        database.map(Settings::database).ok_or_else(|| {
+            let file = path.display();
             format!("failed to read {file}: {error}; name it with --settings, or a --database, or set DATABASE_URL")
         })
     }

@@ -29,7 +29,7 @@ const IS_OURS: &str = "select ''::bytea where current_setting('jointlambda.trans
 /// `Err`: the call is made again.
 ///
 /// # Panics
-/// In a run, if the function lacks `transaction`, or calls this twice.
+/// In a run, if the function lacks `transaction`, or calls this twice. Also in a task that a function has spawned.
 pub async fn transaction<P: Pool, T, E: From<TransactionError>>(
     pool: &P,
     work: impl AsyncFnOnce(&mut P::Connection) -> Result<T, E>,

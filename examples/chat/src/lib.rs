@@ -74,7 +74,7 @@ pub mod workflow {
     pub const TRANSCRIPT: Stream<Event> = Stream::named("transcript");
 
     /// Talks until the user is silent for an hour. In a series, the next message then begins a new conversation.
-    #[workflow(http)]
+    #[workflow(http, series = "restart")]
     pub async fn chat() {
         let (mut user, mut conversation) = (USER.open(), Vec::<Turn>::new());
         loop {

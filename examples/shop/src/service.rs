@@ -81,7 +81,12 @@ async fn reminder(State(client): State<Client<Reminder>>, Path((id, after_s)): P
 fn started(run: Result<RunId, StartError>) -> Reply {
     match run {
         Ok(run) => (StatusCode::OK, run.to_string()),
-        Err(error @ (StartError::Fault(_) | StartError::Transaction(_))) => unavailable(error),
+        Err(
+            error @ (StartError::Fault(_)
+            | StartError::Transaction(_)
+            | StartError::Retired { .. }
+            | StartError::Unrecorded { .. }),
+        ) => unavailable(error),
         Err(refused) => (StatusCode::CONFLICT, refused.to_string()),
     }
 }

@@ -12,7 +12,7 @@ use syn::{
     visit::{self, Visit},
 };
 
-use crate::{model::Model, params};
+use crate::{model::Model, params, shared};
 
 pub(super) struct Aliases<'m> {
     names: HashMap<&'m Type, Ident>,
@@ -23,7 +23,8 @@ pub(super) struct Aliases<'m> {
 impl<'m> Aliases<'m> {
     pub(super) fn of(model: &'m Model) -> Self {
         let (mut names, mut items) = (HashMap::new(), TokenStream::new());
-        for function in &model.functions {
+        // rustc infers a part of an imported function's types, and so accepts them only inside a body.
+        for function in model.functions.iter().filter(|function| function.import.is_none()) {
             let params = function.params.iter().map(|param| params::borrowed(&param.ty).unwrap_or(&param.ty));
             // The output may hide the lifetime of a parameter.
             let output = (!params.clone().any(may_have_lifetime)).then_some(&function.output);
@@ -52,7 +53,7 @@ impl<'m> Aliases<'m> {
 }
 
 /// A signature may leave a lifetime out, and an alias may not.
-fn may_have_lifetime(ty: &Type) -> bool {
+pub(super) fn may_have_lifetime(ty: &Type) -> bool {
     struct Finder(bool);
 
     impl Visit<'_> for Finder {
@@ -65,6 +66,10 @@ fn may_have_lifetime(ty: &Type) -> bool {
         }
 
         fn visit_type(&mut self, ty: &Type) {
+            if shared::is_alias(ty) {
+                return;
+            }
+
             self.0 |= matches!(ty, Type::Reference(_) | Type::Macro(_) | Type::ImplTrait(_) | Type::Infer(_));
             visit::visit_type(self, ty);
         }

@@ -14,6 +14,7 @@ use quote::{ToTokens, format_ident, quote, quote_spanned};
 use syn::{Stmt, spanned::Spanned};
 
 mod catching;
+mod checks;
 mod choices;
 mod encode;
 mod lock;
@@ -31,7 +32,7 @@ use crate::{
     lower::{
         Arm, Bound, JumpId, List, Lowered, NodeId, Op, Outcomes, Over, RegionId, SeqId, StateId, Target,
         Turns, Var, VarId, VarSet, advanced, arm_of, declared_by, downcast, held, mentioned_in, of_fork,
-        of_region, read_again, restored_names, used_again,
+        of_region, rereads, restored_names,
     },
     model::Model,
     params,
@@ -116,7 +117,9 @@ impl<'a> Glue<'a> {
         });
         let branches = self.lowered.regions.ids().map(returns);
         let witnesses = self.hoisted.iter().map(|&var| self.witness(var)).chain(branches);
-        let read_again = read_again(self.lowered);
+        let rereads = rereads(self.model, self.lowered);
+        let of_whole = rereads.iter().filter(|one| one.is_seen && !one.is_deep && one.field.is_empty());
+        let read_again: VarSet = of_whole.map(|one| one.var).collect();
         // By then the types of all variables are known.
         let kinds = self.hoisted.iter().map(|&var| {
             let def = &self.lowered.vars[var];
@@ -163,12 +166,12 @@ impl<'a> Glue<'a> {
         let advanced = advanced(self.lowered, &self.model.advancing_methods);
         let advanced =
             advanced.into_iter().filter(|var| self.hoisted.contains(var)).map(|var| self.index(var));
-        let used_again = used_again(self.lowered)
-            .into_iter()
-            .filter(|var| self.hoisted.contains(var) && self.lowered.vars[*var].user.is_some())
-            .map(|var| self.index(var));
+        let rereads = self.rereads(&rereads);
+        let comparers = self.comparers();
+        let doubtful = self.doubtful();
         let allowed = super::lints::allowed_in_glue(self.model, self.lowered);
-        let (downcasts, shown, stored) = (self.downcasts(&copies), self.shown(), self.stored_types());
+        let downcasts = self.downcasts(&copies).unwrap_or_else(|| self.stored_errors());
+        let (shown, stored) = (self.shown(), self.stored_types());
         let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
             #[cfg(all(clippy, not(rust_analyzer)))]
@@ -190,7 +193,8 @@ impl<'a> Glue<'a> {
                 #waits
                 #(let #likes = __private::like();)*
                 use __private::{
-                    AnyArgs as _, AnyBoth as _, AnyFuture as _, AnyGiven as _, AnyKind as _, AnyPlace as _, NeverErr as _,
+                    AnyArgs as _, AnyBoth as _, AnyFuture as _, AnyGiven as _, AnyKind as _, AnyPlace as _, Compare as _,
+                    NeverErr as _, NoCompensations as _,
                 };
                 let #is_err = __private::Probe::<<#workflow as __private::Workflow>::Output>::new().is_err();
                 match #m.state() {
@@ -202,7 +206,15 @@ impl<'a> Glue<'a> {
                         #(#marks.mark_texts(); #marks.mark();)*
                         #(#kinds)*
                         #downcasts
-                        let #shapes = __private::Types { shapes: #shapes, answers: #answers, waits: #forms, advanced: &[#(#advanced),*], used_again: &[#(#used_again),*] };
+                        let #shapes = __private::Types {
+                            shapes: #shapes,
+                            answers: #answers,
+                            waits: #forms,
+                            advanced: &[#(#advanced),*],
+                            rereads: #rereads,
+                            comparers: #comparers,
+                            doubtful: #doubtful,
+                        };
                         ::core::result::Result::Ok(__private::Step::Types(#shapes))
                     }
                     #shown
@@ -444,15 +456,25 @@ impl<'a> Context<'a> {
     fn call(self, node: NodeId, function: usize, args: &[syn::Expr], resume: StateId) -> TokenStream {
         let (m, node) = (machine(), index(node));
         let params = &self.glue.model.functions[function].params;
+        let check = checks::args_check();
         // One statement, so that what the arguments borrow lives until they are encoded.
         let args = args.iter().zip(params).map(|(arg, param)| {
             let (ty, typed, value) = (self.glue.aliases.name(&param.ty), typed(), rewrite::expr(&self, arg));
-            params::sending(&param.ty, quote!(&#typed.of::<#ty>(#value)))
+            let borrow = quote!(&#typed.of::<#ty>(#value));
+            match checks::compared_in(&param.ty) {
+                Some((method, _)) => quote!(#check.#method(#borrow)),
+                None => params::sending(&param.ty, borrow),
+            }
         });
         let live = of_region(self.glue.lowered, &self.glue.lowered.states[resume].live_in, self.region);
         let (encode, live, encoded) = (self.encode(&live), self.indices(&live), ident("__args"));
-        let leave = self.leave(quote!(#m.call(#node, #live, #encoded)));
-        quote!({ let #encoded = __private::Args((#(#args,)*)).encoded(); #encode #leave })
+        let leave = self.leave(quote!(#m.call(#node, #live, #check.passed(#encoded))));
+        quote!({
+            let #check = __private::ArgsCheck::default();
+            let #encoded = __private::Args((#(#args,)*)).encoded();
+            #encode
+            #leave
+        })
     }
 
     fn goto(self, target: Target) -> TokenStream {

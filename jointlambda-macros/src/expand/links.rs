@@ -15,7 +15,8 @@ use crate::{
 
 pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let is_child = model.workflow.is_child;
-    let holds_series = model.workflow.holds_series == Some(true);
+    // Only a message begins a series, so a workflow without topics has none.
+    let holds_series = model.workflow.holds_series.unwrap_or(!lowered.topics.is_empty());
     let schedule = model.workflow.schedule.as_ref().map(|keys| schedule(keys, &model.workflow));
     let http = model.workflow.has_http.then(|| http(model, lowered));
     let events = model.workflow.has_events.then(|| events(&model.workflow));

@@ -8,7 +8,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Attribute, Meta};
 
-use crate::{lower::Lowered, model::Model};
+use crate::{lower::Lowered, model::Model, subroutines::has_word};
 
 /// The attributes of the glue function. They include what the user allows on the workflow function and its subroutines.
 pub(super) fn allowed_in_glue(model: &Model, lowered: &Lowered) -> TokenStream {
@@ -22,6 +22,12 @@ pub(super) fn allowed_in_glue(model: &Model, lowered: &Lowered) -> TokenStream {
         )]
         #(#of_user)*
     }
+}
+
+/// The attribute for generated code that repeats some of the user's tokens. `deprecated` also fires in the code of a macro. But
+/// a crate may forbid that lint, so the lint is allowed only if those tokens declare or accept a deprecation.
+pub(crate) fn allowed_deprecation(written: &TokenStream) -> Option<TokenStream> {
+    has_word(written, &["deprecated"]).then(|| quote!(#[allow(deprecated)]))
 }
 
 /// The `allow` for an `allow` or an `expect`.

@@ -15,7 +15,6 @@ mod policies;
 mod rewrite;
 mod shared;
 mod tables;
-mod warnings;
 
 use std::collections::{HashMap, HashSet};
 
@@ -23,7 +22,7 @@ use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::{Item, Type, spanned::Spanned};
 
-pub(crate) use self::shared::parts;
+pub(crate) use self::{lints::allowed_deprecation, shared::keys};
 use crate::{
     attr::WorkflowArgs,
     fallback::empty_impl,
@@ -121,9 +120,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     let implementation = expand_impl(model);
     let same_clouds = shared::check_clouds(model);
     let aliases = &glue.aliases.items;
-    let warnings = warnings::expand(&model.workflow);
     quote! {
-        #warnings
         #[automatically_derived]
         #[allow(unexpected_cfgs)]
         const _: () = {
@@ -153,6 +150,7 @@ pub(crate) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
                 links: #links,
                 locked: #locked,
                 values: #values,
+                checks: __private::Checks::new(),
             };
             #[cfg(not(rust_analyzer))]
             const __COMPILES: bool = #(#compile)&*;
@@ -217,8 +215,8 @@ fn shapes(model: &Model) -> Vec<TokenStream> {
                 continue;
             }
 
-            let add = match function.import.as_ref().map(|import| import.part("SHAPES")) {
-                Some(exported) => quote!((#exported)()[#at]),
+            let add = match function.import.as_ref().map(|import| import.part("SHAPE")) {
+                Some(exported) => quote!((#exported)(#at)),
                 None => shape_of(&ty, at == function.params.len()),
             };
             shapes.push(match first_of.get(written) {
@@ -242,8 +240,7 @@ fn shape_of(ty: &Type, is_output: bool) -> TokenStream {
 /// only that one again after an edit of the function.
 fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) {
     let name = format_ident!("__START{number}");
-    let start =
-        function.import.as_ref().map_or_else(|| expand_function(function), |import| import.part("START"));
+    let start = expand_function(function);
     let span = Span::call_site().located_at(function.ident.span());
     let placed = Ident::new(&name.to_string(), span);
     (quote_spanned!(span=> #[cfg(not(rust_analyzer))] const #placed: __private::Start = #start;), name)
@@ -251,7 +248,9 @@ fn expand_start((number, function): (usize, &Function)) -> (TokenStream, Ident) 
 
 /// Decodes the arguments of a function and calls it.
 fn expand_function(function: &Function) -> TokenStream {
-    let (ident, output) = (&function.ident, &function.output);
+    // Lints skip code with the span of a handle, and so do not report the aliases of an imported function's types.
+    let ident = function.import.as_ref().map_or(&function.ident, |import| &import.handle);
+    let output = &function.output;
     let types: Vec<Type> = function.params.iter().map(|param| params::sent(&param.ty)).collect();
     let is_err = quote_spanned!(ident.span()=> __private::Probe::<#output>::new().is_err());
     if function.placement.batch.is_some() {
@@ -265,17 +264,11 @@ fn expand_function(function: &Function) -> TokenStream {
     let args: Vec<_> = (0..types.len()).map(|i| format_ident!("__a{i}", span = span)).collect();
     let decoded = quote_spanned!(ident.span()=> __private::Encoded::<(#(#types,)*)>::new(__args).decoded()?);
     let call = called(ident, &function.params, &args);
-    let mut started = match &function.placement.retry.unless {
-        Some(unless) => {
-            quote_spanned!(ident.span()=> __private::start_unless(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #unless))
-        }
-        None => {
-            quote_spanned!(ident.span()=> __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #is_err))
-        }
+    let started = quote_spanned!(ident.span()=> __private::start(#decoded, |(#(#args,)*): (#(#types,)*)| #call, #is_err));
+    let mut started = match function.import.as_ref().map(|import| import.part("CALLBACKS")) {
+        Some(callbacks) => quote!((#callbacks)(#started)),
+        None => with_callbacks(function, started),
     };
-    if let Some(after) = &function.placement.retry.after {
-        started = quote_spanned!(span=> __private::with_pause::<#output, _>(#started, #after));
-    }
     if function.placement.transaction {
         started = quote_spanned!(span=> __private::with_transaction(#started));
     }
@@ -286,6 +279,20 @@ fn expand_function(function: &Function) -> TokenStream {
         }
         false => quote_spanned!(ident.span()=> __private::Start::Call(#start)),
     }
+}
+
+/// Applies the `unless` and the `after` of a function to its outcome.
+fn with_callbacks(function: &Function, mut started: TokenStream) -> TokenStream {
+    let output = &function.output;
+    let span = Span::call_site().located_at(function.ident.span());
+
+    if let Some(unless) = &function.placement.retry.unless {
+        started = quote_spanned!(span=> __private::with_unless::<#output, _>(#started, #unless));
+    }
+    if let Some(after) = &function.placement.retry.after {
+        started = quote_spanned!(span=> __private::with_pause::<#output, _>(#started, #after));
+    }
+    started
 }
 
 /// The future of a call with what was sent for its parameters. If it borrows, the future owns the copies.

@@ -2,55 +2,51 @@
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
-use syn::spanned::Spanned as _;
+use syn::{LitInt, spanned::Spanned as _};
 
-use super::{editor, expand_function, limits, policies, shape_of, tables};
+use super::{editor, limits, policies, shape_of, tables, with_callbacks};
 use crate::{
     attr::FunctionArgs,
     model::{Function, Model},
-    shared::text_of,
+    shared::{Import, text_of},
 };
 
-/// The constants of the type `owner`. They name what may be private to the function's module.
-pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArgs) -> TokenStream {
-    let start = expand_function(function);
+/// The constants for the keys of the function with this id. They name the type `__Owner`.
+///
+/// They do not name the function. rustc counts each of them as used, and would not warn if nothing calls the function.
+pub(crate) fn keys(id: &LitInt, function: &Function, args: &FunctionArgs) -> TokenStream {
+    let callbacks = with_callbacks(function, quote!(__started));
     let policy = policies::policy(&function.placement.constants);
     let clouds = args.clouds();
 
     let types = function.travelling();
-    let (count, shapes) =
-        (types.len(), types.iter().enumerate().map(|(at, ty)| shape_of(ty, at == function.params.len())));
+    let shapes = types.iter().enumerate().map(|(at, ty)| shape_of(ty, at == function.params.len()));
 
     let limit = function.placement.limit.as_ref().map(|limit| {
         let constant = &limit.constant;
         let claim = limits::claim(function, limit);
         quote! {
-            pub const LIMIT: ::jointlambda::Limit = #constant;
-            pub const CLAIM: fn(&[u8]) -> ::core::result::Result<__private::Claim, __private::Fault> = #claim;
+            const LIMIT: ::jointlambda::Limit = #constant;
+            const CLAIM: fn(&[u8]) -> ::core::result::Result<__private::Claim, __private::Fault> = #claim;
         }
     });
     let python = function.placement.python.as_ref().map(|python| {
-        quote_spanned!(python.span()=> pub const PYTHON: &'static dyn __private::Prerequisite = &#python;)
+        quote_spanned!(python.span()=> const PYTHON: &'static dyn __private::Prerequisite = &#python;)
     });
 
     let names = editor::names(&clouds, [args]);
     quote! {
-        #[allow(unexpected_cfgs)]
-        const _: () = {
-            use ::jointlambda::private as __private;
-            use __private::{AnyArgs as _, NeverErr as _};
-            #names
-            #[cfg(not(any(doc, rust_analyzer)))]
-            #[doc(hidden)]
-            impl #owner {
-                pub const START: __private::Start = #start;
-                pub const POLICY: __private::Policy = #policy;
-                pub const CLOUDS: &'static [::jointlambda::Cloud] = &[#(#clouds),*];
-                pub const SHAPES: fn() -> [fn(&mut __private::Shapes); #count] = || [#(#shapes),*];
-                #limit
-                #python
-            }
-        };
+        use __private::{AnyArgs as _, NeverErr as _};
+        #names
+        #[cfg(not(any(doc, rust_analyzer)))]
+        impl __private::SharedKeys<__Owner> for __private::Export<#id> {
+            const POLICY: __private::Policy = #policy;
+            const CLOUDS: &'static [::jointlambda::Cloud] = &[#(#clouds),*];
+            const SHAPE: fn(usize) -> fn(&mut __private::Shapes) = |__at| [#(#shapes),*][__at];
+            const CALLBACKS: __private::Callbacks = |__started| #callbacks;
+            #limit
+            #python
+        }
     }
 }
 
@@ -58,8 +54,8 @@ pub(crate) fn parts(owner: &TokenStream, function: &Function, args: &FunctionArg
 pub(super) fn imported(model: &Model) -> TokenStream {
     let each = model.functions.iter().enumerate().filter_map(|(at, function)| {
         let at = tables::index(at);
-        let handle = &function.import.as_ref()?.handle;
-        Some(quote!((__private::FunctionIndex(#at), || ::core::any::type_name_of_val(&#handle::function))))
+        let Import { id, handle, .. } = function.import.as_ref()?;
+        Some(quote!((__private::FunctionIndex(#at), || __private::path_of::<__private::Export<#id>, _, _>(&#handle))))
     });
     quote!(&[#(#each),*])
 }
@@ -84,8 +80,6 @@ pub(super) fn check_clouds(model: &Model) -> TokenStream {
 pub(super) fn check_paths(model: &Model) -> TokenStream {
     let imports = model.functions.iter().filter_map(|function| function.import.as_ref());
     let each = imports.flat_map(|import| import.paths.iter().map(move |path| (path, &import.handle)));
-    each.map(
-        |(path, handle)| quote_spanned!(path.span()=> __private::same_function(&#handle::function, &#path);),
-    )
-    .collect()
+    each.map(|(path, handle)| quote_spanned!(path.span()=> __private::same_function(&#handle, &#path);))
+        .collect()
 }

@@ -11,7 +11,7 @@ use quote::quote;
 
 use crate::{
     hash::{self, Tables},
-    lower::{Lowered, Needs, Node, NodeId, NodeKind, Outline, Wait, needs},
+    lower::{Lowered, Needs, Node, NodeId, NodeKind, Outline, Wait, Waits, needs},
     model::{Batch, Function, Model, Placement, Retry},
 };
 
@@ -42,6 +42,7 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
         (workflow.max_turns, workflow.max_branches, workflow.max_calls);
     let (public_callbacks, longest_wait_ms) = (workflow.public_callbacks, lowered.longest_wait_ms);
     let deadline_ms = parse(&option(workflow.deadline_ms, |ms| ms.to_string()));
+    let waits = parse(&waits(&lowered.waits_of(&lowered.outline).unwrap_or(Waits::Sequence(Vec::new()))));
     quote! {
         __private::Definition {
             name: #name,
@@ -62,6 +63,7 @@ pub(super) fn expand_definition(model: &Model, lowered: &Lowered, tables: &Table
             public_callbacks: #public_callbacks,
             deadline_ms: #deadline_ms,
             longest_wait_ms: #longest_wait_ms,
+            waits: #waits,
             lock: ::core::option::Option::None,
         }
     }
@@ -194,6 +196,22 @@ fn wait_kind(wait: &Wait) -> String {
     format!("WaitKind::{kind}")
 }
 
+fn waits(of: &Waits) -> String {
+    let variant = match of {
+        Waits::Time(ms) => format!("Time({ms})"),
+        Waits::UnknownTime => "UnknownTime".to_owned(),
+        Waits::Outside => "Outside".to_owned(),
+        Waits::Child(node) => format!("Child(__private::{})", node_index(node)),
+        Waits::Sequence(parts) => format!("Sequence({})", list(parts, waits)),
+        Waits::Longest(parts) => format!("Longest({})", list(parts, waits)),
+        Waits::Repeated(times, part) => {
+            format!("Repeated({}, &{})", option(*times, |times| times.to_string()), waits(part))
+        }
+        Waits::Limited(ms, part) => format!("Limited({ms}, &{})", waits(part)),
+    };
+    format!("__private::Waits::{variant}")
+}
+
 fn outline(parts: &[Outline]) -> String {
     list(parts, |part| format!("Outline::{}", outline_part(part)))
 }
@@ -213,7 +231,9 @@ fn outline_part(part: &Outline) -> String {
             let arms = list(arms, |(label, body)| format!("({}, {})", text(label), outline(body)));
             format!("Choice {{ on: {}, arms: {arms} }}", text(on))
         }
-        Outline::Loop { head, body } => format!("Loop {{ head: {}, body: {} }}", text(head), outline(body)),
+        Outline::Loop { head, body, .. } => {
+            format!("Loop {{ head: {}, body: {} }}", text(head), outline(body))
+        }
         Outline::Group { name, body } => format!("Group {{ name: {}, body: {} }}", text(name), outline(body)),
         Outline::Return => "Return".to_owned(),
         Outline::Break { loops } => format!("Break {{ loops: {} }}", index(*loops)),

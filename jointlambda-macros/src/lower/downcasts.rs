@@ -33,6 +33,11 @@ pub(crate) fn downcast(model: &Model, lowered: &Lowered) -> Option<Span> {
     bodies.find_map(|body| find(&body.to_token_stream(), &model.downcasting))
 }
 
+/// Whether some code downcasts by itself.
+pub(super) fn has_downcast(tokens: &TokenStream) -> bool {
+    find(tokens, &BTreeSet::new()).is_some()
+}
+
 fn find(tokens: &TokenStream, helpers: &BTreeSet<String>) -> Option<Span> {
     let calls = if helpers.is_empty() { BTreeSet::new() } else { called(tokens) };
     let tokens: Vec<TokenTree> = tokens.clone().into_iter().collect();

@@ -20,11 +20,13 @@ mod constructs;
 mod downcasts;
 mod flow;
 mod format;
+mod helpers;
 mod hidden;
 mod ids;
 mod imported;
 mod instances;
 mod items;
+mod iterators;
 mod lines;
 mod live;
 mod loans;
@@ -36,10 +38,13 @@ mod rename;
 mod restore;
 mod rules;
 mod shadows;
+mod stored_errors;
 mod subroutines;
 mod sugar;
 mod topics;
 pub(crate) mod values;
+mod waits;
+mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,17 +56,21 @@ pub(crate) use children::is_result_of_child;
 pub(crate) use constructs::{Bound, Wait, Word, is_sleep, is_word, slept};
 pub(crate) use downcasts::{downcast, downcasting};
 pub(crate) use format::{captures, evaluates, is_of_std};
+pub(crate) use helpers::Helpers;
 pub(crate) use ids::{JumpId, List, NodeId, RegionId, SeqId, StateId, VarId};
 pub(crate) use imported::ImportedMacros;
+pub(crate) use iterators::{advanced, advancing_methods};
 pub(crate) use lines::{Needs, needs};
 pub(crate) use live::{of_fork, of_region};
 pub(crate) use loans::held;
 pub(crate) use mentions::jump_of;
 pub(crate) use methods::reading_methods;
-pub(crate) use orders::{advanced, advancing_methods, read_again, used_again};
+pub(crate) use orders::{Reread, rereads};
 pub(crate) use parts::partly_moved;
 pub(crate) use restore::restored_names;
 pub(crate) use shadows::{Given, Guard};
+pub(crate) use stored_errors::{Escape, Origin, escapes};
+pub(crate) use waits::Waits;
 
 use self::{
     instances::Subroutine,
@@ -117,8 +126,10 @@ pub(crate) struct Lowered {
     pub(crate) guarded: BTreeMap<Given, Guard>,
     /// For a lock file.
     pub(crate) labels: build::Labels,
-    /// The longest wait that is written as a literal, in milliseconds.
+    /// The longest wait that is written as a literal, or the sleeps of every run if those take longer, in milliseconds.
     pub(crate) longest_wait_ms: u64,
+    /// For each node that takes time.
+    lengths: BTreeMap<NodeId, waits::Length>,
     /// The names that mean a variable in one place, and something else in another.
     ambiguous: BTreeSet<String>,
     /// The variables by name.
@@ -404,6 +415,8 @@ pub(crate) enum Outline {
     },
     Loop {
         head: String,
+        /// The most iterations, if literals tell.
+        turns: Option<u64>,
         body: Vec<Outline>,
     },
     /// The body of a subroutine.
@@ -473,7 +486,7 @@ pub(crate) fn lower(model: &Model, diagnostics: &mut Diagnostics) -> Option<Lowe
     lowered.inlined =
         subroutines.iter().filter_map(|subroutine| subroutine.declared).chain(model.named.clone()).collect();
     lowered.answers = constructs::answers(&subroutines::beside(&renamed_body, &subroutines));
-    lowered.longest_wait_ms = longest_wait_ms;
+    lowered.longest_wait_ms = longest_wait_ms.max(lowered.least_sleep_ms(&model.workflow));
     lowered.topics = topics;
     rules::check_shown(model, &lowered, diagnostics);
     if !diagnostics.is_empty() {

@@ -1,273 +1,257 @@
 //! Variables that are read from the first element to the last, and again after a call. A `HashMap` has another order
-//! then, so that what was made of both would not fit together. Only rustc knows which variables are of such a type.
+//! then, so that what was made of both would not fit together. Only rustc and the runtime know which parts are of such a type.
 //!
-//! Also variables that are advanced as iterators: a `RangeInclusive` in one forgets that it has ended.
+//! Code that the macro cannot see may do anything with its arguments. Before a call it counts only if its result may be a list that
+//! outlasts the call, because a lookup is far more common than a dependence on the order.
 
-use std::collections::BTreeSet;
+mod readings;
 
-use proc_macro2::TokenStream;
+use std::collections::{BTreeMap, BTreeSet};
+
 use quote::ToTokens;
-use syn::{
-    Expr, ExprCall, ExprForLoop, ExprMethodCall, Item,
-    visit::{self, Visit},
+use syn::{Type, visit::Visit};
+
+use self::readings::{Cache, Reader, Reading};
+use super::{List, Lowered, Op, Over, StateId, VarId, VarSet, flow::jumps_of, mentions::Mentions, walk};
+use crate::{
+    model::{Function, Model},
+    params,
+    subroutines::has_word,
 };
 
-use super::{List, Lowered, Op, Over, SeqId, StateId, VarId, VarSet, flow::jumps_of, unwrapped};
-
-/// Methods that go through all elements.
-const IN_ORDER: &[&str] = &[
-    "drain",
-    "into_iter",
-    "into_keys",
-    "into_values",
-    "iter",
-    "iter_mut",
-    "keys",
-    "retain",
-    "values",
-    "values_mut",
+/// The names in the types that cannot hold a list.
+const SCALARS: &[&str] = &[
+    "Option", "String", "bool", "char", "f32", "f64", "i8", "i16", "i32", "i64", "i128", "isize", "str",
+    "u8", "u16", "u32", "u64", "u128", "usize",
 ];
 
-/// The variables that may be read both before and after a call.
-pub(crate) fn read_again(lowered: &Lowered) -> VarSet {
-    before_and_after(lowered, |reading| reading.vars.clone(), |reading| reading.vars.clone())
+/// A part of a variable that is read in order both before and after a call.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Reread {
+    pub(crate) var: VarId,
+    /// The innermost field. It is empty for the whole variable.
+    pub(crate) field: String,
+    /// Whether anything inside that part may be read too.
+    pub(crate) is_deep: bool,
+    /// If the macro cannot see the first reading: the variable that keeps its result.
+    pub(crate) kept_in: Option<VarId>,
+    /// Whether the macro sees both readings.
+    pub(crate) is_seen: bool,
 }
 
-/// Methods whose result does not depend on the order of a map or a set.
-const BY_KEY: &[&str] = &[
-    "clone",
-    "contains",
-    "contains_key",
-    "entry",
-    "extend",
-    "get",
-    "get_mut",
-    "insert",
-    "is_empty",
-    "len",
-    "remove",
-];
-
-/// The variables that a method or a helper gets after a call, and that one of these or a function has got before. The macro cannot see
-/// whether such code goes through a `HashMap` in them.
-pub(crate) fn used_again(lowered: &Lowered) -> VarSet {
-    before_and_after(lowered, |reading| &reading.passed | &reading.sent, |reading| reading.passed.clone())
+/// What a state reads in order, and what follows the state.
+#[derive(Default)]
+struct Summary {
+    /// All readings of each variable.
+    all: BTreeSet<(VarId, Reading)>,
+    /// Those whose result may outlast the state, each with the variable on whose type that depends.
+    lasting: BTreeSet<(VarId, Reading, Option<VarId>)>,
+    /// The next states, each with whether the variables are stored on the way.
+    next: BTreeSet<(StateId, bool)>,
 }
 
-fn before_and_after(
-    lowered: &Lowered,
-    before: fn(&Reading<'_>) -> VarSet,
-    after: fn(&Reading<'_>) -> VarSet,
-) -> VarSet {
-    let states = lowered.states.map(|state| {
-        let mut reading = Reading::of(lowered);
-        reading.seq(state.seq);
-        reading
-    });
-    let mut again = VarSet::new();
-    let later = lowered.states.ids().map(|state| &after(&states[state]) & &lowered.states[state].live_in);
-    let later: List<StateId, VarSet> = later.collect();
-    let candidates: VarSet = later.iter().flatten().copied().collect();
+/// The parts of variables that may be read in order both before and after a call.
+pub(crate) fn rereads(model: &Model, lowered: &Lowered) -> BTreeSet<Reread> {
+    let mut cache = Cache::default();
+    let live: VarSet = lowered.states.iter().flat_map(|state| &state.live_in).copied().collect();
+    let stored: Vec<String> = live.iter().map(|&var| lowered.vars[var].ident.to_string()).collect();
 
-    for first in states.iter() {
-        let earlier = &before(first) & &candidates;
-        if earlier.is_subset(&again) {
-            continue;
-        }
-
-        let (mut seen, mut todo) = (BTreeSet::new(), first.next.clone());
-        while let Some(state) = todo.pop_first() {
-            if seen.insert(state) {
-                again.extend(later[state].intersection(&earlier));
-                todo.extend(&states[state].next);
-            }
-        }
-    }
-    again
-}
-
-/// Methods that advance an iterator in place.
-const ADVANCING: &[&str] = &[
-    "all",
-    "any",
-    "by_ref",
-    "find",
-    "find_map",
-    "next",
-    "next_back",
-    "nth",
-    "nth_back",
-    "position",
-    "try_fold",
-    "try_for_each",
-];
-
-/// The variables that are advanced as an iterator, or have a part that is: directly, or by a method in `methods`.
-pub(crate) fn advanced(lowered: &Lowered, methods: &BTreeSet<String>) -> VarSet {
-    let states = lowered.states.iter().map(|state| {
-        let mut reading = Reading::of(lowered);
-        reading.seq(state.seq);
-        reading.receivers
-    });
-    let is_advancing = |method: &String| ADVANCING.contains(&&**method) || methods.contains(method);
-    states
-        .flatten()
-        .filter(|(var, method)| lowered.vars[*var].mutable && is_advancing(method))
-        .map(|(var, _)| var)
-        .collect()
-}
-
-/// The names of the methods in these items that advance an iterator in a field of `self`.
-pub(crate) fn advancing_methods(items: impl Iterator<Item = TokenStream>) -> BTreeSet<String> {
-    let impls = items.filter_map(|item| syn::parse2::<syn::ItemImpl>(item).ok());
-    let methods = impls.flat_map(|item| item.items).filter_map(|item| match item {
-        syn::ImplItem::Fn(method) => Some(method),
-        _ => None,
-    });
-    let advances = |method: &syn::ImplItemFn| {
-        let body = method.block.to_token_stream().to_string().replace(char::is_whitespace, "");
-        body.split("self.").skip(1).any(|after| {
-            let place = after.split('(').next().unwrap_or_default();
-            place.split_once('.').is_some_and(|(_, method)| ADVANCING.contains(&method))
-        })
+    let summary = |state| {
+        let mut reader = Reader::new(&model.seen_code, &mut cache);
+        reader.stored = &stored;
+        Summary::of(model, lowered, state, reader)
     };
-    methods.filter(advances).map(|method| method.sig.ident.to_string()).collect()
+    let states: List<StateId, Summary> = lowered.states.ids().map(summary).collect();
+
+    let mut found = BTreeSet::new();
+    for first in states.iter() {
+        let read: VarSet = first.lasting.iter().map(|(var, ..)| *var).collect();
+
+        for var in read {
+            let later = later_readings(lowered, &states, first, var);
+            for (_, before, kept_in) in first.lasting.iter().filter(|(other, ..)| *other == var) {
+                found.extend(later.iter().filter_map(|after| Reread::of(var, before, after, *kept_in)));
+            }
+        }
+    }
+    found
 }
 
-/// What a state reads in order, and the states that can follow it.
-struct Reading<'a> {
-    lowered: &'a Lowered,
-    vars: VarSet,
-    /// The variables that code outside of the workflow function gets, or whose fields are read in order.
-    passed: VarSet,
-    /// The variables that a `#[function]` gets.
-    sent: VarSet,
-    next: BTreeSet<StateId>,
-    /// The variables that methods are called on, or on their fields. A `for` over `&mut` counts as `next`.
-    receivers: Vec<(VarId, String)>,
+/// The readings of a variable after it has been stored, for as long as it keeps the value that it has after the state `first`.
+fn later_readings<'s>(
+    lowered: &Lowered,
+    states: &'s List<StateId, Summary>,
+    first: &Summary,
+    var: VarId,
+) -> BTreeSet<&'s Reading> {
+    let mut seen: BTreeSet<(StateId, bool)> = BTreeSet::new();
+    let mut todo = first.next.clone();
+
+    while let Some((state, is_stored)) = todo.pop_first() {
+        if lowered.states[state].live_in.contains(&var) && seen.insert((state, is_stored)) {
+            todo.extend(states[state].next.iter().map(|&(next, stores)| (next, is_stored || stores)));
+        }
+    }
+
+    let after_calls = seen.into_iter().filter(|(_, is_stored)| *is_stored);
+    let all = after_calls.flat_map(|(state, _)| &states[state].all);
+    all.filter(|(other, _)| *other == var).map(|(_, reading)| reading).collect()
 }
 
-impl<'a> Reading<'a> {
-    fn of(lowered: &'a Lowered) -> Self {
-        Reading {
-            lowered,
-            vars: VarSet::new(),
-            passed: VarSet::new(),
-            sent: VarSet::new(),
-            next: BTreeSet::new(),
-            receivers: Vec::new(),
-        }
-    }
+impl Reread {
+    /// The part that two readings have in common.
+    fn of(var: VarId, before: &Reading, after: &Reading, kept_in: Option<VarId>) -> Option<Self> {
+        let (outer, inner) =
+            if before.fields.len() <= after.fields.len() { (before, after) } else { (after, before) };
+        let is_same = outer.fields == inner.fields;
 
-    fn receives(&mut self, place: &Expr, method: String) {
-        match unwrapped(place) {
-            Expr::Field(field) => self.receives(&field.base, method),
-            Expr::Reference(reference) => self.receives(&reference.expr, method),
-            root => self.receivers.extend(self.lowered.names.of_path(root).map(|var| (var, method))),
-        }
+        (is_same || outer.is_deep && inner.fields.starts_with(&outer.fields)).then(|| Reread {
+            var,
+            field: inner.fields.last().cloned().unwrap_or_default(),
+            is_deep: outer.is_deep && inner.is_deep,
+            kept_in,
+            is_seen: before.is_seen && after.is_seen,
+        })
     }
+}
 
-    fn seq(&mut self, seq: SeqId) {
-        let lowered = self.lowered;
-        for op in &lowered.seqs[seq].ops {
-            self.op(op);
-            self.next.extend(jumps_of(op).iter().map(|&jump| lowered.jumps[jump].target.state));
-        }
-    }
+impl Summary {
+    fn of(model: &Model, lowered: &Lowered, state: StateId, mut reader: Reader<'_>) -> Self {
+        let ops = walk::ops(lowered, lowered.states[state].seq);
+        let mut summary = Summary::default();
+        let mut results = Results::default();
 
-    fn op(&mut self, op: &Op) {
-        match op {
-            Op::Glue(stmt) => self.visit_stmt(stmt),
-            Op::LetElse { local, otherwise } => {
-                self.visit_local(local);
-                self.seq(*otherwise);
-            }
-            Op::If { cond, then, otherwise, .. } => {
-                self.visit_expr(cond);
-                self.seq(*then);
-                self.seq(*otherwise);
-            }
-            Op::Match { scrutinee, arms, .. } => {
-                self.visit_expr(scrutinee);
-                arms.iter().for_each(|(_, seq)| self.seq(*seq));
-            }
-            Op::Block { body, .. } => self.seq(*body),
-            Op::Goto(target) => _ = self.next.insert(target.state),
-            Op::Call { args, resume, .. } => {
-                args.iter().for_each(|arg| self.visit_expr(arg));
-                self.sent.extend(args.iter().filter_map(|arg| whole(self.lowered, arg)));
-                self.next.insert(*resume);
-            }
-            Op::Wait { on, resume, .. } => {
-                self.visit_expr(on);
-                self.next.insert(*resume);
-            }
-            Op::Fork { over, resume, .. } => {
-                match over {
-                    Over::Items { items, branch, .. } => {
-                        self.visit_expr(items);
-                        self.seq(*branch);
-                    }
-                    Over::Branches(branches) => branches.iter().for_each(|&branch| self.seq(branch)),
+        ops.iter().for_each(|op| walk::visit_op(op, &mut reader.sorted));
+        for op in ops {
+            summary.add_successors(lowered, op);
+
+            if let Op::Call { function, args, .. } = op {
+                let function = &model.functions[*function];
+                // The parameter of a batch function is a list of such arguments.
+                let body = match function.placement.batch {
+                    None => model.seen_code.functions(&function.ident.to_string()),
+                    Some(_) => &[],
+                };
+
+                for (at, (arg, param)) in args.iter().zip(&function.params).enumerate() {
+                    reader.visit_expr(arg);
+                    let mut unseen = summary.take(lowered, &mut reader);
+                    unseen.extend(results.in_variables(|| lowered.names.of_expr(arg)));
+                    summary.keep(unseen.into_iter().filter(|_| !is_scalar(&param.ty)));
+
+                    reader.passes(arg, body, at);
+                    let unseen = summary.take(lowered, &mut reader);
+                    summary.keep(unseen.into_iter().filter(|_| returns_list(function)));
                 }
-                self.next.insert(*resume);
+                continue;
             }
-            Op::Value(expr) | Op::Return(expr) => self.visit_expr(expr),
-            Op::Outcome { .. } | Op::Branches { .. } | Op::BeginTurn(_) => {}
+
+            reader.read_op(op);
+            let unseen = summary.take(lowered, &mut reader);
+            summary.keep(results.follow(lowered, op, unseen));
         }
+
+        for (kept_in, unseen) in results.0 {
+            summary.lasting.extend(unseen.into_iter().map(|(var, reading)| (var, reading, Some(kept_in))));
+        }
+        summary
     }
 
-    fn read(&mut self, expr: &Expr) {
-        let expr = match unwrapped(expr) {
-            Expr::Reference(reference) => unwrapped(&reference.expr),
-            other => other,
+    fn add_successors(&mut self, lowered: &Lowered, op: &Op) {
+        self.next.extend(jumps_of(op).iter().map(|&jump| (lowered.jumps[jump].target.state, false)));
+        self.next.extend(match op {
+            Op::Goto(target) => Some((target.state, false)),
+            Op::Call { resume, .. } | Op::Wait { resume, .. } | Op::Fork { resume, .. } => {
+                Some((*resume, true))
+            }
+            _ => None,
+        });
+    }
+
+    /// Adds what the reader has found. Returns the readings by code that the macro cannot see, if they may give a list.
+    fn take(&mut self, lowered: &Lowered, reader: &mut Reader<'_>) -> Unseen {
+        let found =
+            reader.found.drain(..).filter_map(|(name, reading)| Some((lowered.names.find(&name)?, reading)));
+        let found: Vec<_> = found.collect();
+        self.all.extend(found.iter().cloned());
+
+        let (seen, unseen): (Unseen, Unseen) = found.into_iter().partition(|(_, reading)| reading.is_seen);
+        self.keep(seen);
+        unseen.into_iter().filter(|(_, reading)| !reading.is_per_element).collect()
+    }
+
+    fn keep(&mut self, readings: impl IntoIterator<Item = (VarId, Reading)>) {
+        self.lasting.extend(readings.into_iter().map(|(var, reading)| (var, reading, None)));
+    }
+}
+
+/// Readings by code that the macro cannot see.
+type Unseen = BTreeSet<(VarId, Reading)>;
+
+/// The variables that may hold the results of such readings.
+#[derive(Default)]
+struct Results(BTreeMap<VarId, Unseen>);
+
+impl Results {
+    fn in_variables(&self, mentions: impl FnOnce() -> Mentions) -> Unseen {
+        if self.0.is_empty() {
+            return Unseen::new();
+        }
+        mentions().reads.iter().filter_map(|var| self.0.get(var)).flatten().cloned().collect()
+    }
+
+    /// Follows the results of readings through an operation. Returns those that leave the state in another way than in a variable.
+    fn follow(&mut self, lowered: &Lowered, op: &Op, mut unseen: Unseen) -> Unseen {
+        if unseen.is_empty() && self.0.is_empty() {
+            return unseen;
+        }
+        let names = &lowered.names;
+
+        let mut mentions = match op {
+            Op::Glue(stmt) => names.of_stmt(stmt),
+            Op::LetElse { local, .. } => names.of_local(local),
+            Op::If { cond: expr, .. } | Op::Match { scrutinee: expr, .. } => names.of_expr(expr),
+            Op::Fork { over: Over::Items { items, .. }, .. } => {
+                return &unseen | &self.in_variables(|| names.of_expr(items));
+            }
+            Op::Value(expr) | Op::Return(expr) => {
+                return &unseen | &self.in_variables(|| names.of_expr(expr));
+            }
+            _ => return Unseen::new(),
         };
-        self.vars.extend(self.lowered.names.of_path(expr));
-
-        let mut root = expr;
-        while let Expr::Field(field) = root {
-            root = unwrapped(&field.base);
+        if let Op::Match { arms, .. } = op {
+            mentions.binds.extend(arms.iter().flat_map(|(pat, _)| names.of_pat(pat).binds));
         }
-        self.passed.extend(self.lowered.names.of_path(root));
+
+        let changed = mentions.reads.iter().filter(|var| lowered.vars[**var].mutable);
+        let targets: Vec<VarId> = changed.chain(&mentions.binds).chain(&mentions.assigns).copied().collect();
+        unseen.extend(self.in_variables(|| mentions));
+
+        for target in targets {
+            self.0
+                .entry(target)
+                .or_default()
+                .extend(unseen.iter().filter(|(var, _)| *var != target).cloned());
+        }
+        Unseen::new()
     }
 }
 
-/// The variable that an argument is, borrows or clones.
-fn whole(lowered: &Lowered, argument: &Expr) -> Option<VarId> {
-    match unwrapped(argument) {
-        Expr::Reference(reference) => whole(lowered, &reference.expr),
-        Expr::MethodCall(call) if call.method == "clone" => whole(lowered, &call.receiver),
-        other => lowered.names.of_path(other),
+fn is_scalar(ty: &Type) -> bool {
+    match params::unwrapped(ty) {
+        Type::Reference(reference) => is_scalar(&reference.elem),
+        Type::Path(path) => {
+            let is_named =
+                path.path.segments.last().is_some_and(|last| SCALARS.iter().any(|name| last.ident == name));
+            is_named && params::in_option(ty).is_none_or(is_scalar)
+        }
+        _ => false,
     }
 }
 
-impl<'ast> Visit<'ast> for Reading<'_> {
-    fn visit_expr_method_call(&mut self, call: &'ast ExprMethodCall) {
-        self.receives(&call.receiver, call.method.to_string());
-        if IN_ORDER.iter().any(|name| call.method == name) {
-            self.read(&call.receiver);
-        } else if !BY_KEY.iter().any(|name| call.method == name) {
-            self.passed.extend(whole(self.lowered, &call.receiver));
-        }
-        visit::visit_expr_method_call(self, call);
-    }
-
-    fn visit_expr_call(&mut self, call: &'ast ExprCall) {
-        // A macro is parsed as a call, and `Ok` or `Some` only wraps a value.
-        if matches!(&*call.func, Expr::Path(path) if path.path.segments.last().is_some_and(|last| last.ident.to_string().starts_with(char::is_lowercase)))
-        {
-            self.passed.extend(call.args.iter().filter_map(|arg| whole(self.lowered, arg)));
-        }
-        visit::visit_expr_call(self, call);
-    }
-
-    fn visit_expr_for_loop(&mut self, looped: &'ast ExprForLoop) {
-        self.read(&looped.expr);
-        if matches!(unwrapped(&looped.expr), Expr::Reference(to) if to.mutability.is_some()) {
-            self.receives(&looped.expr, "next".to_owned());
-        }
-        visit::visit_expr_for_loop(self, looped);
-    }
-
-    fn visit_item(&mut self, _: &'ast Item) {}
+fn returns_list(function: &Function) -> bool {
+    function
+        .written_types
+        .last()
+        .is_some_and(|output| has_word(&output.to_token_stream(), &["Vec", "VecDeque"]))
 }

@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use jointlambda_providers::Provider;
 use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
+use quote::format_ident;
 use syn::{
-    LitStr, Path, Signature, Visibility,
+    LitInt, LitStr, Path, Signature, Visibility,
     parse::{Parse, ParseStream},
     spanned::Spanned as _,
 };
 
-use super::{Import, Marked, Questions, chain::handle, text_of};
+use super::{Import, Marked, Questions, lookups::function_path, text_of};
 use crate::{
     attr,
     diagnostics::Diagnostics,
@@ -33,7 +34,7 @@ enum Answer {
 
 struct Described {
     /// It is the same for all paths to one function.
-    id: Ident,
+    id: LitInt,
     doc: String,
     keys: TokenStream,
     sig: Signature,
@@ -94,7 +95,7 @@ pub(super) fn adopt(
             TokenTree::Group(answer) => syn::parse2(answer.stream()).unwrap_or(Answer::Missing),
             _ => Answer::Missing,
         };
-        (text.as_str(), (handle(at, Span::call_site().located_at(span)), answer))
+        (text.as_str(), (format_ident!("__function{at}", span = Span::call_site().located_at(span)), answer))
     });
     let answers = Answers { questions, all: all.collect() };
 
@@ -117,7 +118,7 @@ impl Answers<'_> {
 
     fn add_functions(&self, source: &mut Source, diagnostics: &mut Diagnostics) {
         // Where each function is among the items, by its id.
-        let mut positions: HashMap<&Ident, usize> = HashMap::new();
+        let mut positions: HashMap<&LitInt, usize> = HashMap::new();
         let first_cloud = source.clouds().next().map(|cloud| cloud.ident.clone());
         for item in std::mem::take(&mut source.items) {
             if let Item::Other(other) = &item
@@ -134,7 +135,7 @@ impl Answers<'_> {
                     {
                         positions.entry(&described.id).or_insert(source.items.len());
                     }
-                    source.items.push(imported(described, handle, path, Some(marked), diagnostics));
+                    source.items.push(self.imported(described, handle, path, Some(marked), diagnostics));
                 }
             }
             source.items.push(item);
@@ -163,10 +164,58 @@ impl Answers<'_> {
                 }
                 _ => {
                     positions.insert(&described.id, source.items.len());
-                    source.items.push(imported(described, handle, path.clone(), None, diagnostics));
+                    source.items.push(self.imported(described, handle, path.clone(), None, diagnostics));
                 }
             }
         }
+    }
+
+    /// The item for a function of another module. A marked `use` gives it its name, and replaces some of its keys.
+    fn imported(
+        &self,
+        described: &Described,
+        handle: &Ident,
+        path: Path,
+        marked: Option<&Marked>,
+        diagnostics: &mut Diagnostics,
+    ) -> Item {
+        let own_keys = marked.map(|marked| marked.keys.clone()).unwrap_or_default();
+        let replaced = attr::names(&own_keys);
+        let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();
+
+        let inherited = attr::without(&described.keys, &replaced);
+        let all_clouds = attr::function(described.keys.clone(), diagnostics).clouds();
+        let kept_clouds = attr::function(inherited.clone(), diagnostics).clouds();
+        let clouds =
+            all_clouds.into_iter().enumerate().filter(|(_, name)| kept_clouds.contains(name)).collect();
+
+        let mut sig = described.sig.clone();
+        if let Some(name) = path.get_ident().filter(|_| marked.is_some()) {
+            sig.ident = name.clone();
+        }
+
+        let keys = quote::quote!(#inherited #own_keys);
+        Item::Function(Box::new(FnItem {
+            role: Role::Function(Box::new(attr::function(keys.clone(), diagnostics))),
+            marker: marked
+                .map_or_else(|| Ident::new("function", path.span()), |marked| marked.marker.clone()),
+            keys,
+            doc: described.doc.clone(),
+            vis: Visibility::Inherited,
+            sig,
+            body: None,
+            attributes: TokenStream::new(),
+            cfg: None,
+            tokens: TokenStream::new(),
+            import: Some(Import {
+                id: described.id.clone(),
+                handle: handle.clone(),
+                origin: function_path(&self.questions.0[&text_of(&path)]),
+                paths: vec![path],
+                clouds,
+                has_own_timeout: replaced.contains(&"timeout"),
+            }),
+        }))
     }
 
     /// Gives each `const NAME: Cloud = path;` its provider and region.
@@ -220,49 +269,6 @@ const NO_FUNCTION: &str = "is no shared `#[function]`\n\
     help: write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that stands beside a workflow";
 const NO_CLOUD: &str = "is no shared cloud, and the definition is made at compile time\n\
     help: declare it in a `#[workflow_mod]` module without a workflow, or write `Cloud::aws(\"…\")` here";
-
-/// The item for a function of another module. A marked `use` gives it its name, and replaces some of its keys.
-fn imported(
-    described: &Described,
-    handle: &Ident,
-    path: Path,
-    marked: Option<&Marked>,
-    diagnostics: &mut Diagnostics,
-) -> Item {
-    let own_keys = marked.map(|marked| marked.keys.clone()).unwrap_or_default();
-    let replaced = attr::names(&own_keys);
-    let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();
-
-    let inherited = attr::without(&described.keys, &replaced);
-    let all_clouds = attr::function(described.keys.clone(), diagnostics).clouds();
-    let kept_clouds = attr::function(inherited.clone(), diagnostics).clouds();
-    let clouds = all_clouds.into_iter().enumerate().filter(|(_, name)| kept_clouds.contains(name)).collect();
-
-    let mut sig = described.sig.clone();
-    if let Some(name) = path.get_ident().filter(|_| marked.is_some()) {
-        sig.ident = name.clone();
-    }
-
-    let keys = quote::quote!(#inherited #own_keys);
-    Item::Function(Box::new(FnItem {
-        role: Role::Function(Box::new(attr::function(keys.clone(), diagnostics))),
-        marker: marked.map_or_else(|| Ident::new("function", path.span()), |marked| marked.marker.clone()),
-        keys,
-        doc: described.doc.clone(),
-        vis: Visibility::Inherited,
-        sig,
-        body: None,
-        attributes: TokenStream::new(),
-        cfg: None,
-        tokens: TokenStream::new(),
-        import: Some(Import {
-            handle: handle.clone(),
-            paths: vec![path],
-            clouds,
-            has_own_timeout: replaced.contains(&"timeout"),
-        }),
-    }))
-}
 
 /// Gives all tokens one span.
 fn moved(mut tree: TokenTree, span: Span) -> TokenTree {

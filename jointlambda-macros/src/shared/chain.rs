@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use proc_macro2::{Group, Ident, Span, TokenStream, TokenTree};
 use quote::{format_ident, quote, quote_spanned};
 
-use super::{Questions, answers, lookups::Lookups, text_of};
+use super::{Import, Questions, answers, lookups::Lookups, text_of};
 use crate::{
     diagnostics::Diagnostics,
     expand,
@@ -68,6 +68,7 @@ pub(crate) fn ask(
     let declared = source.workflows().map(|(item, args)| expand::declare(&source, item, args));
     let adapters = adapters(&source, questions);
     let chain = chain(input, questions);
+    let allowed = expand::allowed_deprecation(input);
     let without_code = source.workflows().map(|(item, _)| expand::without_code(item));
 
     quote! {
@@ -80,6 +81,7 @@ pub(crate) fn ask(
             #[cfg(all(doc, not(rust_analyzer)))]
             const _: () = { #(#without_code)* };
             #[cfg(not(any(doc, rust_analyzer)))]
+            #allowed
             const _: () = { #chain };
         };
     }
@@ -89,9 +91,9 @@ pub(crate) fn ask(
 /// resolve it.
 fn chain(input: &TokenStream, questions: &Questions) -> TokenStream {
     let missing = format_ident!("__missing");
-    let answering = answering(&missing, &TokenStream::new());
+    let answering = answering(&missing, &TokenStream::new(), &TokenStream::new());
 
-    let handles: Vec<_> = (0..questions.0.len()).map(|at| handle(at, Span::call_site())).collect();
+    let handles: Vec<_> = (0..questions.0.len()).map(|at| format_ident!("__link{at}")).collect();
     let first = &handles[0];
     let rest = &handles[1..];
     let mut lookups = Lookups::default();
@@ -118,17 +120,13 @@ fn chain(input: &TokenStream, questions: &Questions) -> TokenStream {
 }
 
 /// Defines a macro of the chain.
-pub(super) fn answering(name: &Ident, answer: &TokenStream) -> TokenStream {
+pub(super) fn answering(name: &Ident, answer: &TokenStream, other_rules: &TokenStream) -> TokenStream {
     quote! {
         macro_rules! #name {
             ([$next:ident $($chain:ident)*] $($state:tt)*) => { $next! { [$($chain)*] $($state)* { #answer } } };
+            #other_rules
         }
     }
-}
-
-/// The name under which the answer to a question is imported.
-pub(super) fn handle(question: usize, span: Span) -> Ident {
-    format_ident!("__link{question}", span = span)
 }
 
 /// The end of the chain: generates the code of the module's workflows.
@@ -161,7 +159,9 @@ fn linked(input: TokenStream, answers: &[TokenTree]) -> TokenStream {
         let empty = source.workflows().map(|(item, _)| expand::without_code(item));
         quote!(#(#errors)* #(#empty)*)
     });
-    quote!(#adapters #generated)
+    let imports = source.fns().filter_map(|item| item.import.as_ref());
+    let imports = imports.map(|Import { origin, handle, .. }| quote!(use #origin as #handle;));
+    quote!(#(#imports)* #adapters #generated)
 }
 
 fn adapters(source: &Source, questions: &Questions) -> TokenStream {

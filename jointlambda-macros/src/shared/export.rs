@@ -6,18 +6,15 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use proc_macro2::{Ident, Span, TokenStream};
-use quote::{format_ident, quote};
-use syn::{Visibility, ext::IdentExt as _};
+use proc_macro2::{Ident, Span, TokenStream, TokenTree};
+use quote::{ToTokens as _, format_ident, quote};
+use syn::{LitInt, Visibility, ext::IdentExt as _};
 
-use super::{
-    chain::answering,
-    types::{Alias, aliases},
-};
+use super::{chain::answering, types::aliases};
 use crate::{
     attr::{self, FunctionArgs},
     diagnostics::Diagnostics,
-    expand, resolve,
+    expand, fragments, positions, resolve,
     source::{CloudItem, FnItem, Source},
 };
 
@@ -28,21 +25,24 @@ pub(crate) fn function(item: &FnItem, args: &FunctionArgs) -> TokenStream {
     let Some(function) = resolve::function(item, &unplaced, &[]) else { return broken(item) };
 
     let FnItem { vis, sig, doc, keys, .. } = item;
-    let name = unplaced_name(&sig.ident);
-    let inner_vis = deeper(vis, 2);
-    let mut beside = TokenStream::new();
-    let mut inside = quote!(#inner_vis use super::super::#name as function; pub struct Parts;);
+    let description = quote!(function #doc (#keys) #sig);
+    let id = unique_id(&sig.ident, &description);
+    let yields_name = calls_macro(item.body.to_token_stream(), &sig.ident);
+    let exported = exported(vis, &sig.ident, &id, &description, yields_name);
 
-    for Alias { name: alias, ty } in aliases(&function) {
-        let outer = format_ident!("__{}_{alias}", name.unraw());
-        beside.extend(quote!(#[doc(hidden)] #vis type #outer = #ty;));
-        inside.extend(quote!(#inner_vis use super::super::#outer as #alias;));
-    }
-
-    let exported = exported(vis, &sig.ident, &quote!(function #doc (#keys) #sig), Some(&inside));
-    let module = module_of(&name);
-    let parts = expand::parts(&quote!(#module::#name::Parts), &function, args);
-    let checked = crate::fragments::protect_all(quote!(#beside #parts));
+    let allowed = expand::allowed_deprecation(&item.tokens);
+    let aliases = aliases(&function, &id);
+    let keys = expand::keys(&id, &function, args);
+    let checked = fragments::protect_all(quote! {
+        #[allow(unexpected_cfgs)]
+        #allowed
+        const _: () = {
+            use ::jointlambda::private as __private;
+            pub struct __Owner;
+            #aliases
+            #keys
+        };
+    });
     quote!(#exported #checked)
 }
 
@@ -52,7 +52,11 @@ pub(crate) fn broken(item: &FnItem) -> TokenStream {
     if item.sig.receiver().is_some() || crate::validate::is_standard_macro(&item.sig.ident) {
         return TokenStream::new();
     }
-    exported(&item.vis, &item.sig.ident, &quote!(broken), None)
+
+    let name = &item.sig.ident;
+    let description = quote!(broken);
+    let yields_name = calls_macro(item.body.to_token_stream(), name);
+    exported(&item.vis, name, &unique_id(name, &description), &description, yields_name)
 }
 
 /// The items that stand beside a cloud of a module without a workflow.
@@ -64,7 +68,7 @@ pub(super) fn cloud(cloud: &CloudItem) -> TokenStream {
         }
         None => quote!(broken),
     };
-    exported(&cloud.vis, &cloud.ident, &description, None)
+    exported(&cloud.vis, &cloud.ident, &unique_id(&cloud.ident, &description), &description, false)
 }
 
 /// Refuses what has a meaning only beside a workflow.
@@ -92,50 +96,73 @@ pub(super) fn validate_library(source: &Source, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Gives a name its macro, and the hidden module with these items.
+/// Gives a name the macro that describes its item. With `yields_name`, the macro gets only its [second name](second_name), if
+/// it has one.
 ///
-/// An editor and rustdoc get neither, so that the name has one definition. `cfg` needs an `allow` around it, which is the outer module.
+/// An editor and rustdoc get no macro, so that the name has one definition. `cfg` needs an `allow` around it, which is the module.
 fn exported(
     vis: &Visibility,
     ident: &Ident,
+    id: &LitInt,
     description: &TokenStream,
-    items: Option<&TokenStream>,
+    yields_name: bool,
 ) -> TokenStream {
     let name = unplaced_name(ident);
-    let module = module_of(&name);
-    let inner_vis = deeper(vis, 1);
+    let module = format_ident!("__shared_{}", name.unraw());
+    let inner_vis = deeper(vis, 2);
 
-    let id = unique_name(ident, description);
-    let answering = answering(&id, &quote!(#id #description));
+    // Public macros share the root of their crate.
+    let unique = format_ident!("__shared_{}", id.to_string());
+    let misused = format!(
+        "`{name}!` is the hidden macro of the shared function `{name}` here\n\
+         help: call the macro that you mean by its path, or give the function another name"
+    );
+    let other_calls = quote!(($($other:tt)*) => { ::core::compile_error! { #misused } };);
+    let answering = answering(&unique, &quote!(#id #description), &other_calls);
     let export = matches!(vis, Visibility::Public(_)).then(|| quote!(#[macro_export]));
-    let second = second_name(&name)
-        .map(|second| quote!(#[cfg(not(any(doc, rust_analyzer)))] #inner_vis use self::#name as #second;));
-    let items =
-        items.map(|items| quote!(#[cfg(not(any(doc, rust_analyzer)))] #inner_vis mod #name { #items }));
 
-    // Any other import of a name hides that of a glob.
-    let imported = if second.is_some() { quote!(*) } else { quote!(#name) };
+    // rustc refuses a path to a macro that a macro has made, but not its bare name.
+    let import = |name: &Ident| quote!(#[cfg(not(any(doc, rust_analyzer)))] #inner_vis use #unique as #name;);
+    let (first, second, imported) = match second_name(&name) {
+        // Any other import of a name hides that of a glob. rustc warns of that only if the glob also exports another name.
+        Some(second) => {
+            ((!yields_name).then(|| import(&name)), Some(import(&second)), quote!({first::*, second::*}))
+        }
+        None => {
+            let import = import(&name);
+            let for_editor = quote!(#[cfg(rust_analyzer)] #inner_vis use super::super::#name;);
+            (Some(quote!(#import #for_editor)), None, quote!(first::#name))
+        }
+    };
 
     quote! {
         #[doc(hidden)]
         #[allow(unexpected_cfgs)]
         mod #module {
-            #[cfg(rust_analyzer)]
-            #inner_vis use super::#name;
             #[cfg(not(any(doc, rust_analyzer)))]
             #[doc(hidden)]
             #export
             #answering
-            // rustc refuses a path to a macro that a macro has made, but not its bare name.
-            #[cfg(not(any(doc, rust_analyzer)))]
-            #inner_vis use #id as #name;
-            #second
-            #items
+            pub(super) mod first { #first }
+            pub(super) mod second { #second }
         }
         #[cfg(not(doc))]
         #[doc(hidden)]
         #vis use #module::#imported;
     }
+}
+
+/// Whether some code calls a macro by this bare name.
+fn calls_macro(code: TokenStream, name: &Ident) -> bool {
+    let tokens = Vec::from_iter(code);
+    (0..tokens.len()).any(|at| match (&tokens[..at], &tokens[at..]) {
+        (_, [TokenTree::Group(group), ..]) => calls_macro(group.stream(), name),
+        ([.., one, other], _) if positions::is(one, ':') && positions::is(other, ':') => false,
+        (_, [TokenTree::Ident(word), bang, TokenTree::Group(_), ..]) => {
+            word == name && positions::is(bang, '!')
+        }
+        _ => false,
+    })
 }
 
 /// The macros of widely used crates that a file may import beside a function of the same name.
@@ -166,7 +193,7 @@ const COMMON_MACROS: [&str; 24] = [
     "warn",
 ];
 
-/// Another name for the macro and the module of a function that is named like a common macro. Its first name yields to an import of
+/// Another name for the macro of a function that is named like a common macro. Its first name yields to an import of
 /// that macro, so a workflow looks for this one first.
 pub(super) fn second_name(name: &Ident) -> Option<Ident> {
     COMMON_MACROS
@@ -182,10 +209,6 @@ fn unplaced_name(ident: &Ident) -> Ident {
     name
 }
 
-fn module_of(name: &Ident) -> Ident {
-    format_ident!("__shared_{}", name.unraw())
-}
-
 /// The same visibility, written some modules further down.
 fn deeper(vis: &Visibility, levels: usize) -> TokenStream {
     let up = std::iter::repeat_n(quote!(super), levels);
@@ -199,20 +222,23 @@ fn deeper(vis: &Visibility, levels: usize) -> TokenStream {
     }
 }
 
-/// The name of an item's macro, which also identifies the item. Public macros share the root of their crate.
+/// The id of an item. No other item of the program has it.
 ///
 /// It does not depend on the line, so that an edit above the item renames nothing.
-fn unique_name(ident: &Ident, description: &TokenStream) -> Ident {
+fn unique_id(ident: &Ident, description: &TokenStream) -> LitInt {
     static SEEN: Mutex<BTreeMap<u64, u32>> = Mutex::new(BTreeMap::new());
 
     let mut hasher = DefaultHasher::new();
     #[expect(clippy::disallowed_methods, reason = "cargo recompiles the crate when these change")]
     let package = ["CARGO_CRATE_NAME", "CARGO_PKG_VERSION"].map(std::env::var_os);
     let file = proc_macro::is_available().then(|| ident.span().unwrap().file());
-    (package, file, ident.to_string(), description.to_string()).hash(&mut hasher);
+    // A program may contain one package twice, as its unit tests do if a dev-dependency depends on it.
+    #[expect(clippy::disallowed_methods, reason = "cargo recompiles the crate when this changes")]
+    let build = Vec::from_iter(std::env::args_os().filter(|arg| arg.to_string_lossy().contains("metadata=")));
+    (package, build, file, ident.to_string(), description.to_string()).hash(&mut hasher);
 
     let hash = hasher.finish();
     let mut seen = SEEN.lock().unwrap_or_else(PoisonError::into_inner);
     let count = seen.entry(hash).and_modify(|count| *count += 1).or_default();
-    format_ident!("__shared_{hash:016x}_{count}")
+    LitInt::new(&format!("0x{hash:016x}_{count:08x}"), Span::call_site())
 }

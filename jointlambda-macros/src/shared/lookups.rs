@@ -66,6 +66,14 @@ impl Lookups {
     }
 }
 
+/// The path of the function that a question is about, without the dummies of a lookup.
+pub(super) fn function_path(question: &Question) -> TokenStream {
+    let path = question.origin.as_ref().unwrap_or(&question.path);
+    let own_module = path.get_ident().map(|_| quote!(self::));
+    let path = ours(path);
+    quote!(#own_module #path)
+}
+
 /// A path as this macro's own tokens, which lints skip.
 fn ours(path: &Path) -> TokenStream {
     let relocated = path.to_token_stream().into_iter().map(|mut token| {

@@ -36,10 +36,14 @@ fn is_tick(param: &FnArg) -> bool {
 
 #[cfg(feature = "cron")]
 fn cron(expression: &WithSpan<String>, schedule: &Schedule, diagnostics: &mut Diagnostics) {
-    use jointlambda_calendar::{Calendar, Refusal};
+    use jointlambda_calendar::{Calendar, Refusal, surprise};
 
     match Calendar::new(&expression.value, schedule.zone()) {
-        Ok(_) => {}
+        Ok(_) => {
+            if let Some(why) = surprise(&expression.value) {
+                diagnostics.error(expression.span, why.replacen(": ", "\nhelp: ", 1));
+            }
+        }
         Err(Refusal::Expression(why)) => diagnostics.error(
             expression.span,
             format!("this is no cron expression: {why}\nhelp: write the minute, hour, day, month and weekday, such as `\"0 3 * * MON-FRI\"`"),

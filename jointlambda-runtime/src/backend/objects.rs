@@ -1,5 +1,7 @@
 //! A cloud's object store.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 
@@ -32,6 +34,14 @@ pub trait Objects: Send + Sync {
         _expires_at: Timestamp,
     ) -> Result<(), StoreError> {
         self.put(key, bytes).await
+    }
+
+    /// After how long such a rule removes an object. `None` if the store has no such rule.
+    ///
+    /// # Errors
+    /// The errors of the store, and [`StoreError::Denied`] if the caller may not read the rule.
+    async fn lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        Ok(None)
     }
 
     /// Reads an object that was stored with `length` bytes.

@@ -9,7 +9,7 @@ use jointlambda_lock::Refusal;
 
 use super::{
     Edits, Obstacle, Plan, for_each, parts,
-    plan::{Stopped, Way},
+    plan::{Stopped, Way, default_deadline_after_move},
     source::Source,
 };
 use crate::{
@@ -81,6 +81,12 @@ impl<'r> Carrier<'r> {
         let changed = self.bring_to_rest(plan, stopped).await?;
         stopped.extend(changed.iter().flatten());
         Ok(!changed.is_empty())
+    }
+
+    /// Extends the rows that a plan needs, so that its commit does not have to.
+    pub(super) async fn extend(self, plan: &mut Plan) -> Result<(), Fault> {
+        let runs = mem::take(&mut plan.extended);
+        expiry::extend(self.runtime, &runs, self.runtime.expires_at(&plan.term)).await
     }
 
     /// Creates the new run, and those of its children. Returns the run if another process was faster.
@@ -233,6 +239,9 @@ impl<'r> Carrier<'r> {
         let reader = source.reader();
         let gate = |waiting| Gate { runtime: reader, actor: old, waiting };
 
+        // This comes first, so that the run stays as it is if a table refuses.
+        expiry::extend(self.runtime, &plan.extended, self.runtime.expires_at(&plan.term)).await?;
+
         if !children.is_empty() {
             // They take time, and after a crash the run must not stay fenced until its daily check.
             rows.check_by(run, rows.soon()).await?;
@@ -293,7 +302,10 @@ impl<'r> Carrier<'r> {
             Way::Redrive | Way::Move { .. } => RunSpec::after(runtime, &plan.old).await?,
             Way::Fork(fork) => RunSpec::new(runtime, &new.term, &fork.key, fork.input),
         };
-        spec.note.is_redrive = matches!(plan.way, Way::Move { is_redrive: true, .. });
+        if let Way::Move { is_redrive, .. } = plan.way {
+            spec.note.is_redrive = is_redrive;
+            spec.note.default_deadline_ms = Some(default_deadline_after_move(runtime, &plan.old));
+        }
         if let (Way::Redrive, Some(cleanup)) = (&plan.way, &mut spec.note.cleanup) {
             cleanup.redriven_as = plan.old.has_compensations().then_some(new.of);
         }

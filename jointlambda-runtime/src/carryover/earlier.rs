@@ -11,19 +11,21 @@ use crate::{
     error::Fault,
     lang::{
         answers::AnswerType,
+        checks::Checks,
         cleanup::{AbortReason, Aborted},
         lock::{Described, translate::Translator},
         machine::{Code, Links},
         topic::AnyTopic,
     },
     protocol::extensions::delivery::{queued, sweepers},
-    recovery::{recoverer::Recoverer, unread::unread},
+    recovery::recoverer::Recoverer,
     runtime::Runtime,
     store::{
         compensations,
         runs::Run,
         topics::{self, Entry},
     },
+    waits::unread::unread,
     wire::{
         envelope::Continuation,
         record::{Locked, RunRecord},
@@ -169,7 +171,8 @@ fn definition(current: &Definition, version: &Version, locked: &Locked) -> Defin
         let kind = match site.kind {
             Kind::Call => {
                 functions.push(FunctionDef { name: site.of.clone().leak(), ..*sweepers::as_function(home) });
-                NodeKind::Call { function: (functions.len() - 1).into(), caught: false }
+                // The lock file does not say which calls are caught, so any `Err` may stand for a failure.
+                NodeKind::Call { function: (functions.len() - 1).into(), caught: true }
             }
             Kind::Sleep => join(None, Some(WaitKind::Time)),
             Kind::Signal | Kind::Signals => join(None, Some(WaitKind::Answers)),
@@ -271,5 +274,6 @@ fn code(current: &Code, version: &Version) -> Code {
         links,
         locked: None,
         values: crate::definition::values::Values::NONE,
+        checks: Checks::new(),
     }
 }

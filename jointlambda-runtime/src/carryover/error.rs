@@ -4,8 +4,10 @@ use jointlambda_lock::Refusal;
 use thiserror::Error;
 
 use crate::{
+    codec::splice::listed,
     error::Fault,
     id::{DeploymentId, RunId},
+    protocol::start::DeadlineError,
     runtime::Runtime,
     store::runs::{MAX_REDRIVES, ParentRun, Run, Status},
 };
@@ -27,6 +29,16 @@ pub enum RedriveError {
         "the `Err` of the run came from the workflow's own code, and not from its last call: if an earlier call has failed, go back to it with `repair --back-to`, and otherwise start another run with a new key"
     )]
     OwnErr,
+    /// An `at_most_once` call has begun, and has no result. A [repair](crate::Repair) can give it one, or repeat it.
+    #[error(
+        "the outcome of {} is unknown, and such a call runs at most once: find out whether its effect has happened, and then `repair` or `fork` the run with `--give 'CALL=JSON'` if it has, which needs a lock file, or with `--repeat CALL` if it has not",
+        listed(.calls)
+    )]
+    #[non_exhaustive]
+    UnknownOutcome {
+        /// The titles of those calls.
+        calls: Vec<String>,
+    },
     /// A repair cannot go back to the step that it names. Nothing was changed.
     #[error("cannot go back: {0}")]
     NoWayBack(String),
@@ -35,7 +47,7 @@ pub enum RedriveError {
         "a run with compensations is not redriven, because its cleanup undoes what it would build on: start another run with a new key, or `reset` its series if it holds one"
     )]
     HasCompensations,
-    /// The run's workflow has `series = "hold"`, so it must not be open beside a later run of its series.
+    /// The run has held its series, so it must not be open beside a later run of that series.
     #[error(
         "the series of the run was reset, or has continued without it: if it is still held, repeat the reset"
     )]
@@ -46,11 +58,19 @@ pub enum RedriveError {
     /// The run belongs to another deployment.
     #[error(transparent)]
     OtherDeployment(#[from] OtherDeployment),
+    /// The functions of this version were pruned, or the workers of another version have replaced its own. Nothing was changed.
+    #[error(
+        "this version is not deployed, and nothing would continue the run: deploy it first, or use `redrive --upgrade` of the deployed version"
+    )]
+    Retired,
     /// Rows of the run expire soon, or some may be gone. A redrive would lose its key, or repeat committed calls.
     #[error(
         "cannot redrive: the run's rows expire soon, or have begun to: start another with a new key, or `reset` its series if it holds one; if only a child has expired, `repair --give` takes its result"
     )]
     TooLate,
+    /// The run could not last until its new deadline.
+    #[error(transparent)]
+    Deadline(#[from] DeadlineError),
     /// The run has been redriven as often as is allowed.
     #[error("the run has failed again after {MAX_REDRIVES} redrives: start another with a new key")]
     TooOften,
@@ -112,6 +132,9 @@ fn way_past(workflow: &str, key: &str, why: &RedriveError) -> String {
     match why {
         RedriveError::Child { why, .. } if why.is_for_good() => {
             format!(" and `--child {}`", key.escape_debug())
+        }
+        RedriveError::UnknownOutcome { .. } => {
+            format!("; `--give` also needs `--child {}`", key.escape_debug())
         }
         why if why.is_for_good() => {
             format!(

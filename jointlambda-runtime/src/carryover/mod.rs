@@ -31,7 +31,7 @@ pub(crate) use self::{
 };
 use crate::{
     backoff::CONCURRENCY,
-    error::Fault,
+    error::{Fault, chain},
     runtime::{Runtime, actor::Actor},
     store::runs::Run,
     waits::orphans,
@@ -63,7 +63,7 @@ pub(crate) async fn plan_redrive(
 pub(crate) fn redrive<'a>(
     runtime: &'a Runtime,
     run: &'a Run,
-    request: Request<'a>,
+    mut request: Request<'a>,
 ) -> BoxFuture<'a, Result<Redriven, RedriveError>> {
     Box::pin(async move {
         let carrier = Carrier { edits: request.edits, ..Carrier::new(runtime) };
@@ -80,7 +80,17 @@ pub(crate) fn redrive<'a>(
             match prepared.await {
                 Ok(None) => return Ok(Redriven::Needless),
                 Ok(Some((_, true))) => {}
-                Ok(Some((plan, false))) => {
+                Ok(Some((mut plan, false))) => {
+                    // A quorum that has lost a store extends nothing, and nor does a client that may not scan its table.
+                    if plan.can_do_without_extension(runtime)
+                        && let Err(fault) = carrier.extend(&mut plan).await
+                    {
+                        let cause = chain(&fault);
+                        tracing::warn!(run = %run.actor.run, cause, "failed to extend a run: its redrive ends before it expires");
+                        request.keeps_expiry = true;
+                        continue;
+                    }
+
                     let existing = carrier.commit(plan).await?;
                     return Ok(existing.map_or(Redriven::Now, |run| Redriven::Before(run.into())));
                 }
@@ -147,7 +157,7 @@ async fn plan_after(
     request: Request<'_>,
     stopped: &plan::Stopped,
 ) -> Result<Option<Plan>, RedriveError> {
-    let planner = Planner::new(runtime, request, stopped);
+    let planner = Planner::new(runtime, run, request, stopped);
     if run.is_open() {
         planner.redrive_branches(&OpenRun::read_for_redrive(runtime, run).await?).await
     } else {

@@ -57,7 +57,10 @@ pub(super) fn carry_over<'a>(
                 (Series, Redrive) => {
                     series::keep(runtime, &old.record.key, runtime.expires_at(&new.term)).await?
                 }
-                // A move keeps the deadline, and a fork has another key.
+                (Series, Move { .. }) if new.term.deadline > old.record.term.deadline => {
+                    series::keep(runtime, &old.record.key, runtime.expires_at(&new.term)).await?
+                }
+                // Any other move keeps the deadline, and a fork has another key.
                 (Series, Move { .. } | Fork(_)) => {}
 
                 (Messages, Fork(_)) => {

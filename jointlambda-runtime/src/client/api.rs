@@ -11,6 +11,7 @@ use super::{
 use crate::{
     backend::{Backend, Table},
     definition::Definition,
+    error::Fault,
     id::{DeploymentId, RunId},
     lang::{
         answers,
@@ -47,7 +48,7 @@ impl<W: Workflow> Client<W> {
     /// # Errors
     /// [`StartError::OtherInput`] if the key names a run with another input. Nothing is changed.
     pub async fn start(&self, key: &str, input: W::Input) -> Result<RunId, StartError> {
-        Ok(self.core.located().await?.start(key, AnyInput::of(input)).await?.0)
+        Ok(self.core.signing().await?.start(key, AnyInput::of(input)).await?.0)
     }
 
     /// [Starts](Self::start) a run and waits for its [result](Self::result). On PostgreSQL this saves a read.
@@ -55,7 +56,7 @@ impl<W: Workflow> Client<W> {
     /// # Errors
     /// [`RunError::NotStarted`], and the errors of [`result`](Self::result).
     pub async fn run(&self, key: &str, input: W::Input) -> Result<W::Output, RunError> {
-        Ok(self.core.located().await?.run(key, AnyInput::of(input)).await?.decode()?)
+        Ok(self.core.signing().await?.run(key, AnyInput::of(input)).await?.decode()?)
     }
 
     /// Waits for the end of a run, and returns the workflow function's value. If the run was redriven, this
@@ -97,12 +98,12 @@ impl Client {
 
     /// Like [`Client::start`].
     pub async fn start_any(&self, key: &str, input: AnyInput) -> Result<RunId, StartError> {
-        Ok(self.core.located().await?.start(key, input).await?.0)
+        Ok(self.core.signing().await?.start(key, input).await?.0)
     }
 
     /// Like [`Client::start`], but returns what the run is doing. A new run that begins with a call is always running.
     pub async fn detach_any(&self, key: &str, input: AnyInput) -> Result<RunSummary, RunError> {
-        self.core.located().await?.detach(key, input).await
+        self.core.signing().await?.detach(key, input).await
     }
 
     /// Like [`Client::result`].
@@ -229,7 +230,8 @@ impl<W> Client<W> {
         if claims.shape != answers::shape_of::<T>() {
             return Err(SignalError::OtherType);
         }
-        self.core.located().await?.answer(&claims, &answers::encode(&answer)?, None).await
+        let answer = answers::encode(&answer).map_err(Fault::of_new_value)?;
+        self.core.signing().await?.answer(&claims, &answer, None).await
     }
 
     /// Like [`signal`](Self::signal), with an answer as JSON. It is read as the type that the workflow waits
@@ -238,7 +240,7 @@ impl<W> Client<W> {
     /// # Errors
     /// The errors of [`signal`](Self::signal), and [`SignalError::NotOfItsType`].
     pub async fn signal_json(&self, ticket: &Ticket, json: &str) -> Result<(), SignalError> {
-        self.core.located().await?.signal_json(ticket, json).await
+        self.core.signing().await?.signal_json(ticket, json).await
     }
 
     /// Like [`signal`](Self::signal), with an answer that is already encoded.
@@ -249,7 +251,7 @@ impl<W> Client<W> {
     #[doc(hidden)]
     pub async fn signal_encoded(&self, ticket: &Ticket, answer: &bytes::Bytes) -> Result<(), SignalError> {
         self.core
-            .located()
+            .signing()
             .await?
             .answer(&ticket.claims(&self.core.runtime.options.keys)?, answer, None)
             .await
@@ -260,7 +262,7 @@ impl<W> Client<W> {
     ///
     /// `id` is an idempotency key: the same message with the same id is `Ok` again, and changes nothing. `Ok` means that
     /// the message is stored. A run that ends without [closing](crate::topic::Messages::next_or_close) the topic may leave it
-    /// [unread](RunReport::unread).
+    /// [unread](RunReport::unread), except in a [series](Self::series).
     ///
     /// # Errors
     /// See [`SendError`]. It is safe to send again with the same id.
@@ -272,7 +274,7 @@ impl<W> Client<W> {
         message: T,
     ) -> Result<(), SendError> {
         let message = Message::of(topic, id, &message)?;
-        self.core.located().await?.send(key, message).await.map(drop)
+        self.core.signing().await?.send(key, message).await.map(drop)
     }
 
     /// Like [`send`](Self::send), with the name of a topic, and a message as JSON.
@@ -281,7 +283,7 @@ impl<W> Client<W> {
     /// The errors of [`send`](Self::send), and [`SendError::NotOfItsType`].
     pub async fn send_json(&self, key: &str, topic: &str, id: &str, json: &str) -> Result<(), SendError> {
         let message = self.core.message_of(topic, id, json)?;
-        self.core.located().await?.send(key, message).await.map(drop)
+        self.core.signing().await?.send(key, message).await.map(drop)
     }
 
     /// Reads the variables that the workflow publishes with `#[workflow(show(…))]`. It needs no worker, and writes
@@ -336,7 +338,7 @@ impl<W> Client<W> {
     /// # Errors
     /// [`RunError::NoSuchRun`] if no run was started with its key.
     pub async fn resume(&self, run: &RunId) -> Result<Status, RunError> {
-        self.core.located().await?.resume(run).await
+        self.core.signing().await?.resume(run).await
     }
 
     /// Continues a run that failed, returned an `Err`, or was cancelled. Committed outcomes are kept, and
@@ -347,21 +349,19 @@ impl<W> Client<W> {
     /// In an open run, this continues the branches and children that have failed or returned an `Err`, if all others wait or
     /// have ended. The run keeps its deadline.
     ///
-    /// The new deadline is before the rows of the first run expire, see
-    /// [`Options::retention`](crate::runtime::Options::retention).
+    /// If the run's rows would expire before the new deadline, this extends them, which reads the whole table on AWS.
     ///
     /// # Errors
     /// [`RedriveError::NotFailed`] if the run is open without a failed branch, or has returned a value.
     /// [`RedriveError::OwnErr`] if the `Err` came from the workflow's own code, not from a function.
     /// [`RedriveError::TooLate`] if the rows of the run expire soon. [`RedriveError::HasCompensations`] if it has ended, and
-    /// its cleanup undoes something.
+    /// its cleanup undoes something. [`RedriveError::UnknownOutcome`] if an `at_most_once` call has begun, and has no result.
     pub async fn redrive(&self, run: &RunId) -> Result<RunId, RedriveError> {
-        self.core.located().await?.redrive(run, Default::default()).await
+        self.core.signing().await?.redrive(run, Default::default()).await
     }
 
     /// Deletes everything that is stored for an ended run: its input, its values and its result, in tables
-    /// and object stores. Its key can then be used again. (Rows of batches are shared with other runs, and
-    /// expire later.)
+    /// and object stores. Its key can then be used again.
     ///
     /// This reads the whole tables. It is refused for a day after the end of the run, because a late event
     /// would find no outcome, and run its function again. On embedded clouds, a process that was started
@@ -389,6 +389,12 @@ impl<W> Client<W> {
     /// How long a run that this client starts may take.
     pub fn deadline(&self) -> Duration {
         self.core.runtime.options.deadline
+    }
+
+    /// Checks that deadline against the waits and the buckets, as a start does.
+    #[doc(hidden)]
+    pub async fn check_deadline(&self) -> Result<(), super::DeadlineError> {
+        crate::protocol::start::check_deadline(&self.core.runtime).await
     }
 
     /// The two tables whose clocks are furthest apart, if they differ by 10 s or more. Only tables that have

@@ -25,6 +25,7 @@ pub use self::{
         locate::Locate,
         old_tables::Versions,
         schedule::{ScheduleChange, ScheduleError, ScheduleReport},
+        secrets::AskFunctions,
         survey::{Keys, Survey},
     },
     errors::{PurgeError, RunError, SignalError},
@@ -67,7 +68,7 @@ pub use crate::{
     carryover::{OtherDeployment, RedriveError},
     edit::{EditKind, Repair},
     id::MAX_KEY_BYTES,
-    protocol::start::StartError,
+    protocol::start::{DeadlineError, StartError},
     store::{
         runs::{MAX_REDRIVES, ParentRun, Status},
         series::MAX_SERIES_BYTES,
@@ -89,6 +90,8 @@ struct Core {
     rehearses: bool,
     /// Set if the stores may know the deployment under other names.
     locator: Option<Arc<deployment::locate::Locator>>,
+    /// Set if the client is that of a deployment, which may have another secret.
+    secret_check: Option<Arc<deployment::secrets::SecretCheck>>,
 }
 
 /// When the run of a key was created.
@@ -108,6 +111,7 @@ impl Core {
             context: Vec::new(),
             rehearses: false,
             locator: None,
+            secret_check: None,
         }
     }
 

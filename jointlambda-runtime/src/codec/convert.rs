@@ -87,7 +87,8 @@ fn misfit(error: &str) -> String {
     }
 }
 
-fn keeps(old: &[u8], new: &[u8]) -> Result<(), String> {
+/// Checks that the new encoding of a value has all that the old one had.
+pub(super) fn keeps(old: &[u8], new: &[u8]) -> Result<(), String> {
     let changed = || "would get another value".to_owned();
     if are_alike(old, new) {
         return Ok(());

@@ -4,6 +4,7 @@
 mod numbers;
 mod parameters;
 mod reader;
+mod unknown;
 mod untyped;
 
 use std::{
@@ -13,20 +14,28 @@ use std::{
     ops::Range,
 };
 
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{
+    Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use thiserror::Error;
 
-pub(crate) use self::untyped::{Keys, Untyped};
-pub use self::{numbers::numbers, parameters::Parameters};
+pub use self::{numbers::numbers, parameters::Parameters, unknown::Unknown};
 use self::{
     parameters::Array,
-    reader::{Pass, Reader},
+    reader::{Pass, Reader, Rules},
+    unknown::ONLY_DEFAULTS,
 };
+pub(crate) use self::{
+    unknown::ignores_all,
+    untyped::{Keys, Untyped},
+};
+use crate::id::Digest;
 
 /// Messages of serde quote the JSON.
 const MAX_QUOTED_BYTES: usize = 200;
 /// How many ignored fields are reported.
-pub(crate) const MAX_IGNORED: usize = 10;
+const MAX_IGNORED: usize = 10;
 /// A larger text is checked before its value is built, which may take many times as much memory.
 const CHECKED_FROM_BYTES: usize = 256 * 1024;
 
@@ -102,12 +111,37 @@ pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, Misfit> {
 ///
 /// # Errors
 /// The text does not fit the parameters.
-pub fn input<T: DeserializeOwned>(json: &str, parameters: Parameters) -> Result<Read<T>, Misfit> {
+pub fn input<T: Serialize + DeserializeOwned>(
+    json: &str,
+    parameters: Parameters,
+    unknown: Unknown,
+) -> Result<Read<T>, Misfit> {
     let array = Array::of(without_mark(json), parameters)?;
-    match value::<T>(array.json(), usize::MAX) {
+    match request::<T>(array.json(), usize::MAX, unknown) {
         Ok(read) => Ok(Read { ignored: read.ignored.iter().map(|path| array.named(path)).collect(), ..read }),
         Err(misfit) => Err(array.explain(misfit)),
     }
+}
+
+/// Like [`value`], for what somebody sends to a run.
+pub(crate) fn request<T: Serialize + DeserializeOwned>(
+    json: &str,
+    most_values: usize,
+    unknown: Unknown,
+) -> Result<Read<T>, Misfit> {
+    let read = by_rules::<T>(json, Rules { most_values, unknown })?;
+
+    let digest = |json: &str| {
+        let Read { value, ignored } = value::<T>(json, most_values).ok()?;
+        let digest = super::encode(&value, "").ok().map(|bytes| Digest::of(&super::canonical(&bytes)));
+        Some(Read { value: digest, ignored })
+    };
+
+    // The reader has judged the fields that serde reports.
+    if unknown != Unknown::Ignored && read.ignored.is_empty() && ignores_all(without_mark(json), &digest) {
+        return Err(Misfit::Type { path: String::new(), message: ONLY_DEFAULTS.to_owned(), offset: 0 });
+    }
+    Ok(read)
 }
 
 /// Reads one value, which has at most `most_values` elements and fields at any depth.
@@ -115,8 +149,12 @@ pub fn input<T: DeserializeOwned>(json: &str, parameters: Parameters) -> Result<
 /// # Errors
 /// The text does not fit the type.
 pub fn value<T: DeserializeOwned>(json: &str, most_values: usize) -> Result<Read<T>, Misfit> {
+    by_rules(json, Rules { most_values, unknown: Unknown::Ignored })
+}
+
+fn by_rules<T: DeserializeOwned>(json: &str, rules: Rules) -> Result<Read<T>, Misfit> {
     let mut value = None;
-    let ignored = read(without_mark(json), most_values, &mut |pass, deserializer, track, ignore| {
+    let ignored = read(without_mark(json), rules, &mut |pass, deserializer, track, ignore| {
         let deserializer = serde_ignored::Deserializer::new(deserializer, ignore);
         // The value of a check must not stay beside the next one.
         value = None;
@@ -141,25 +179,25 @@ type Typed<'t> = &'t mut dyn FnMut(
 ) -> serde_json::Result<()>;
 
 /// Makes passes until one has read the whole value. Returns the ignored fields.
-fn read(json: &str, most_values: usize, typed: Typed<'_>) -> Result<Vec<String>, Misfit> {
+fn read(json: &str, rules: Rules, typed: Typed<'_>) -> Result<Vec<String>, Misfit> {
     if json.trim_ascii().is_empty() {
         return Err(Misfit::Empty);
     }
-    match whole(json, most_values, None, typed) {
+    match whole(json, rules, None, typed) {
         Err(Misfit::Type { .. } | Misfit::Syntax { .. }) if numbers::has_whole_float(json) => {}
         read => return read.map(|(ignored, _)| ignored),
     }
     // Some floats in serde's buffers must be integers. Bisection finds the others, which stay as they were written.
-    let (_, floats) = whole(json, most_values, Some(&[]), typed)?;
+    let (_, floats) = whole(json, rules, Some(&[]), typed)?;
     let (mut kept, mut open) = (Vec::new(), VecDeque::from_iter(halves(0..floats)));
     for _ in 0..MAX_TRIALS.0.min(MAX_TRIALS.1 / json.len()) {
         let Some(range) = open.pop_front() else { break };
         kept.push(range);
-        if once(json, &Pass::new(json, most_values, Some(&kept), false), typed).is_err() {
+        if once(json, &Pass::new(json, rules, Some(&kept), false), typed).is_err() {
             open.extend(kept.pop().into_iter().flat_map(halves));
         }
     }
-    once(json, &Pass::new(json, most_values, Some(&kept), false), typed)
+    once(json, &Pass::new(json, rules, Some(&kept), false), typed)
 }
 
 fn halves(Range { start, end }: Range<usize>) -> impl Iterator<Item = Range<usize>> {
@@ -170,11 +208,11 @@ fn halves(Range { start, end }: Range<usize>) -> impl Iterator<Item = Range<usiz
 /// Reads a value, after a check if it is large. Returns the ignored fields, and how many whole floats serde has buffered.
 fn whole(
     json: &str,
-    most_values: usize,
+    rules: Rules,
     kept_floats: Option<&[Range<usize>]>,
     typed: Typed<'_>,
 ) -> Result<(Vec<String>, usize), Misfit> {
-    let [check, pass] = [true, false].map(|is_check| Pass::new(json, most_values, kept_floats, is_check));
+    let [check, pass] = [true, false].map(|is_check| Pass::new(json, rules, kept_floats, is_check));
     if json.len() > CHECKED_FROM_BYTES
         && let Err(misfit) = once(json, &check, typed)
         && (!check.has_refused_a_part() || misfit.is_of_serde())

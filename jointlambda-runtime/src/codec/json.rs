@@ -1,9 +1,12 @@
 //! Writes an encoded value as JSON, for people. This needs no type, so it works for every version of a workflow, and
 //! for the mere beginning of a value.
 
+mod tree;
+
 use rmp::Marker;
 use serde::Serialize;
 
+pub use self::tree::Tree;
 use super::MAX_NESTING;
 
 /// The JSON of a value. `Err` has its beginning, if the bytes end early or the text exceeds `limit` bytes.
@@ -29,6 +32,11 @@ pub(crate) fn exact(value: &impl Serialize) -> Result<String, String> {
         }
         _ => Ok(json),
     }
+}
+
+/// The JSON of a value, with text for what JSON lacks. Only such a value needs a [`Tree`], which takes much more memory.
+pub(crate) fn of_value(value: &impl Serialize) -> Option<String> {
+    exact(value).ok().or_else(|| serde_json::to_string(&Tree::of(value).ok()?).ok())
 }
 
 struct Json<'b> {

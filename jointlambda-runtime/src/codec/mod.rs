@@ -6,10 +6,12 @@
 //! from plain MessagePack in two ways: `Some(None)` is not `None`, and a list of numbers below 256, such as a
 //! `Vec<u8>`, takes one byte for each number.
 
+pub(crate) mod cache;
 mod canonical;
 pub(crate) mod convert;
 pub mod from_json;
 pub(crate) mod json;
+pub(crate) mod lossless;
 mod read;
 pub(crate) mod request;
 pub(crate) mod shape;
@@ -75,32 +77,6 @@ pub(crate) fn decode_dialect<T: DeserializeOwned>(
     what: &str,
 ) -> Result<T, Fault> {
     read::read(bytes, dialect).map_err(|error| fault("decode", what, &error))
-}
-
-/// Encodes a value that is sent to other functions. A debug build reads it back at once. So a type whose
-/// `Deserialize` does not restore what its `Serialize` wrote is found where the value was made.
-pub(crate) fn encode_to_travel<T: Serialize + DeserializeOwned>(
-    value: &T,
-    what: &str,
-) -> Result<Bytes, Fault> {
-    let bytes = encode(value, what)?;
-    if cfg!(debug_assertions) {
-        decode_travelled::<T>(&bytes, what)?;
-    }
-    Ok(bytes)
-}
-
-/// Decodes a value that another function sent. A debug build writes it again, to check that its `Deserialize`
-/// has kept it.
-pub(crate) fn decode_travelled<T: Serialize + DeserializeOwned>(
-    bytes: &[u8],
-    what: &str,
-) -> Result<T, Fault> {
-    let value = decode::<T>(bytes, what)?;
-    if cfg!(debug_assertions) && !are_alike(bytes, &encode(&value, what)?) {
-        return Err(fault("keep", what, &"a `Deserialize` gives another value than was serialised"));
-    }
-    Ok(value)
 }
 
 /// The reason why a value cannot be written or read.

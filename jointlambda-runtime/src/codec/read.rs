@@ -6,10 +6,9 @@ use rmp::Marker;
 use serde::{
     Deserialize, Deserializer,
     de::{
-        self, DeserializeSeed, EnumAccess, Error as _, IntoDeserializer as _, MapAccess, SeqAccess,
-        VariantAccess, Visitor,
+        DeserializeSeed, EnumAccess, Error as _, IntoDeserializer as _, MapAccess, SeqAccess, VariantAccess,
+        Visitor,
     },
-    forward_to_deserialize_any,
 };
 
 use super::{Dialect, MAX_NESTING, Malformed, SMALL_NUMBERS, too_deep};
@@ -20,6 +19,14 @@ pub(super) fn read<'de, T: Deserialize<'de>>(bytes: &'de [u8], dialect: Dialect)
     let value = T::deserialize(&mut reader)?;
     reader.end()?;
     Ok(value)
+}
+
+/// Like [`read`]. Also returns whether the type has taken a part without saying what it expects, and so may have ignored it.
+pub(super) fn read_watched<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<(T, bool), Malformed> {
+    let mut reader = Reader::new(bytes);
+    let value = T::deserialize(&mut reader)?;
+    reader.end()?;
+    Ok((value, reader.has_given_any))
 }
 
 macro_rules! number {
@@ -35,12 +42,14 @@ pub(super) struct Reader<'de> {
     dialect: Dialect,
     /// How many bytes were left at the start of the innermost item that its type has refused.
     pub(super) refused_at: Option<usize>,
+    /// Whether a type has asked for any value. A struct does that to skip a field, and a tagged enum to look for its tag.
+    has_given_any: bool,
 }
 
 impl<'de> Reader<'de> {
     #[inline]
     pub(super) fn new(bytes: &'de [u8]) -> Self {
-        Reader { rest: bytes, depth: 0, dialect: Dialect::Current, refused_at: None }
+        Reader { rest: bytes, depth: 0, dialect: Dialect::Current, refused_at: None, has_given_any: false }
     }
 
     /// Checks that nothing follows the value.
@@ -109,6 +118,44 @@ impl<'de> Reader<'de> {
         item
     }
 
+    /// Reads the next value as what its marker says.
+    fn value<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Malformed> {
+        let [marker] = self.take()?;
+        match Marker::from_u8(marker) {
+            Marker::Null => visitor.visit_unit(),
+            // The mark of a `Some`, see `SOME`.
+            Marker::Reserved => self.nested(|reader| visitor.visit_some(reader)),
+            Marker::False => visitor.visit_bool(false),
+            Marker::True => visitor.visit_bool(true),
+            Marker::FixPos(value) => visitor.visit_u64(value.into()),
+            Marker::FixNeg(value) => visitor.visit_i64(value.into()),
+            Marker::U8 => visitor.visit_u64(number!(self, u8).into()),
+            Marker::U16 => visitor.visit_u64(number!(self, u16).into()),
+            Marker::U32 => visitor.visit_u64(number!(self, u32).into()),
+            Marker::U64 => visitor.visit_u64(number!(self, u64)),
+            Marker::I8 => visitor.visit_i64(number!(self, i8).into()),
+            Marker::I16 => visitor.visit_i64(number!(self, i16).into()),
+            Marker::I32 => visitor.visit_i64(number!(self, i32).into()),
+            Marker::I64 => visitor.visit_i64(number!(self, i64)),
+            Marker::F32 => visitor.visit_f32(number!(self, f32)),
+            Marker::F64 => visitor.visit_f64(number!(self, f64)),
+            marker => {
+                let len = self.length(marker)?;
+                match marker {
+                    Marker::FixArray(_) | Marker::Array16 | Marker::Array32 => self.list(len, visitor),
+                    Marker::FixMap(_) | Marker::Map16 | Marker::Map32 => self.map(len, visitor),
+                    Marker::Bin8 | Marker::Bin16 | Marker::Bin32 => {
+                        visitor.visit_borrowed_bytes(self.bytes(len)?)
+                    }
+                    Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => {
+                        self.text(len, visitor)
+                    }
+                    _ => self.small_numbers(len, visitor),
+                }
+            }
+        }
+    }
+
     fn text<V: Visitor<'de>>(&mut self, len: usize, visitor: V) -> Result<V::Value, Malformed> {
         let text = std::str::from_utf8(self.bytes(len)?).map_err(Malformed::custom)?;
         visitor.visit_borrowed_str(text)
@@ -169,44 +216,26 @@ impl<'de> Reader<'de> {
 /// The marker of up to 255 bytes of binary data.
 const BYTES_8: u8 = 0xc4;
 
+/// Methods that need no hint, each with the types of its hints.
+macro_rules! by_marker {
+    ($($method:ident($($hint:ty),*))+) => {$(
+        #[inline]
+        fn $method<V: Visitor<'de>>(self, $(_: $hint,)* visitor: V) -> Result<V::Value, Malformed> {
+            self.value(visitor)
+        }
+    )+};
+}
+
 impl<'de> Deserializer<'de> for &mut Reader<'de> {
     type Error = Malformed;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
-        let [marker] = self.take()?;
-        match Marker::from_u8(marker) {
-            Marker::Null => visitor.visit_unit(),
-            // The mark of a `Some`, see `SOME`.
-            Marker::Reserved => self.nested(|reader| visitor.visit_some(reader)),
-            Marker::False => visitor.visit_bool(false),
-            Marker::True => visitor.visit_bool(true),
-            Marker::FixPos(value) => visitor.visit_u64(value.into()),
-            Marker::FixNeg(value) => visitor.visit_i64(value.into()),
-            Marker::U8 => visitor.visit_u64(number!(self, u8).into()),
-            Marker::U16 => visitor.visit_u64(number!(self, u16).into()),
-            Marker::U32 => visitor.visit_u64(number!(self, u32).into()),
-            Marker::U64 => visitor.visit_u64(number!(self, u64)),
-            Marker::I8 => visitor.visit_i64(number!(self, i8).into()),
-            Marker::I16 => visitor.visit_i64(number!(self, i16).into()),
-            Marker::I32 => visitor.visit_i64(number!(self, i32).into()),
-            Marker::I64 => visitor.visit_i64(number!(self, i64)),
-            Marker::F32 => visitor.visit_f32(number!(self, f32)),
-            Marker::F64 => visitor.visit_f64(number!(self, f64)),
-            marker => {
-                let len = self.length(marker)?;
-                match marker {
-                    Marker::FixArray(_) | Marker::Array16 | Marker::Array32 => self.list(len, visitor),
-                    Marker::FixMap(_) | Marker::Map16 | Marker::Map32 => self.map(len, visitor),
-                    Marker::Bin8 | Marker::Bin16 | Marker::Bin32 => {
-                        visitor.visit_borrowed_bytes(self.bytes(len)?)
-                    }
-                    Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => {
-                        self.text(len, visitor)
-                    }
-                    _ => self.small_numbers(len, visitor),
-                }
-            }
-        }
+        self.has_given_any = true;
+        self.value(visitor)
+    }
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+        self.deserialize_any(visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
@@ -232,7 +261,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     #[inline]
     fn deserialize_u8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
         let ([U8, number, rest @ ..] | [number @ ..0x80, rest @ ..]) = self.rest else {
-            return self.deserialize_any(visitor);
+            return self.value(visitor);
         };
         self.rest = rest;
         visitor.visit_u64((*number).into())
@@ -241,14 +270,14 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
         match self.wide()? {
             Some(bytes) => visitor.visit_i128(i128::from_be_bytes(bytes)),
-            None => self.deserialize_any(visitor),
+            None => self.value(visitor),
         }
     }
 
     fn deserialize_u128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
         match self.wide()? {
             Some(bytes) => visitor.visit_u128(u128::from_be_bytes(bytes)),
-            None => self.deserialize_any(visitor),
+            None => self.value(visitor),
         }
     }
 
@@ -279,16 +308,19 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             self.bytes(1)?;
             return visitor.visit_unit();
         }
-        self.deserialize_any(visitor)
+        self.value(visitor)
     }
 
     fn is_human_readable(&self) -> bool {
         self.dialect == Dialect::Current
     }
 
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u16 u32 u64 f32 f64 char str string bytes byte_buf unit seq tuple
-        tuple_struct map struct identifier ignored_any
+    by_marker! {
+        deserialize_bool() deserialize_i8() deserialize_i16() deserialize_i32() deserialize_i64() deserialize_u16()
+        deserialize_u32() deserialize_u64() deserialize_f32() deserialize_f64() deserialize_char() deserialize_str()
+        deserialize_string() deserialize_bytes() deserialize_byte_buf() deserialize_unit() deserialize_seq()
+        deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize) deserialize_map()
+        deserialize_struct(&'static str, &'static [&'static str]) deserialize_identifier()
     }
 }
 
@@ -422,7 +454,7 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
 
     fn tuple_variant<V: Visitor<'de>>(self, _len: usize, visitor: V) -> Result<V::Value, Malformed> {
         self.check(true)?;
-        de::Deserializer::deserialize_any(self.reader, visitor)
+        self.reader.value(visitor)
     }
 
     fn struct_variant<V: Visitor<'de>>(
@@ -431,6 +463,6 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
         visitor: V,
     ) -> Result<V::Value, Malformed> {
         self.check(true)?;
-        de::Deserializer::deserialize_any(self.reader, visitor)
+        self.reader.value(visitor)
     }
 }

@@ -17,6 +17,7 @@ mod access;
 mod ask;
 mod open;
 mod refusal;
+mod survey;
 
 use std::{
     any::{TypeId, type_name},
@@ -31,6 +32,7 @@ use sha2::{Digest, Sha256};
 use ask::Ask;
 use open::Open;
 use refusal::{Refusal, notes};
+pub(crate) use survey::{Order, Survey};
 
 /// The maximum number of passes over one type.
 const MAX_PASSES: usize = 512;
@@ -61,12 +63,10 @@ pub(crate) struct Parts {
     pub(crate) shared: Option<&'static str>,
     /// Whether a part is a `RangeInclusive`, which forgets that it is exhausted.
     pub(crate) has_closed_range: bool,
-    /// Whether a part is a `HashMap` or a `HashSet`, which has another order each time that it is read.
-    pub(crate) has_hash_order: bool,
 }
 
 impl Parts {
-    const NONE: Parts = Parts { shared: None, has_closed_range: false, has_hash_order: false };
+    const NONE: Parts = Parts { shared: None, has_closed_range: false };
 }
 
 impl Shapes {
@@ -160,6 +160,7 @@ pub(crate) fn with_answers(add: fn(&mut Shapes)) -> (u32, BTreeSet<&'static str>
 /// Distinguishes types within a process.
 fn type_key<T: ?Sized>() -> Key {
     let name = type_name::<T>();
+    survey::note_type(name);
     let is_lock =
         || name.starts_with("std::sync::") && (name.contains("::Mutex<") || name.contains("::RwLock<"));
     if name.starts_with("core::sync::atomic::Atomic") || is_lock() {
@@ -175,17 +176,6 @@ fn type_key<T: ?Sized>() -> Key {
         ANSWERS.with_borrow_mut(|all| all.insert(inner));
     }
     part(ROOT, name)
-}
-
-/// Notes whether a map or a list is one of those whose order depends on a hash.
-fn note_order<T>() {
-    if type_name::<T>()
-        .split('<')
-        .next()
-        .is_some_and(|path| path.ends_with("HashMap") || path.ends_with("HashSet"))
-    {
-        SEEN.set(Parts { has_hash_order: true, ..SEEN.get() });
-    }
 }
 
 /// What is known about an enum.

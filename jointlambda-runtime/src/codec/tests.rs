@@ -70,8 +70,8 @@ fn garbage_is_an_error_that_names_the_value() {
 }
 
 fn comes_back<T: Serialize + DeserializeOwned + PartialEq + fmt::Debug>(value: T) {
-    let bytes = encode_to_travel(&value, "it").unwrap();
-    assert_eq!(decode::<T>(&bytes, "it").unwrap(), value);
+    let bytes = encode(&value, "it").unwrap();
+    assert_eq!(lossless::decode::<T>(&bytes, "it").unwrap(), value);
 }
 
 #[test]
@@ -200,20 +200,8 @@ fn a_tuple_that_is_put_together_again_has_the_same_bytes() {
     }
 }
 
-/// A type that reads something else than it writes.
-#[derive(Serialize, Deserialize)]
-struct Trimmed(#[serde(deserialize_with = "trimmed")] String);
-
-fn trimmed<'de, D: de::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
-    Ok(String::deserialize(deserializer)?.trim().to_owned())
-}
-
 #[test]
-fn a_value_that_does_not_come_back_is_found_where_it_is_made() {
-    assert!(encode_to_travel(&Trimmed("x".into()), "`name`").is_ok());
-    let refused = encode_to_travel(&Trimmed(" x".into()), "`name`").unwrap_err().to_string();
-    assert_eq!(refused, "failed to keep `name`: a `Deserialize` gives another value than was serialised");
-    // The order of a `HashSet` changes each time.
+fn a_hash_set_comes_back_in_any_order() {
     comes_back((0..100).collect::<HashSet<u32>>());
 }
 

@@ -1,5 +1,7 @@
 //! The lock file of a definition, which gives a source that was edited in place its earlier hash.
 
+use std::sync::OnceLock;
+
 use jointlambda_lock::{Error, File, Hash};
 
 use super::Definition;
@@ -15,6 +17,8 @@ pub struct Lock {
     pub(crate) source: &'static Definition,
     /// The digest of all types that are stored.
     pub(crate) shapes: [u8; 32],
+    /// What this process has found in the file later, if that was empty when the workflow was compiled.
+    pub filled: OnceLock<File>,
 }
 
 impl Lock {
@@ -24,9 +28,15 @@ impl Lock {
         self.file.as_ref().ok().and_then(|file| Some(file.versions[file.position(own)?].hash)).unwrap_or(own)
     }
 
+    /// Whether the file has this source, so that later versions can continue its runs.
+    pub(crate) fn has_source(&self) -> bool {
+        let file = self.filled.get().or(self.file.as_ref().ok());
+        file.is_some_and(|file| file.position(Hash(self.source.hash)).is_some())
+    }
+
     /// The definition as it would be with another text in the file. It stays in memory until the process ends.
     pub fn with_text(&self, text: &str) -> Definition {
-        let lock = Box::leak(Box::new(Lock { file: text.parse(), ..*self }));
+        let lock = Box::leak(Box::new(Lock { file: text.parse(), filled: OnceLock::new(), ..*self }));
         Definition { hash: lock.hash().0, lock: Some(lock), ..*self.source }
     }
 
@@ -34,6 +44,6 @@ impl Lock {
     #[cfg(feature = "testing")]
     pub(crate) fn edited(&self) -> Definition {
         let source = Box::leak(Box::new(Definition { hash: !self.source.hash, ..*self.source }));
-        Lock { source, file: Ok(File::default()), ..*self }.with_text("")
+        Lock { source, file: Ok(File::default()), filled: OnceLock::new(), ..*self }.with_text("")
     }
 }

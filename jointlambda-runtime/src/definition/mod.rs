@@ -78,9 +78,13 @@ pub struct Definition {
     /// is not part of the hash.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
-    /// The longest wait that the workflow function writes as a literal, in milliseconds.
+    /// The longest wait that the workflow function writes as a literal, or the sleeps of every run if those take longer, in
+    /// milliseconds.
     #[serde(skip)]
     pub longest_wait_ms: u64,
+    /// Its waits, from which the default deadline follows. They are not part of the hash.
+    #[serde(skip)]
+    pub waits: Waits,
     /// Set if it has a lock file.
     #[serde(skip)]
     pub lock: Option<&'static lock::Lock>,
@@ -342,6 +346,42 @@ pub enum WaitKind {
     Write,
 }
 
+/// How long a part of a workflow function may wait. Times are in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub enum Waits {
+    /// A `sleep` or a `within` with a literal.
+    Time(u64),
+    /// One whose time the run computes.
+    UnknownTime,
+    /// A signal or a message without a time limit.
+    Outside,
+    /// The child at this node, which the run awaits.
+    Child(NodeIndex),
+    /// Parts that follow each other.
+    Sequence(&'static [Waits]),
+    /// Parts that run concurrently, or of which one runs.
+    Longest(&'static [Waits]),
+    /// A part that is repeated, at most so often if literals tell.
+    Repeated(Option<u64>, &'static Waits),
+    /// A part that the run leaves after this time.
+    Limited(u64, &'static Waits),
+}
+
+impl Waits {
+    /// No waits.
+    pub const NONE: Waits = Waits::Sequence(&[]);
+
+    /// Whether the run awaits the child at a node, and does not detach it.
+    pub(crate) fn awaits(&self, child: NodeIndex) -> bool {
+        match *self {
+            Waits::Time(_) | Waits::UnknownTime | Waits::Outside => false,
+            Waits::Child(node) => node == child,
+            Waits::Sequence(parts) | Waits::Longest(parts) => parts.iter().any(|part| part.awaits(child)),
+            Waits::Repeated(_, part) | Waits::Limited(_, part) => part.awaits(child),
+        }
+    }
+}
+
 /// The outline of a workflow function, for drawing: a tree that follows the source.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -574,6 +614,7 @@ impl Definition {
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        waits: Waits::NONE,
         lock: None,
     };
 }

@@ -31,6 +31,7 @@ pub struct Repair {
     pub(crate) by: String,
     pub(crate) edits: Vec<Edit>,
     pub(crate) back_to: Vec<String>,
+    pub(crate) repeats: Vec<String>,
     pub(crate) at: Option<String>,
     pub(crate) child: Option<String>,
     pub(crate) upgrades: bool,
@@ -65,6 +66,7 @@ impl Repair {
             by: String::new(),
             edits: Vec::new(),
             back_to: Vec::new(),
+            repeats: Vec::new(),
             at: None,
             child: None,
             upgrades: false,
@@ -79,7 +81,7 @@ impl Repair {
     /// Sets a variable, such as `total`, or an argument, such as `ship::address`. A path after the name sets a part:
     /// `order.items[2].price`. An argument was computed before its call, so a variable does not change it.
     pub fn set(self, name: impl Into<String>, value: impl Serialize) -> Self {
-        self.with(EditKind::Set, name, serde_json::to_string(&value).as_deref())
+        self.with(EditKind::Set, name, codec::json::exact(&value).as_deref())
     }
 
     /// Like [`set`](Self::set), with JSON.
@@ -90,7 +92,7 @@ impl Repair {
     /// Gives the result of a call, such as `charge` or `charge[3]`, in place of its function. An execution that has begun is not
     /// stopped, so its effect may still happen. It also takes a child that has ended, which is then not redriven.
     pub fn give(self, call: impl Into<String>, result: impl Serialize) -> Self {
-        self.with(EditKind::Give, call, serde_json::to_string(&result).as_deref())
+        self.with(EditKind::Give, call, codec::json::exact(&result).as_deref())
     }
 
     /// Like [`give`](Self::give), with JSON.
@@ -110,6 +112,13 @@ impl Repair {
         self
     }
 
+    /// Accepts that an `at_most_once` call, such as `transfer` or `transfer[3]`, is made again although its outcome is unknown. It
+    /// may be a call of a child. Without this, a redrive, a repair and a fork refuse to repeat such a call.
+    pub fn repeat(mut self, call: impl Into<String>) -> Self {
+        self.repeats.push(call.into().trim().to_owned());
+        self
+    }
+
     /// Looks for the names of [`set`](Self::set) only at this step, such as `ship[3]`.
     pub fn at(self, step: impl Into<String>) -> Self {
         Repair { at: Some(step.into()), ..self }
@@ -125,12 +134,7 @@ impl Repair {
         Repair { upgrades: true, ..self }
     }
 
-    fn with(
-        mut self,
-        kind: EditKind,
-        name: impl Into<String>,
-        json: Result<&str, &serde_json::Error>,
-    ) -> Self {
+    fn with(mut self, kind: EditKind, name: impl Into<String>, json: Result<&str, &String>) -> Self {
         let json = match json.map(from_json::without_mark) {
             Ok(json) if json.len() > MAX_JSON_BYTES => Err(format!("has over {MAX_JSON_BYTES} bytes")),
             Ok(json) => serde_json::from_str::<Value>(json)
@@ -166,12 +170,19 @@ impl Repair {
     /// What is wrong with the request.
     #[doc(hidden)]
     pub fn check(&self) -> Result<(), String> {
-        let mut names =
-            self.edits.iter().map(|edit| &edit.name).chain(&self.back_to).chain(&self.at).chain([&self.by]);
+        let mut names = self
+            .edits
+            .iter()
+            .map(|edit| &edit.name)
+            .chain(&self.back_to)
+            .chain(&self.repeats)
+            .chain(&self.at)
+            .chain([&self.by]);
         if self.why.trim().is_empty() || self.why.len() > MAX_WHY_BYTES {
             return Err(format!("the record needs a reason, of up to {MAX_WHY_BYTES} bytes"));
         }
-        if self.edits.len() + self.back_to.len() > MAX_EDITS || names.any(|name| name.len() > MAX_NAME_BYTES)
+        if self.edits.len() + self.back_to.len() + self.repeats.len() > MAX_EDITS
+            || names.any(|name| name.len() > MAX_NAME_BYTES)
         {
             return Err(format!("there can be {MAX_EDITS} edits, and names of up to {MAX_NAME_BYTES} bytes"));
         }
@@ -194,7 +205,8 @@ impl Repair {
         let edits =
             self.edits.iter().map(|edit| (edit.kind, &edit.name, edit.value().ok().and_then(compact)));
         let id = Digest::of(&codec::pack(&(&self.why, &self.at, &self.child, edits.collect::<Vec<_>>())));
-        if self.back_to.is_empty() { id } else { Digest::of(&codec::pack(&(id, &self.back_to))) }
+        let id = if self.back_to.is_empty() { id } else { Digest::of(&codec::pack(&(id, &self.back_to))) };
+        if self.repeats.is_empty() { id } else { Digest::of(&codec::pack(&(&self.repeats, id))) }
     }
 
     /// The edits that name a call.

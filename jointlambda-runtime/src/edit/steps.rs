@@ -15,7 +15,7 @@ pub(crate) struct EditableStep<'c> {
     pub(crate) node: NodeIndex,
     pub(crate) path: Vec<u32>,
     /// The indexes of the branches that lead to it.
-    pub(super) branch: Vec<u32>,
+    pub(crate) branch: Vec<u32>,
     /// The variables of the fan-outs around it, and then its own.
     pub(super) scopes: Vec<&'c Vars>,
 }
@@ -95,11 +95,11 @@ impl<'c> EditableStep<'c> {
         EditableStep { node, path, branch: Vec::new(), scopes: Vec::new() }
     }
 
-    pub(super) fn without_variables(self) -> EditableStep<'static> {
+    pub(crate) fn without_variables(self) -> EditableStep<'static> {
         EditableStep { node: self.node, path: self.path, branch: self.branch, scopes: Vec::new() }
     }
 
-    /// Whether it is a call that a move has taken along.
+    /// Whether it is a call that names the row of its beginning in an earlier run, as one that a move has taken along does.
     pub(crate) fn has_moved(&self) -> bool {
         self.scopes.last().is_some_and(|vars| vars.iter().any(|(index, _)| *index == BEGUN_AT))
     }

@@ -28,7 +28,7 @@ use crate::{
     },
     runtime::{
         Runtime,
-        actor::{Actor, CONFIRMED_FOR},
+        actor::{Actor, CONFIRMED_FOR, Moment},
     },
     store::step::Step,
     waits::wake::Waker,
@@ -116,9 +116,8 @@ impl Runtime {
 
         // A parent only marks a child that it no longer wants, and the event that stops it waits behind its calls.
         let may_be_unwanted = self.code.links.is_child && read_time == ReadTime::AfterBacklog;
-        if may_be_unwanted || envelope.event.is_older_than(CONFIRMED_FOR, self.now()) {
-            actor.confirm(None);
-        }
+        let is_doubtful = may_be_unwanted || envelope.event.is_older_than(CONFIRMED_FOR, self.now());
+        actor.confirm((!is_doubtful).then(|| Moment::now(self.now())));
 
         let done = match envelope.task.clone() {
             // A batch and a limit mix runs, so the deadline of one run does not apply.

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::{
         self,
-        from_json::{self, Misfit},
+        from_json::{self, Misfit, Unknown},
+        lossless::Checker,
         request::Convert,
         shape::Shapes,
         travel::Travel,
@@ -40,7 +41,7 @@ impl AnswerType {
     pub fn of<T: Travel>() -> Self {
         let read = |json: &str, most_bytes| {
             // Each value takes a byte at least.
-            let answer: T = from_json::value(json, most_bytes)?.value;
+            let answer: T = from_json::request(json, most_bytes, Unknown::RefusedAlone)?.value;
             encode(&answer).map_err(|fault| Misfit::Type {
                 path: String::new(),
                 message: fault.to_string(),
@@ -68,6 +69,7 @@ impl AnswerType {
 
 /// Encodes an answer as a fan-in expects it.
 pub(crate) fn encode<T: Travel>(answer: &T) -> Result<Bytes, Fault> {
+    Checker::new("an answer").one(answer)?;
     codec::encode(&Ok::<&T, TimedOut>(answer), "an answer")
 }
 

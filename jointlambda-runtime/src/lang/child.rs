@@ -274,7 +274,9 @@ pub(crate) enum ChildOutcome {
 }
 
 fn launch<W: Workflow>(key: Option<String>, input: &W::Input) -> Result<Bytes, Fault> {
-    let input = codec::encode_to_travel(input, "the input of a child run")?;
+    // The definition registers the check of the input.
+    W::definition();
+    let input = codec::lossless::encode(input, "the input of a child run")?;
     Ok(codec::pack(&Launch { key, input }))
 }
 
@@ -308,7 +310,9 @@ impl<W: Workflow> Awaited for Caught<W> {
 
     fn end(answers: Vec<Bytes>) -> Result<Self::Output, Fault> {
         match codec::unpack(answers.first().ok_or_else(no_result)?, "the end of a child run")? {
-            ChildOutcome::Returned(result) => codec::decode(&result, "the result of a child run").map(Ok),
+            ChildOutcome::Returned(result) => {
+                codec::lossless::decode(&result, "the result of a child run").map(Ok)
+            }
             ChildOutcome::Failed(failed) => Ok(Err(failed)),
             ChildOutcome::Started(_) => Err(no_result()),
         }
@@ -395,7 +399,8 @@ pub const fn child_site<W: Child>(node: u16) -> ChildSite {
         shapes: [Shapes::of::<W::Input>, Shapes::of::<W::Output>],
         recode_result: codec::convert::recode::<W::Output>,
         decode: |bytes| {
-            Ok(Box::new(codec::decode::<W::Input>(bytes, "the input of a child run")?) as Box<dyn Any + Send>)
+            Ok(Box::new(codec::lossless::decode::<W::Input>(bytes, "the input of a child run")?)
+                as Box<dyn Any + Send>)
         },
     }
 }

@@ -89,10 +89,13 @@ impl<C: Travel, W: Child<Input = Aborted<C>>> Cleanup for W {
 /// In the direct call, if the compensation has over 4 KB. A distributed run fails.
 pub fn add_compensation<W: Cleanup>(compensation: W::Compensation) -> AddCompensation {
     assert!(
-        CurrentCall::of_this_task().is_none(),
+        CurrentCall::asked_by("add_compensation").is_none(),
         "a `#[function]` cannot add a compensation: add it in the workflow function, before the call"
     );
-    AddCompensation(codec::encode_to_travel(&compensation, "a compensation").and_then(|value| match value.len() {
+
+    // The definition registers the check of the compensation.
+    W::definition();
+    AddCompensation(codec::lossless::encode(&compensation, "a compensation").and_then(|value| match value.len() {
         ..=MAX_BYTES => Ok(value),
         bytes => Err(Fault::Bound(format!(
             "a compensation has {bytes} bytes, over the limit of {MAX_BYTES}: give it only the ids that the undo needs"

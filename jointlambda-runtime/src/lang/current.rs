@@ -10,7 +10,10 @@ use std::{
 use futures_util::future::{BoxFuture, pending};
 use tokio::{sync::Notify, time::Instant};
 
-pub use crate::lang::abandonable::{functions_left, noting_functions_left, run_functions_on};
+pub use crate::lang::{
+    abandonable::{functions_left, noting_functions_left, run_functions_on},
+    spawned::direct_call,
+};
 use crate::{
     backoff::Backoff,
     definition::FunctionDef,
@@ -20,6 +23,7 @@ use crate::{
         direct,
         external::{AllExternalWork, ExternalWork},
         nested::Level,
+        spawned,
         stream::{Opening, Writer},
         tags::NewTags,
     },
@@ -31,7 +35,7 @@ use crate::{
 };
 
 tokio::task_local! {
-    /// `None` while a client in a function runs the code of another workflow.
+    /// `None` in the code between the calls of a workflow, which a client may also run inside a function.
     static CURRENT: Option<CurrentCall>;
 }
 
@@ -39,11 +43,11 @@ tokio::task_local! {
 const LOOKS: Backoff =
     Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30), jitter_percent: 0 };
 
-/// The call that this function runs for. Call it in the `#[function]` itself, and pass the result to tasks
-/// that it spawns: those run for no call.
+/// The call that this function runs for. In a direct call, this returns a first attempt without a time limit, with a new id
+/// each time.
 ///
-/// Outside of a call, for example in the direct call, this returns a first attempt without a time limit, with a
-/// new id each time.
+/// # Panics
+/// In a task or a thread that the function has spawned. Call this before you spawn, and move the result there.
 ///
 /// ```
 /// # use jointlambda_runtime::current::call;
@@ -52,7 +56,14 @@ const LOOKS: Backoff =
 ///     format!("POST /charges amount={cents} idempotency-key={}", call().id())
 /// }
 /// ```
+#[track_caller]
 pub fn call() -> CurrentCall {
+    CurrentCall::asked_by("call").unwrap_or_else(call_or_new)
+}
+
+/// Like [`call`], but a spawned task gets a new call too. For code that is right either way.
+#[doc(hidden)]
+pub fn call_or_new() -> CurrentCall {
     CurrentCall::of_this_task().unwrap_or_else(|| {
         let id = format!("{:032x}", random::rng().u128(..));
         CurrentCall {
@@ -72,6 +83,11 @@ pub fn place() -> Option<CallPlace> {
     let home_of = |call: &CurrentCall| Some((call.about.home.clone()?, call.attempt));
     let (home, attempt) = CURRENT.try_with(|call| call.as_ref().and_then(home_of)).ok()??;
     Some(CallPlace { attempt, ..home.place() })
+}
+
+/// Whether this code runs for no call and no workflow, although it may be the work of a function.
+pub(super) fn has_lost_its_call() -> bool {
+    CURRENT.try_with(|_| ()).is_err() && spawned::may_be_spawned()
 }
 
 /// Runs code that is no part of the call that this task may run for.
@@ -216,13 +232,14 @@ impl Drop for Making {
 impl CurrentCall {
     /// An attempt that ends by `end`.
     pub(crate) fn new(about: About, attempt: u32, end: Instant) -> Self {
+        spawned::note_serving();
         CurrentCall {
             about,
             attempt,
             is_batch: false,
             end: Some(end),
             startup: Arc::default(),
-            level: Level::of_attempt(),
+            level: Arc::default(),
         }
     }
 
@@ -258,6 +275,20 @@ impl CurrentCall {
     /// The call that the current task runs for, if there is one.
     pub(crate) fn of_this_task() -> Option<Self> {
         CURRENT.try_with(Clone::clone).ok()?
+    }
+
+    /// The call that the current task runs for, for an `item` of the API that behaves differently in a direct call.
+    ///
+    /// # Panics
+    /// If this may be a task or a thread that a function has spawned.
+    #[track_caller]
+    pub(crate) fn asked_by(item: &str) -> Option<Self> {
+        assert!(
+            !has_lost_its_call(),
+            "`{item}` is used in a task or thread that runs for no call: use it before you spawn, in the `#[function]` or the \
+             workflow itself, and move its result here. If no function has spawned this code, wrap it in `jointlambda::direct_call(…)`"
+        );
+        Self::of_this_task()
     }
 
     pub(crate) fn tags(&self) -> Option<NewTags> {
@@ -337,7 +368,7 @@ impl CurrentCall {
         match &self.about.home {
             _ if self.is_batch => Context::default(),
             Some(home) => home.context(),
-            None => super::context::of_direct_call(),
+            None => super::context::outside_of_functions(),
         }
     }
 

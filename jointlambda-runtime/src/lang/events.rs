@@ -120,6 +120,7 @@ fn events_of(outer: Event) -> Vec<Event> {
     // To ignore a key would start a second run when the sender retries.
     let keyed = serde_json::from_str(&outer.input).map(|Keyed { key, input, envelope, .. }| Event {
         is_key_chosen: true,
+        object: uploads::name_in_kept(&key, input.get()),
         envelope: envelope.map(|envelope| envelope.get().to_owned()),
         ..Event::new(key, input.get())
     });

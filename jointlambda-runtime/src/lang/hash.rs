@@ -65,11 +65,6 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
         .with_policies(&Vec::from_iter(tables.functions.iter().map(policy_of)))
         .unwrap_or_else(|bad| panic!("in the workflow `{}`, {bad}: correct its constants", tables.name));
 
-    // A test has no log, and shows what it has printed if it fails.
-    if cfg!(debug_assertions) {
-        order_warnings(tables, code).iter().for_each(|warning| eprintln!("warning: {warning}"));
-    }
-
     let mut digest = Sha256::new();
     digest.update(FORMATS.to_be_bytes());
     digest.update(tables.hash.to_be_bytes());
@@ -89,28 +84,6 @@ fn hashed(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     }
 }
 
-/// Names the variables that hold a `HashMap` or a `HashSet`, and whose order may matter across a call.
-pub fn order_warnings(tables: &'static Definition, code: &'static Code) -> Vec<String> {
-    let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
-    let Ok(Step::Types(types)) = (code.glue)(&mut machine) else { return Vec::new() };
-
-    let warning = |&index: &u16| {
-        let mut shapes = Shapes::new();
-        types.shapes[usize::from(index)](&mut shapes);
-        let (of, parts) = shapes.last;
-        parts.has_hash_order.then(|| {
-            format!(
-                "`{}` of the workflow `{}` is used before and after a call, and `{of}` holds a `HashMap` or `HashSet`, which has \
-                 another order after each call. If both uses go through its elements, their results do not fit together. Use a \
-                 `BTreeMap` or `BTreeSet`.",
-                code.vars[usize::from(index)],
-                tables.name
-            )
-        })
-    };
-    types.used_again.iter().filter_map(warning).collect()
-}
-
 /// The shapes of what the workflow and its functions take and return, of the variables that live across
 /// calls, and of what branches return.
 fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mut Shapes)]) -> [u8; 32] {
@@ -120,7 +93,10 @@ fn shapes(tables: &'static Definition, code: &'static Code, signatures: &[fn(&mu
     code.links.started().flat_map(|site| site.shapes).for_each(|add| add(&mut shapes));
     code.links.topics.iter().for_each(|topic| (topic.message)().add_shape(&mut shapes));
     let mut machine = Machine::new(tables, code, StateIndex(SHAPES), Input::Branches(Vec::new()));
-    if let Ok(Step::Types(Types { shapes: all, answers, advanced, .. })) = (code.glue)(&mut machine) {
+    if let Ok(Step::Types(types)) = (code.glue)(&mut machine) {
+        code.checks.prepare(tables.name, code, &types);
+
+        let Types { shapes: all, answers, advanced, .. } = types;
         answers.iter().for_each(|answer| answer.add_shape(&mut shapes));
         for (index, add) in all.into_iter().enumerate() {
             add(&mut shapes);

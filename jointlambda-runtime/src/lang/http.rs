@@ -9,7 +9,7 @@ use super::{
 };
 use crate::codec::{
     self,
-    from_json::{self, Misfit, Parameters},
+    from_json::{self, Misfit, Parameters, Unknown},
 };
 
 /// The schemas of an OpenAPI document that others refer to, by name.
@@ -48,8 +48,10 @@ impl Http {
             replies,
             streams,
             foreign_streams: &[],
-            input: |json, parameters| Ok(AnyInput::of::<I>(from_json::input(json, parameters)?.value)),
-            output: |output| serde_json::to_string(&output.decode::<O>().ok()?).ok(),
+            input: |json, parameters| {
+                Ok(AnyInput::of::<I>(from_json::input(json, parameters, Unknown::RefusedAlone)?.value))
+            },
+            output: |output| codec::json::of_value(&output.decode::<O>().ok()?),
             is_result,
         }
     }
@@ -62,7 +64,7 @@ impl Http {
 
     /// What a run has returned, without an `Ok` or an `Err` around it.
     pub fn output(&self, output: &AnyOutput) -> Option<String> {
-        // Another version may have another type, and serde_json refuses some keys of maps.
+        // Another version may have another type.
         let json = (self.output)(output).or_else(|| codec::json::to_json(&output.0, usize::MAX).ok())?;
         let inside =
             [r#"{"Ok":"#, r#"{"Err":"#].iter().find_map(|start| json.strip_prefix(start)?.strip_suffix('}'));

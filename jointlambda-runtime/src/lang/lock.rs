@@ -4,7 +4,7 @@ mod describe;
 pub(crate) mod translate;
 mod trial;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::OnceLock};
 
 use bytes::Bytes;
 use jointlambda_lock::{File, Kind};
@@ -41,6 +41,8 @@ pub struct Locked {
     pub nodes: &'static [LockedNode],
     /// For each node inside a subroutine: its index, and the `via` and `inlined` of its [`jointlambda_lock::Site`].
     pub routes: &'static [(u16, &'static str, &'static str)],
+    /// For each argument that is just a stored variable: the node, the position of the argument, and the variable.
+    pub passed: &'static [(u16, u16, u16)],
     /// For each variable: see [`jointlambda_lock::Variable`].
     pub vars: &'static [LockedVar],
     /// For each function: its parameters.
@@ -116,7 +118,8 @@ impl Locked {
     /// Gives a definition its lock file, and the hash that this has for it.
     pub fn apply(&self, own: Definition, shapes: [u8; 32]) -> Definition {
         let (path, text) = self.replacement(own.name).unwrap_or((self.path, self.text));
-        Lock { path, file: Ok(File::default()), source: Box::leak(Box::new(own)), shapes }.with_text(text)
+        let source = Box::leak(Box::new(own));
+        Lock { path, file: Ok(File::default()), source, shapes, filled: OnceLock::new() }.with_text(text)
     }
 
     /// The path and the text of the lock file that `cargo jointlambda dev` keeps. Its history begins with the compiled file.

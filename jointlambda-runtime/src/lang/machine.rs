@@ -31,11 +31,15 @@ pub(crate) use var::held;
 use var::{Held, Reading};
 
 use crate::{
-    codec::shape::Shapes,
+    codec::{
+        lossless::{Comparer, Doubtful},
+        shape::Shapes,
+    },
     definition::{Definition, NodeIndex, StateIndex, VarIndex, limit::Limit, policy::Policy, values::Values},
     error::{Failed, Fault},
     lang::{
         answers::AnswerType,
+        checks::{Checks, Reread},
         child::ChildSite,
         lock::{Form, Locked, StoredTypes},
         topic::AnyTopic,
@@ -95,6 +99,8 @@ pub struct Code {
     pub locked: Option<&'static Locked>,
     /// Which values each node handles.
     pub values: Values,
+    /// What must hold for its values.
+    pub checks: Checks,
 }
 
 /// How the runs of a workflow are connected to other runs and to clients.
@@ -199,8 +205,12 @@ pub struct Types {
     pub waits: Vec<(u16, Form)>,
     /// The variables with a part that is advanced as an iterator.
     pub advanced: &'static [u16],
-    /// The variables whose elements code that the macro cannot see may read both before and after a call.
-    pub used_again: &'static [u16],
+    /// The parts of variables whose elements may be read in order both before and after a call.
+    pub rereads: &'static [Reread],
+    /// How to compare the stored values: first those in each variable, and then all others.
+    pub comparers: Vec<Comparer>,
+    /// The types of the module that have an attribute which may lose data.
+    pub doubtful: &'static [Doubtful],
 }
 
 /// The encoded value of a variable.
@@ -293,6 +303,8 @@ impl Machine {
 
     /// Runs the glue to its end.
     pub(crate) fn run(mut self) -> Result<Continuation, Fault> {
+        self.code.check_orders(self.state)?;
+
         let first = (self.code.glue)(&mut self)?;
         self.follow(first)
     }
@@ -482,11 +494,7 @@ impl Machine {
 
     /// Ends the glue with a call. Only the variables in `live` travel.
     pub fn call(&mut self, node: u16, live: &[u16], args: Result<Bytes, Fault>) -> Result<Step, Fault> {
-        let args = args?;
-        if cfg!(debug_assertions) {
-            self.check_args(NodeIndex(node), &args)?;
-        }
-        let args = Value::Inline(args);
+        let args = Value::Inline(args.map_err(|fault| self.of_call(NodeIndex(node), fault))?);
         let vars = self.encode_vars(live)?;
         Ok(Step::Next(Continuation::Call(Call {
             node: NodeIndex(node),
@@ -497,17 +505,12 @@ impl Machine {
         })))
     }
 
-    /// Checks that the called function can read its arguments. The function does not run, because its future
-    /// is never polled.
-    fn check_args(&self, node: NodeIndex, args: &Bytes) -> Result<(), Fault> {
-        let function = self.definition.node(node).and_then(|node| self.definition.function_index(node));
-        let Some(function) = function.map(usize::from) else { return Ok(()) };
-        let read = match self.code.functions.get(function) {
-            Some(Start::Call(start) | Start::Pure(start, _)) => start(args).map(drop),
-            Some(Start::Batch(start)) => start(std::slice::from_ref(args)).map(drop),
-            None => Ok(()),
-        };
-        read.map_err(|fault| fault.of_call(self.definition.functions[function].name))
+    /// Adds the name of the called function to a fault of its arguments.
+    fn of_call(&self, node: NodeIndex, fault: Fault) -> Fault {
+        match self.definition.node(node).and_then(|node| self.definition.function_of(node)) {
+            Some(function) => fault.of_call(function.name),
+            None => fault,
+        }
     }
 
     /// Takes out the variables in `live`, encoded, and drops the others.

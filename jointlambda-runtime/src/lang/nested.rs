@@ -1,6 +1,7 @@
 //! Notices a `#[function]` that is called from inside another, through a method or a helper that no macro sees.
 //!
-//! Such a function runs in place, as a part of the outer call. That is refused where it would break a guarantee.
+//! Such a function runs in place, as a part of the outer call. That is refused where it would break a guarantee, and so is a
+//! function in a task that another has spawned.
 
 use std::{
     collections::BTreeSet,
@@ -14,7 +15,10 @@ use std::{
     task::{Context, Poll},
 };
 
-use super::current::CurrentCall;
+use super::{
+    current::{CurrentCall, has_lost_its_call},
+    spawned,
+};
 
 const HELP: &str = "call it from the workflow function, or from an `async` function or method in its module";
 
@@ -52,17 +56,19 @@ pub struct InPlace<F>(CurrentCall, Pin<Box<F>>);
 /// The first statement of each function. If it breaks, the function calls itself through `Nested::run`.
 pub fn begin(function: &'static Declared) -> ControlFlow<Nested, Running> {
     let Some(call) = CurrentCall::of_this_task() else {
-        if function.guarantee.is_some() && HAS_SERVED.load(Relaxed) && is_new("", function.name) {
-            let function = function.name;
-            tracing::warn!(
-                function,
-                "a function runs outside of any call, as in a spawned task, so nothing commits it"
+        if let Some(key) = function.guarantee.filter(|_| has_lost_its_call()) {
+            panic!(
+                "`{}` would lose its `{key}` in a task or thread that runs for no call: {HELP}. If no function has spawned this \
+                 code, wrap it in `jointlambda::direct_call(…)`",
+                function.name
             );
         }
         return ControlFlow::Continue(Running(None));
     };
     let level = call.level().clone();
     if !level.is_running.swap(true, Relaxed) {
+        // The function may run on another runtime than its delivery.
+        spawned::note_serving();
         level.function.get_or_init(|| function);
         return ControlFlow::Continue(Running(Some(level)));
     }
@@ -88,9 +94,6 @@ pub fn begin(function: &'static Declared) -> ControlFlow<Nested, Running> {
     ControlFlow::Break(Nested(call.at(Arc::new(Level { outer: Some(level), ..Level::default() }))))
 }
 
-/// Whether this process has run a function for a call.
-static HAS_SERVED: AtomicBool = AtomicBool::new(false);
-
 /// Whether this process has not logged this pair of functions yet.
 fn is_new(outer: &'static str, inner: &'static str) -> bool {
     static LOGGED: Mutex<BTreeSet<(&str, &str)>> = Mutex::new(BTreeSet::new());
@@ -98,14 +101,6 @@ fn is_new(outer: &'static str, inner: &'static str) -> bool {
 }
 
 impl Level {
-    /// The level of the function that a workflow calls.
-    pub(crate) fn of_attempt() -> Arc<Self> {
-        if !HAS_SERVED.load(Relaxed) {
-            HAS_SERVED.store(true, Relaxed);
-        }
-        Arc::default()
-    }
-
     /// Stops the attempt if this is the second nested call that asks for its id.
     pub(crate) fn ask_for_id(&self) {
         let Some(inner) = self.outer.as_ref().and(self.function.get()).map(|function| function.name) else {

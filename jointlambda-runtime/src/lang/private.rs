@@ -1,6 +1,7 @@
 //! Everything that generated code may name. Not for users: it changes without notice.
 
 mod batch;
+mod compared;
 pub(crate) mod each;
 mod elements;
 mod entered;
@@ -31,16 +32,16 @@ pub use self::fragments::with_fragments;
 use crate::{
     codec,
     error::ErrorChain,
-    lang::machine::{
-        errors::{BoxError, written},
-        held,
-    },
+    lang::machine::{errors::encode_stored, held},
 };
 pub use crate::{
-    codec::shape::Shapes,
+    codec::{
+        lossless::{Checker, Compare, Compared, Comparer, Doubtful},
+        shape::Shapes,
+    },
     definition::{
         BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, LineDef, NodeDef, NodeIndex,
-        NodeKind, Outline, RetryDef, StateAt, StateIndex, WaitKind,
+        NodeKind, Outline, RetryDef, StateAt, StateIndex, WaitKind, Waits,
         policy::{Policy, pause_ms},
         values::{NodeValues, ValueDef, Values},
     },
@@ -48,17 +49,18 @@ pub use crate::{
     lang::{
         answers::AnswerType,
         around::Hook,
+        checks::{Checks, Reread},
         child::{Child, caught, child_site},
         cleanup::cleanup_site,
         events::read_input as read_event,
-        hash::{Hashed, order_warnings},
+        hash::Hashed,
         http::{Http, IsResult, Json, Schema, Schemas},
         limited::{Amount, Claim, Limited, limits_agree},
         lock::{Described, Locked, LockedNode, LockedVar, STORED, StoredTypes, Type, Upgrade},
         machine::{
             Code, Codec, Links, Machine, Outcome, SHAPES, SHOWN, Start, Step, Travel, Types, Var, Workflow,
             borrows::Copies,
-            errors::{AnyError, Stored},
+            errors::{AnyError, BoxError, Stored},
             shown::{Loan, lent, shown},
             var::{Carried, Witness},
         },
@@ -67,6 +69,7 @@ pub use crate::{
         prerequisite::Prerequisite,
         reply::reply,
         schedule::{Overlap, Schedule, Tick},
+        spawned::DirectScope,
         state::{Init, InitError, make, type_made},
         stream::{AnyStream, any_stream},
         topic::{advance, any_topic, distinct, request},
@@ -77,6 +80,7 @@ pub use crate::{
 };
 pub(crate) use batch::wrong_count;
 pub use batch::{OneCall, OneOfBatch, one_of_batch, start_batch};
+pub use compared::{ArgsCheck, NoCompensations, messages_of, replies_of};
 pub use each::{Each, EachInClosedRange, each, each_in_closed_range, each_in_range, next};
 pub use elements::{Indexed, count_elements};
 pub use entered::in_tests;
@@ -86,10 +90,10 @@ pub use excerpt::{AnyExcerpt, Excerpt};
 pub use given::{AnyArgs, AnyBoth, AnyFuture, AnyGiven, Args, Both, Encoded, Given, NoFuture, Nothing};
 pub use inlined::{Like, Receives, SameMethod, apply, like, receive, same_method};
 pub use kind::{
-    AnyKind, ErrorsKeepTheirTypes, Fine, Kind, NotShared, Number, Ordered, Owned, Whole, Wrong,
-    is_not_shared, is_ordered, is_owned, is_whole, may_downcast, number,
+    AnyKind, ErrorsKeepTheirTypes, ErrorsStayInSight, Fine, Kind, NotShared, Number, Ordered, Owned, Whole,
+    Wrong, is_not_shared, is_ordered, is_owned, is_whole, may_downcast, may_pass_on, number,
 };
-pub use pause::{Fallible, with_pause};
+pub use pause::{Fallible, with_pause, with_unless};
 pub use place::{
     AnyPlace, NotSharedByBranches, Place, Scalar, Scalars, Stays, as_it_was, is_no_cell, is_no_lock,
     right_first, stays,
@@ -97,7 +101,7 @@ pub use place::{
 pub use program::{Main, is_program};
 pub use race::{Contender, Prize, Race, contender};
 pub use residual::{FromResidual, ReturnedAs, as_returned};
-pub use shared::{same_cloud, same_function, unless_same};
+pub use shared::{Alias, Callbacks, Export, SharedKeys, path_of, same_cloud, same_function, unless_same};
 pub use time::{AnyTime, PointInTime, Time};
 
 /// Requires that a type can travel, and returns its shape.
@@ -216,35 +220,16 @@ where
     }))
 }
 
-/// Like [`start`], for a function with retries, `unless` its error says that a retry is useless.
-pub fn start_unless<A, T, E, F>(
-    args: A,
-    function: impl FnOnce(A) -> F,
-    unless: fn(&E) -> bool,
-) -> Result<futures_util::future::BoxFuture<'static, Outcome>, Fault>
-where
-    T: Send + 'static,
-    E: Send + 'static,
-    F: Future<Output = Result<T, E>> + Send + 'static,
-{
-    let future = function(args);
-    Ok(Box::pin(async move {
-        let value = future.await;
-        let (is_err, is_final) = (value.is_err(), value.as_ref().is_err_and(unless));
-        Outcome { is_final, ..Outcome::of(Box::new(value), is_err) }
-    }))
-}
-
 /// Encodes what a function returned.
 pub fn encoded<T: Stored<M>, M>(outcome: &(dyn Any + Send)) -> Result<Bytes, Fault> {
-    codec::encode(&written(held::<T>(outcome)), "an outcome")
+    encode_stored::<T, M>(held::<T>(outcome), "an outcome")
 }
 
 /// How to store what a function returned.
 pub const fn outcomes<T: Stored<M>, M>() -> Codec {
     Codec {
         encode: encoded::<T, M>,
-        decode: |bytes| Ok(Box::new(T::read(codec::decode(bytes, "an outcome")?))),
+        decode: |bytes| Ok(Box::new(T::read(codec::lossless::decode(bytes, "an outcome")?))),
         recode: codec::convert::recode::<T::Wire>,
     }
 }

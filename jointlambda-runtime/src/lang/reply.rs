@@ -37,10 +37,13 @@ impl<T, R: Travel> Messages<T, R> {
     /// In the direct call, if no message was read. A distributed run fails.
     pub fn reply(&mut self, reply: R) -> Reply {
         assert!(
-            CurrentCall::of_this_task().is_none(),
+            CurrentCall::asked_by("reply").is_none(),
             "a `#[function]` cannot reply: return the value, and reply in the workflow function"
         );
-        Reply(codec::encode(&reply, "a reply").and_then(|value| checked(&self.topic, self.position, value)))
+        Reply(
+            codec::lossless::encode(&reply, "a reply")
+                .and_then(|value| checked(&self.topic, self.position, value)),
+        )
     }
 }
 
@@ -104,11 +107,11 @@ pub(crate) struct ReplyType(fn(&[u8]) -> Option<String>);
 impl ReplyType {
     /// `None` for [`NoReplies`].
     pub(crate) fn of<R: Travel>() -> Option<Self> {
-        let json = |reply: &[u8]| serde_json::to_string(&codec::decode::<R>(reply, "a reply").ok()?).ok();
+        let json = |reply: &[u8]| codec::json::of_value(&codec::decode::<R>(reply, "a reply").ok()?);
         (TypeId::of::<R>() != TypeId::of::<NoReplies>()).then_some(ReplyType(json))
     }
 
-    /// A reply as JSON. Another version may have given it another type, and serde_json refuses some keys of maps.
+    /// A reply as JSON. Another version may have given it another type.
     pub(crate) fn json(self, reply: &[u8]) -> Option<String> {
         self.0(reply).or_else(|| codec::json::to_json(reply, usize::MAX).ok())
     }

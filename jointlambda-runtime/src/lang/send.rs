@@ -76,9 +76,15 @@ impl<T: Travel, R> Topic<T, R> {
     /// # Panics
     /// In a `#[function]`, which sends with a [`Client`](crate::Client).
     pub fn send<W: Workflow>(&self, key: impl Into<String>, message: T) -> Sending {
-        assert!(CurrentCall::of_this_task().is_none(), "a `#[function]` sends a message with `Client::send`");
-        let (topic, value) = (self.name(), answers::encode(&message));
-        Sending { recipient: W::definition(), key: key.into(), topic, shape: shape_of::<T>(), value }
+        assert!(
+            CurrentCall::asked_by("Topic::send").is_none(),
+            "a `#[function]` sends a message with `Client::send`"
+        );
+
+        // The definition comes first, because it registers the check of the message.
+        let recipient = W::definition();
+        let value = answers::encode(&message);
+        Sending { recipient, key: key.into(), topic: self.name(), shape: shape_of::<T>(), value }
     }
 }
 

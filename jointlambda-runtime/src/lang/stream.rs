@@ -67,7 +67,7 @@ impl<T: Travel> Stream<T> {
     ///
     /// # Panics
     /// If the workflow's module does not declare the stream, or this attempt has written it already. Also if the value has over
-    /// 32 MB.
+    /// 32 MB, or in a task that the function has spawned: give that task a clone of the [`Emitter`].
     pub async fn write<V: Travel, E>(
         &self,
         produce: impl AsyncFnOnce(Emitter<T>) -> Result<V, E>,
@@ -264,7 +264,7 @@ struct Session {
 
 impl Session {
     fn of(stream: &'static str) -> Self {
-        let call = CurrentCall::of_this_task();
+        let call = CurrentCall::asked_by("Stream::write");
         assert!(
             call.as_ref().is_none_or(|call| call.streams().insert(stream)),
             "this attempt has written `{stream}` already, and would get the same value again: emit all chunks in one `write`"

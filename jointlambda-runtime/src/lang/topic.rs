@@ -131,7 +131,7 @@ impl<T: Travel, R: 'static> Messages<T, R> {
     /// The next message of the direct call, and the time until it arrives. Only a test sends any.
     fn coming(&self) -> Option<(Duration, Bytes)> {
         assert!(
-            CurrentCall::of_this_task().is_none(),
+            CurrentCall::asked_by("Messages").is_none(),
             "a `#[function]` cannot read messages: read them in the workflow function"
         );
         self.sent().filter(|_| !self.is_closed)

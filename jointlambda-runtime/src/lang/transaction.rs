@@ -40,9 +40,12 @@ impl Handover {
     /// `None` in a direct call.
     ///
     /// # Panics
-    /// The function lacks `transaction`, or has begun one before. Its SQL could then take effect twice.
+    /// The function lacks `transaction`, has begun one before, or has spawned this task. Its SQL could then take effect twice.
     pub fn take() -> Option<Self> {
-        match (SLOT.try_with(|slot| slot.is_taken.replace(true)), current::CurrentCall::of_this_task()) {
+        match (
+            SLOT.try_with(|slot| slot.is_taken.replace(true)),
+            current::CurrentCall::asked_by("transaction"),
+        ) {
             (Ok(false), _) => Some(Handover(())),
             (Ok(true), _) => {
                 panic!("a function has one `transaction`: pass its connection on, or write two functions")

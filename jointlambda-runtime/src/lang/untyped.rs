@@ -182,7 +182,7 @@ pub struct AnyInput {
 impl AnyInput {
     /// Erases the type of an input.
     pub fn of<T: Travel>(input: T) -> Self {
-        let encoded = codec::encode_to_travel(&input, "the input");
+        let encoded = codec::lossless::encode(&input, "the input").map_err(Fault::of_new_value);
         AnyInput { encoded, value: Box::new(input), request: None, convert: Convert::to::<T>() }
     }
 

@@ -239,7 +239,7 @@ fn make<T: Travel>(count: u32) -> (TicketId, Vec<Ticket>) {
     let shape = shape_of::<T>();
     let (id, context) = match GlueContext::with(Clone::clone) {
         Some(context) => (TicketId(random::rng().u64(..)), Some(context)),
-        None if CurrentCall::of_this_task().is_some() => {
+        None if CurrentCall::asked_by("callback").is_some() => {
             panic!("a `#[function]` cannot wait for a signal: call `callback` in the workflow function")
         }
         None => (mailbox::open(count), None),
@@ -447,7 +447,10 @@ impl<T: Travel> Awaited for Within<Answers<T>> {
         Begin { until: Some(Until::After(self.time)), ..self.answer.begin() }
     }
     fn end(answers: Vec<Bytes>) -> Result<Self::Output, Fault> {
-        answers.iter().map(|answer| codec::decode::<Result<T, TimedOut>>(answer, "an answer")).collect()
+        answers
+            .iter()
+            .map(|answer| codec::lossless::decode::<Result<T, TimedOut>>(answer, "an answer"))
+            .collect()
     }
 }
 

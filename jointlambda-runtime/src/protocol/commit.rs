@@ -102,7 +102,8 @@ impl<'r> Committer<'r> {
             step.excerpt = self.runtime.excerpt(node, &**value);
         }
 
-        let next = glue::after_call(self.runtime, step, result, loaded)?;
+        let next = glue::after_call(self.runtime, step, result, loaded);
+        let next = extensions::after_values_of(self.runtime, step, next).await?;
         self.commit(step, next).await
     }
 

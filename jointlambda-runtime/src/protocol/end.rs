@@ -91,7 +91,7 @@ pub(crate) fn tidy_if_over<'a>(
     Box::pin(async move {
         let state = runtime.home_rows().state_of(actor).await?;
         if matches!(state, RunState::Gone) {
-            Values::of(runtime).delete(&actor.of, ObjectsOf::Run, objects).await?;
+            extensions::on_gone(runtime, actor, objects).await?;
         }
 
         let Some(end) = state.end() else { return Ok(!state.is_open()) };

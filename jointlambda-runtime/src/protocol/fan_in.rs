@@ -258,7 +258,8 @@ pub(crate) fn commit_due(
         }
 
         extensions::before_glue_of_fan_in(runtime, &due).await?;
-        let (mut next, bases) = run_glue(runtime, &due).await?;
+        let glued = run_glue(runtime, &due).await;
+        let (mut next, bases) = extensions::after_values_of(runtime, &due.join, glued).await?;
         let mut step = Step { bases, ..due.join };
         extensions::check_continuation(runtime, &step.frames, &next)?;
 

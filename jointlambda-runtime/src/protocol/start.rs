@@ -7,17 +7,21 @@
 //! The same write sets the run's timer. If the client crashes before its dispatch, no platform would deliver anything again, but
 //! a sweep finds the run by that timer, and dispatches the first continuation.
 
+mod deadline;
 mod request;
 mod spec;
+mod version;
 
 use std::any::Any;
 
 use futures_util::future::BoxFuture;
 
-pub use self::request::StartError;
+pub use self::{deadline::DeadlineError, request::StartError};
 pub(crate) use self::{
+    deadline::{check_buckets, check_deadline},
     request::{Extras, Request, check_tags, context_of},
     spec::{Begin, RunSpec},
+    version::{check_version, is_retired},
 };
 use super::{
     dispatch, end, extensions, glue,
@@ -62,12 +66,30 @@ pub(crate) fn start<'a>(
             rows.learn_time().await?;
             runtime.ask_all_times().await;
         }
-        let term = Term { context: extras.context.clone(), ..runtime.term_from(rows.start_time(&run)) };
+
+        match check_version(runtime).await {
+            // A repeated start finds its run on any version.
+            Err(refusal @ (StartError::Unrecorded { .. } | StartError::Retired { .. })) => {
+                return rows.unexpired_run(&run).await?.map(Some).ok_or(refusal);
+            }
+            checked => checked?,
+        }
+
+        // A repeated start still finds its run, which has a deadline of its own.
+        if let Err(refusal) = check_deadline(runtime).await {
+            return rows.unexpired_run(&run).await?.map(Some).ok_or(refusal.into());
+        }
+
+        let term =
+            Term { context: extras.context.clone(), ..runtime.term_of_key(key, rows.start_time(&run)) };
         extensions::before_start(runtime, &run, &term).await?;
 
         let actor = Actor::client_or_sweep(run, term);
         extensions::before_first_glue(&actor, &extras);
-        let first = first_continuation(runtime, &actor, input)?;
+        let first = match first_continuation(runtime, &actor, input) {
+            Err(fault @ Fault::Lossy { .. }) => Continuation::Failed(Failure::at_the_start(&fault)),
+            first => first?,
+        };
         extensions::after_first_glue(runtime, &actor, &first, &extras);
 
         // Large values are stored before the row is created. That would be in vain if the run exists.
@@ -79,7 +101,7 @@ pub(crate) fn start<'a>(
 
         runtime.log_clocks_apart();
         request::check_clock(runtime).await?;
-        extensions::before_creation(runtime, &actor, &extras).await?;
+        extensions::before_creation(runtime, &actor, key, &extras).await?;
 
         let spec = RunSpec::of_request(runtime, &actor.term, key, request, &extras);
         Ok(create_or_fail(runtime, &actor, spec, first).await?)

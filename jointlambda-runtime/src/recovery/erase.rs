@@ -17,6 +17,12 @@ pub(crate) async fn erase(
     actor: &Actor,
     clouds: &[CloudIndex],
 ) -> Result<(), Fault> {
+    // Only the run's own rows lead to these.
+    for lost in runtime.home_rows().lost_starts(actor).await? {
+        runtime.home_rows().unindex_tags(workflow, &lost).await?;
+        erase_parts(runtime, &lost, clouds).await?;
+    }
+
     erase_references(runtime, workflow, actor).await?;
     erase_parts(runtime, actor, clouds).await
 }
@@ -30,7 +36,7 @@ async fn erase_references(runtime: &Runtime, workflow: &str, actor: &Actor) -> R
             Tag => runtime.home_rows().unindex_tags(workflow, actor).await?,
             Limit => Limits::of(runtime).withdraw(actor).await,
             // These rows have only digests and numbers, and the other runs of the series need them. A sender whose id leads to a
-            // missing run is refused, unless a later run has the message.
+            // missing run is refused, unless a later run has the message or the whole series was purged.
             MessageId | Series | Repair => {}
             // A client keeps these, and finds that the run is gone.
             Reply | Bookmark => {}

@@ -10,5 +10,4 @@ pub(crate) mod report;
 pub(crate) mod stranded;
 pub(crate) mod traced;
 pub(crate) mod traversal;
-pub(crate) mod unread;
 pub(crate) mod walk;

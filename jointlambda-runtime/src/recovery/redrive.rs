@@ -12,14 +12,14 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 
-pub(crate) use self::survey::{Reached, survey};
+pub(crate) use self::survey::{Doubt, Reached, survey};
 use crate::{
     backoff::CONCURRENCY,
     definition::NodeIndex,
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Position, Visit, Visitor},
-        extensions::{pure_fan_in, race},
+        extensions::{at_most_once, pure_fan_in, race},
         fan_in,
         outcome::{self, Committed, Successor},
     },
@@ -162,16 +162,19 @@ impl Visitor for TakeOver<'_> {
         if settled.is_none() {
             note(&self.unsettled, &visit.mark.branch);
         }
+
+        // A call without a result names the row of its beginning, by which a plan tells whether the call may be made again.
+        match at_most_once::row_unless_returned(self.runtime, &instance, &call, settled.as_ref())? {
+            Some(row) => call.carry(BEGUN_AT, &row),
+            None => call.vars.retain(|(index, _)| *index != BEGUN_AT),
+        }
+
         // The call returned the `Err` that ended the branch or run, so it is called again.
         let gave_it = |settled: &Committed| is_an_end(settled) && settled.stamp().is_some_and(|by| by.is_err);
         let settled = settled.filter(|settled| !(visit.mark.gave_err && gave_it(settled)));
         let settled = settled.filter(|_| self.discarded_at(&instance).is_none());
-        if self.runtime.definition.lock.is_some() {
-            let at = path(&instance.frames, &call.turns);
-            call.carry(CALL_ID, &call_id(self.runtime.definition, self.actor, call.node, &at));
-            // A redrive also repeats an `at_most_once` call.
-            call.vars.retain(|(index, _)| *index != BEGUN_AT);
-        }
+        let path = path(&instance.frames, &call.turns);
+        call.carry(CALL_ID, &call_id(self.runtime.definition, self.actor, call.node, &path));
         self.go_on(instance, settled, Left::All(Continuation::Call(call)), visit);
         Ok(())
     }

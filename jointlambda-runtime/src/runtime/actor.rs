@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -14,11 +14,33 @@ use crate::{
     definition::CloudIndex,
     id::{Incarnation, RunId},
     lang::{external::AllExternalWork, tags::NewTags},
+    time::Timestamp,
     wire::envelope::{CloudSet, Envelope, EventId, Term},
 };
 
 /// A process that is silent for 20 s may count as gone, and another version may then end its runs without a fence.
 pub(crate) const CONFIRMED_FOR: Duration = Duration::from_secs(15);
+
+/// A time by two clocks. The monotonic one stands still while a machine is suspended, and the wall clock may be set back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Moment {
+    monotonic: Instant,
+    /// `None` for a client or a sweep, which runs no function.
+    wall: Option<Timestamp>,
+}
+
+impl Moment {
+    /// The present, which has this time on the wall clock.
+    pub(crate) fn now(wall: Timestamp) -> Self {
+        Moment { monotonic: Instant::now(), wall: Some(wall) }
+    }
+
+    /// The time since then, by the clock that has advanced more.
+    fn elapsed(self, now: Timestamp) -> Duration {
+        let by_wall_clock = self.wall.map_or(0, |then| now.saturating_sub(then));
+        self.monotonic.elapsed().max(Duration::from_millis(by_wall_clock))
+    }
+}
 
 /// A copy of an event, a client or a sweep that acts for a run.
 #[derive(Clone, Debug)]
@@ -39,11 +61,13 @@ pub(crate) struct Actor {
     /// When the actor began.
     began: Instant,
     /// When it last had reason to think that its run is open. `None` if its event has waited for long.
-    confirmed_at: Arc<Mutex<Option<Instant>>>,
+    confirmed_at: Arc<Mutex<Option<Moment>>>,
     /// When the actor must have ended. `None` for a client, which has no time limit.
     pub(crate) ends: Option<Instant>,
     /// The clouds where the actor has stored objects.
     stored: Arc<AtomicU64>,
+    /// Whether the actor has stored values, tags or messages in rows of their own.
+    has_rows: Arc<AtomicBool>,
     pub(crate) tags: NewTags,
     pub(crate) external_work: AllExternalWork,
 }
@@ -100,24 +124,25 @@ impl Actor {
             continues_any_outcome: true,
             may_be_late: false,
             began: Instant::now(),
-            confirmed_at: Arc::new(Mutex::new(Some(Instant::now()))),
+            confirmed_at: Arc::new(Mutex::new(Some(Moment { monotonic: Instant::now(), wall: None }))),
             ends: None,
             stored: Arc::default(),
+            has_rows: Arc::default(),
             tags: NewTags::default(),
             external_work: AllExternalWork::default(),
         }
     }
 
-    /// Whether the actor may have been frozen or cut off since its run was [confirmed](Self::confirm).
-    pub(crate) fn is_stale(&self) -> bool {
+    /// Whether the actor may have been frozen, suspended or cut off since its run was [confirmed](Self::confirm).
+    pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
         self.confirmed_at
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .is_none_or(|at| at.elapsed() > CONFIRMED_FOR)
+            .is_none_or(|at| at.elapsed(now) > CONFIRMED_FOR)
     }
 
     /// Records when its run was last known to be open.
-    pub(crate) fn confirm(&self, at: Option<Instant>) {
+    pub(crate) fn confirm(&self, at: Option<Moment>) {
         *self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner) = at;
     }
 
@@ -129,6 +154,15 @@ impl Actor {
     /// Notes that the actor stores an object on a cloud.
     pub(crate) fn note_object(&self, on: CloudIndex) {
         self.stored.fetch_or(CloudSet::of(on).bits(), Relaxed);
+    }
+
+    /// Notes that the actor stores a value, tags or a message in a row.
+    pub(crate) fn note_row(&self) {
+        self.has_rows.store(true, Relaxed);
+    }
+
+    pub(crate) fn has_rows(&self) -> bool {
+        self.has_rows.load(Relaxed)
     }
 
     /// The clouds where the actor has stored objects.

@@ -8,11 +8,12 @@
 
 use std::time::Duration;
 
-use jointlambda_providers::deployed::Placement;
-
-use super::{Options, options::DEFAULT_DEADLINE};
+use super::{
+    Options,
+    options::{DEFAULT_DEADLINE, DeadlineOrigin},
+};
 use crate::{
-    definition::{Definition, placement::Misplaced},
+    definition::Definition,
     lang::{
         child::ChildSite,
         machine::Workflow,
@@ -28,43 +29,41 @@ impl Options {
         Options { placed: Some(definition), ..self }
     }
 
-    /// Sets the placement of a descendant, and the deadline of its detached runs.
+    /// Sets the placement of a descendant, and the deadline that is stated for its detached runs.
     #[must_use]
     #[doc(hidden)]
-    pub fn child(mut self, placed: &'static Definition, deadline: Duration) -> Self {
+    pub fn child(mut self, placed: &'static Definition, deadline: Option<Duration>) -> Self {
         self.children.push((placed, deadline));
         self
-    }
-
-    /// Places a workflow and each of its descendants as `placement_of` says for their names.
-    ///
-    /// # Errors
-    /// A placement does not fit its workflow.
-    #[doc(hidden)]
-    pub fn place_family(
-        self,
-        workflow: AnyWorkflow,
-        placement_of: &dyn Fn(&str) -> Placement,
-    ) -> Result<Self, Misplaced> {
-        let place = |one: AnyWorkflow| one.definition.placed(&placement_of(one.definition.name));
-
-        let mut options = self.placed(place(workflow)?);
-        for child in workflow.family().into_iter().skip(1) {
-            let placed = place(child)?;
-            options = options.child(placed, Options::default().deadline_of(placed));
-        }
-        Ok(options)
     }
 
     /// The options for a descendant.
     #[must_use]
     #[doc(hidden)]
     pub fn of_child(&self, name: &str) -> Self {
-        let own = Options { placed: None, deadline: DEFAULT_DEADLINE, has_deadline: false, ..self.clone() };
+        let own = Options {
+            placed: None,
+            deadline: DEFAULT_DEADLINE,
+            deadline_origin: DeadlineOrigin::Field,
+            ..self.clone()
+        };
         match self.children.iter().find(|(placed, _)| placed.name == name) {
-            Some(&(placed, deadline)) => own.placed(placed).deadline(deadline),
+            Some(&(placed, deadline)) => deadline.into_iter().fold(own.placed(placed), Options::deadline),
             None => own,
         }
+    }
+
+    /// The deadline that the settings or the attribute state for the detached runs of a descendant.
+    pub(crate) fn stated_deadline_of_child(&self, child: AnyWorkflow) -> Option<Duration> {
+        let section = self.children.iter().find(|(placed, _)| placed.name == child.definition.name);
+        section
+            .and_then(|(_, deadline)| *deadline)
+            .or(child.definition.deadline_ms.map(Duration::from_millis))
+    }
+
+    /// The same for a child that is awaited. Without a `deadline` in its attribute, it has that of its parent.
+    pub(crate) fn own_deadline_of_child(&self, child: AnyWorkflow) -> Option<Duration> {
+        child.definition.deadline_ms.and(self.stated_deadline_of_child(child))
     }
 
     /// The workflow `W` as this deployment has it.
@@ -88,7 +87,7 @@ impl Options {
     }
 
     /// The child that a site starts.
-    pub(super) fn child_at(&self, site: &ChildSite) -> AnyWorkflow {
+    pub(crate) fn child_at(&self, site: &ChildSite) -> AnyWorkflow {
         self.effective(site.as_written())
     }
 

@@ -75,7 +75,8 @@ impl Runtime {
         let clouds = indices.iter().map(|&at| self.clouds[at].clone()).collect();
         let here = indices.iter().position(|&at| at == usize::from(self.here));
         // A descendant may start this workflow again.
-        let options = self.options.clone().child(self.definition, self.options.deadline);
+        let options =
+            self.options.clone().child(self.definition, self.options.stated_deadline(self.definition));
         let runtime = Runtime::of(child, clouds, options.of_child(child.definition.name));
         Ok(runtime.on(here.unwrap_or(child.definition.home.into())).ended_before(self.ended_before))
     }

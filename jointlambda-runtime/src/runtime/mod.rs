@@ -4,15 +4,18 @@ pub(crate) mod actor;
 pub(crate) mod batch_loads;
 pub(crate) mod circuit_breaker;
 pub(crate) mod clocks;
+mod deadline;
 mod details;
 mod effective;
 mod family;
 mod object_cache;
 mod old_tables;
 mod options;
+mod own_runs;
 pub mod pace;
 pub(crate) mod process;
 pub(crate) mod resend_policy;
+pub(crate) mod succession;
 pub(crate) mod versions;
 
 use std::{
@@ -48,7 +51,8 @@ use crate::{
 };
 use jointlambda_providers::{Prices, deployed::kept_after_deadline};
 
-pub use self::{old_tables::OldTable, options::Options};
+pub(crate) use self::options::DEFAULT_DEADLINE;
+pub use self::{old_tables::OldTable, options::Options, own_runs::OwnRuns, succession::ReleaseIds};
 
 /// A workflow and the clouds where it is deployed. A clone is cheap: each call has one.
 #[derive(Clone)]
@@ -74,6 +78,7 @@ impl Deref for Runtime {
 pub struct Parts {
     pub(crate) definition: &'static Definition,
     pub(crate) code: &'static Code,
+    type_name: &'static str,
     pub(crate) clouds: Arc<[Backend]>,
     /// The tables that hold run rows of earlier deployments, and none of this one.
     pub(crate) old_tables: Arc<[OldTable]>,
@@ -82,6 +87,8 @@ pub struct Parts {
     pub(crate) circuit_breaker: Arc<CircuitBreaker>,
     /// Whether servers had workers of this deployment, and when they said so.
     pub(crate) served_clouds: Arc<std::sync::Mutex<HashMap<CloudIndex, (Instant, bool)>>>,
+    /// When this process has last heard that its version is not retired.
+    pub(crate) in_service: Arc<succession::Heard>,
     /// The cloud where this code runs. It is only recorded, and no outcome depends on it.
     pub(crate) here: CloudIndex,
     /// The deployment to which this runtime belongs.
@@ -109,6 +116,8 @@ pub struct Parts {
     pub(crate) read_only_twin: Twin,
     /// The run and the function whose stall this process has last recorded, and when.
     pub(crate) last_stall: Arc<std::sync::Mutex<Option<(String, Instant)>>>,
+    /// Until when starts do not ask the buckets again how long they keep objects.
+    pub(crate) buckets_checked_until: Arc<std::sync::Mutex<Option<Instant>>>,
     /// How many entries some logs had when this process last read them.
     pub(crate) log_lengths: Arc<std::sync::Mutex<HashMap<RowKey, u32>>>,
 }
@@ -152,7 +161,7 @@ impl Runtime {
     /// Like [`new`](Self::new), for a workflow whose type is not known.
     pub fn of(workflow: AnyWorkflow, clouds: Arc<[Backend]>, options: Options) -> Self {
         let definition = options.placement_of(workflow);
-        let options = Options { deadline: options.deadline_of(definition), ..options };
+        let options = options.for_runtime(workflow);
         assert_eq!(definition.name, workflow.definition.name, "the definition is made of the workflow's own");
         assert_eq!(clouds.len(), definition.clouds.len(), "one backend per cloud of the workflow");
         assert!(clouds.len() <= CloudSet::MOST, "a workflow has at most {} clouds", CloudSet::MOST);
@@ -164,11 +173,13 @@ impl Runtime {
         Runtime(Arc::new(Parts {
             definition,
             code,
+            type_name: workflow.type_name,
             clouds,
             old_tables: Arc::default(),
             options,
             circuit_breaker,
             served_clouds: Arc::default(),
+            in_service: Arc::default(),
             here,
             deployment,
             batch_loads,
@@ -182,6 +193,7 @@ impl Runtime {
             is_passive: false,
             guests: Arc::default(),
             last_stall: Arc::default(),
+            buckets_checked_until: Arc::default(),
             log_lengths: Arc::default(),
             read_only_twin: Twin::default(),
             versions: Arc::default(),
@@ -206,8 +218,10 @@ impl Runtime {
             clouds,
             deployment,
             served_clouds: Arc::default(),
+            in_service: Arc::default(),
             guests: Arc::default(),
             versions: Arc::default(),
+            buckets_checked_until: Arc::default(),
             log_lengths: Arc::default(),
             ..Parts::clone(self)
         }))
@@ -394,11 +408,38 @@ impl Runtime {
         (age_ms / 4).clamp(first, first.max(LONGEST_PAUSE.as_millis() as u64))
     }
 
+    /// Whether the deadline follows from the waits of the workflow, because nobody has stated one.
+    pub(crate) fn has_default_deadline(&self) -> bool {
+        self.options.stated_deadline(self.definition).is_none()
+    }
+
+    /// The deadline of a run that starts now, in milliseconds, if that is the default one. Otherwise 0.
+    pub(crate) fn default_deadline_ms(&self) -> u64 {
+        if self.has_default_deadline() { millis(self.options.deadline) } else { 0 }
+    }
+
+    /// The shortest time that a redrive gives a run, in milliseconds. Only waits without a bound do with less than the deadline.
+    pub(crate) fn shortest_redrive_ms(&self) -> u64 {
+        let by_waits = || deadline::Waiting::of(self.workflow(), &self.options).shortest_deadline();
+        millis(self.options.stated_deadline(self.definition).unwrap_or_else(by_waits))
+    }
+
+    /// The workflow as this deployment has it.
+    pub(crate) fn workflow(&self) -> AnyWorkflow {
+        AnyWorkflow { definition: self.definition, type_name: self.type_name, code: self.code }
+    }
+
     /// The start and the deadline of a run that starts now.
     pub(crate) fn term_from(&self, now: Timestamp) -> Term {
         let term = Term::new(now, now.saturating_add(millis(self.options.deadline)));
         let last = now.saturating_add(millis(self.options.last_deadline(self.options.deadline, self.code)));
         Term { parent_deadline: (last > term.deadline).then_some(last), ..term }
+    }
+
+    /// The same for the run with this key. Only a run of a series has a state for which it must stay beyond the retention.
+    pub(crate) fn term_of_key(&self, key: &str, now: Timestamp) -> Term {
+        let term = self.term_from(now);
+        if self.code.links.reserves_key(key) { term } else { Term::new(now, term.deadline) }
     }
 
     /// The same for a child. It has the deadline of its parent, unless its workflow names an earlier one.
@@ -445,8 +486,7 @@ impl Runtime {
     pub(crate) fn term_within(&self, now: Timestamp, kept_until: Timestamp) -> Option<Term> {
         let term = self.term_from(now);
         let latest = kept_until.saturating_sub(self.afterwards());
-        (latest >= now.saturating_add(self.pause(0)))
-            .then_some(Term { deadline: term.deadline.min(latest), ..term })
+        (latest >= now.saturating_add(self.pause(0))).then(|| Term::new(now, term.deadline.min(latest)))
     }
 }
 
@@ -462,6 +502,6 @@ fn canonical_cloud(clouds: &[Backend], cloud: CloudIndex) -> CloudIndex {
 }
 
 /// An option in milliseconds, up to [`LONGEST`].
-fn millis(option: Duration) -> u64 {
+pub(crate) fn millis(option: Duration) -> u64 {
     option.min(LONGEST).as_millis() as u64
 }

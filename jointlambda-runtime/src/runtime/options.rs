@@ -1,10 +1,10 @@
 //! The settings of a deployment.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use jointlambda_providers::deployed::kept_after_deadline;
 
-use super::{CLOCKS_DIFFER, millis, pace::Pace};
+use super::{CLOCKS_DIFFER, OwnRuns, deadline::Waiting, millis, pace::Pace};
 use crate::{
     definition::{Definition, FunctionDef, fusion_plan::Fusion},
     lang::machine::Code,
@@ -12,7 +12,8 @@ use crate::{
     wire::keys::Keys,
 };
 
-pub(super) const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
+/// The deadline of a workflow without waits.
+pub(crate) const DEFAULT_DEADLINE: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The settings of a deployment.
 #[derive(Clone, Debug)]
@@ -31,8 +32,8 @@ pub struct Options {
     /// that is the time of all deliveries and the pauses between them. Each repetition waits twice as long as
     /// the one before it.
     pub check_after: Duration,
-    /// How long after its start an open run fails. Unless this is set, the `deadline` of the workflow counts, or 7
-    /// days.
+    /// How long after its start an open run fails. Unless this is set, the `deadline` of the workflow counts. Without that,
+    /// a run gets 7 days plus its waits if literals bound those, and otherwise a year.
     pub deadline: Duration,
     /// The secrets that sign envelopes and tickets.
     pub keys: Keys,
@@ -40,18 +41,35 @@ pub struct Options {
     pub fusion: Fusion,
     /// The workflow with the placement of this deployment, if that differs from the workflow's own.
     pub(crate) placed: Option<&'static Definition>,
+    /// The stage of the deployment, which its tokens name.
+    pub(crate) stage: Option<Arc<str>>,
     /// Simulated times that are added to the real times of functions.
     pub(crate) pace: Option<Pace>,
     /// Whether ended runs stay in the run index until a sweep has exported them.
     pub(crate) is_exported: bool,
     /// Whether runs of definitions without workers move only by `upgrade`.
     pub(crate) upgrades_manually: bool,
+    /// Whether runs outlive this build, so that a start must check who would continue its run.
+    pub(crate) keeps_runs: bool,
+    /// Set if this process runs the calls of only these runs.
+    pub(crate) own_runs: Option<OwnRuns>,
     /// Whether large values are stored as deltas.
     pub(crate) stores_deltas: bool,
-    /// Whether `deadline` was set, perhaps to the default.
-    pub(crate) has_deadline: bool,
-    /// The placement and the deadline of descendants, where the settings have them.
-    pub(crate) children: Vec<(&'static Definition, Duration)>,
+    /// Where `deadline` comes from.
+    pub(super) deadline_origin: DeadlineOrigin,
+    /// The placement and the stated deadline of descendants, where the settings have them.
+    pub(crate) children: Vec<(&'static Definition, Option<Duration>)>,
+}
+
+/// Where [`Options::deadline`] comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DeadlineOrigin {
+    /// It counts only if the field was changed.
+    Field,
+    /// It was set, perhaps to 7 days.
+    Stated,
+    /// A runtime has computed it from the waits of its workflow.
+    Waits,
 }
 
 impl Default for Options {
@@ -63,11 +81,14 @@ impl Default for Options {
             keys: Keys::default(),
             fusion: Fusion::default(),
             placed: None,
+            stage: None,
             pace: None,
             is_exported: false,
             upgrades_manually: false,
+            keeps_runs: false,
+            own_runs: None,
             stores_deltas: false,
-            has_deadline: false,
+            deadline_origin: DeadlineOrigin::Field,
             children: Vec::new(),
         }
     }
@@ -89,20 +110,38 @@ impl Options {
     /// Sets [`deadline`](Self::deadline).
     #[must_use]
     pub fn deadline(self, deadline: Duration) -> Self {
-        Options { deadline, has_deadline: true, ..self }
+        Options { deadline, deadline_origin: DeadlineOrigin::Stated, ..self }
     }
 
-    /// The deadline of a workflow's runs: that of these options if it is set, and otherwise the workflow's own.
+    /// The deadline that these options state, or else the workflow's attribute.
     #[doc(hidden)]
-    pub fn deadline_of(&self, definition: &Definition) -> Duration {
-        let is_set = self.has_deadline || self.deadline != DEFAULT_DEADLINE;
-        definition.deadline_ms.filter(|_| !is_set).map_or(self.deadline, Duration::from_millis)
+    pub fn stated_deadline(&self, definition: &Definition) -> Option<Duration> {
+        let is_set = match self.deadline_origin {
+            DeadlineOrigin::Field => self.deadline != DEFAULT_DEADLINE,
+            DeadlineOrigin::Stated => true,
+            DeadlineOrigin::Waits => false,
+        };
+        is_set.then_some(self.deadline).or(definition.deadline_ms.map(Duration::from_millis))
+    }
+
+    /// The deadline of a workflow's runs: the stated one, or else one that follows from its waits.
+    #[doc(hidden)]
+    pub fn deadline_of(&self, workflow: AnyWorkflow) -> Duration {
+        self.stated_deadline(self.placement_of(workflow))
+            .unwrap_or_else(|| Waiting::of(workflow, self).deadline())
+    }
+
+    /// The same options with the deadline of a workflow's runs in their field.
+    pub(super) fn for_runtime(self, workflow: AnyWorkflow) -> Self {
+        let is_stated = self.stated_deadline(self.placement_of(workflow)).is_some();
+        let deadline_origin = if is_stated { DeadlineOrigin::Stated } else { DeadlineOrigin::Waits };
+        Options { deadline: self.deadline_of(workflow), deadline_origin, ..self }
     }
 
     /// The deadline from which the expiry of a workflow's rows and objects counts.
     #[doc(hidden)]
     pub fn last_deadline_of(&self, workflow: AnyWorkflow) -> Duration {
-        self.last_deadline(self.deadline_of(workflow.definition), workflow.code)
+        self.last_deadline(self.deadline_of(workflow), workflow.code)
     }
 
     /// A run that may hold its series is kept for a second deadline, if that is longer than the retention. So a redrive has
@@ -133,6 +172,13 @@ impl Options {
         Options { keys, ..self }
     }
 
+    /// Sets the stage that the tokens of the deployment name.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn stage(self, stage: Option<&str>) -> Self {
+        Options { stage: stage.map(Arc::from), ..self }
+    }
+
     /// Sets [`fusion`](Self::fusion).
     #[must_use]
     pub fn fusion(self, fusion: Fusion) -> Self {
@@ -152,6 +198,13 @@ impl Options {
     #[must_use]
     pub fn upgrades_manually(self) -> Self {
         Options { upgrades_manually: true, ..self }
+    }
+
+    /// States that runs outlive this build. Then none begins on a version that nothing would continue.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn keeps_runs(self) -> Self {
+        Options { keeps_runs: true, ..self }
     }
 
     /// Stores only what a step has changed in a large value. Set it once all workers and clients know this option:

@@ -84,6 +84,11 @@ impl Runtime {
         self.definition.lock?.file.as_ref().ok()
     }
 
+    /// Whether this deployment moves the runs of earlier definitions without being asked.
+    pub(crate) fn takes_over_runs(&self) -> bool {
+        self.definition.lock.is_some() && !self.options.upgrades_manually
+    }
+
     /// Whether two names mean one topic.
     pub(crate) fn is_one_topic(&self, one: &str, other: &str) -> bool {
         self.definition.is_one_topic(one, other)

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::{parts::RunPart, rows::Rows};
 use crate::{
     backend::{NewRow, Row},
-    backoff::Backoff,
+    backoff::{Backoff, CONCURRENCY},
     codec,
     error::Fault,
     id::{Digest, RowKey},
@@ -179,6 +179,7 @@ impl<'r, T: Serialize + DeserializeOwned> Log<'r, T> {
         let rows = self.runtime.home_rows();
         let row = NewRow { body, expires_at: rows.expires_at(&self.actor.term), ..NewRow::default() };
 
+        self.actor.note_row();
         let existing = Box::pin(rows.insert_unless_restarted(key, row, self.restarts)).await?;
         Ok(noted(existing)?.unwrap_or((new, note)))
     }
@@ -272,6 +273,37 @@ impl<T: Identified + Serialize + DeserializeOwned> Log<'_, T> {
             }
         }
         Ok(())
+    }
+
+    /// Copies some entries, with their ids and notes, to the beginning of the log of a run that does not exist yet.
+    pub(crate) async fn copy_range(&self, positions: Range<u32>, to: &Self) -> Result<(), Fault> {
+        let mut length = 0;
+        for from in positions.clone().step_by(CONCURRENCY) {
+            let entries = self.page_noted(from, (positions.end - from).min(CONCURRENCY as u32)).await?;
+            let keys = Vec::from_iter(entries.iter().map(|(entry, _)| self.receipt_of(entry)));
+            let receipts = self.runtime.home_rows().get_many(&keys).await?;
+
+            let mut writes = Vec::new();
+            for ((entry, note), receipt) in entries.into_iter().zip(receipts) {
+                writes.push(to.put_copy(length, entry, note, noted(receipt)?));
+                length += 1;
+            }
+            try_join_all(writes).await?;
+        }
+        Ok(())
+    }
+
+    async fn put_copy(
+        &self,
+        position: u32,
+        entry: T,
+        note: Note,
+        receipt: Option<(Receipt, Note)>,
+    ) -> Result<(), Fault> {
+        if let Some((receipt, note)) = receipt {
+            self.get_or_create(&self.receipt_of(&entry), Receipt { from: position, ..receipt }, note).await?;
+        }
+        self.put_noted(position, entry, note).await.map(drop)
     }
 
     fn receipt_of(&self, entry: &T) -> RowKey {

@@ -9,9 +9,11 @@ pub(crate) mod events;
 #[doc(hidden)]
 pub mod layout;
 pub(crate) mod log;
+mod lost_starts;
 mod old_tables;
 pub(crate) mod parts;
 pub(crate) mod payload;
+mod pruned;
 mod read_only;
 pub(crate) mod references;
 pub(crate) mod removals;

@@ -50,8 +50,6 @@ const SHARED_SMALL: usize = 128;
 /// The size of a slot of a join row without its value, in bytes: the slot's number, which copy filled it and
 /// when, its duration, and how often the function ran.
 const SLOT_OVERHEAD: usize = 34;
-/// The size of a batch row's slot whose member is stored elsewhere, in bytes.
-const STORED_MEMBER: usize = 80;
 
 /// The size in bytes from which an object is cheaper than a row. It is the price of a put and a get,
 /// converted to bytes of row.
@@ -80,22 +78,6 @@ pub fn fits_slot(prices: &Prices, len: usize, slots: usize, together: usize) -> 
     let arrival =
         |value_len: usize| writes((value_len + SLOT_OVERHEAD) * slots.div_ceil(2)) / together.max(1) as f64;
     arrival(len) <= arrival(Value::STORED_LEN) + writes(len) + reads(len)
-}
-
-/// Whether envelopes of `len` bytes are cheaper in the slots of a batch row than in separate rows that the
-/// slots refer to. In both cases an update is billed by the size of the whole row.
-pub(crate) fn fits_batch(prices: &Prices, len: usize, size: usize) -> bool {
-    if len * size > ROW_INLINE_MAX {
-        return false;
-    }
-    let units = |bytes: usize, unit: usize| bytes.div_ceil(unit).max(1) as f64;
-    let update = |slot: usize| {
-        units((slot + SLOT_OVERHEAD) * size.div_ceil(2), prices.write_unit_bytes)
-            * prices.table_writes_per_million
-    };
-    let apart = units(len, prices.write_unit_bytes) * prices.table_writes_per_million
-        + units(len, prices.read_unit_bytes) * prices.table_reads_per_million;
-    update(len) <= update(STORED_MEMBER) + apart
 }
 
 /// Reads values, and stores those that are too large to travel.
@@ -184,6 +166,7 @@ impl<'r> Values<'r> {
         let rows = self.runtime.rows(stored.cloud)?;
         match stored.place {
             StoredIn::Row | StoredIn::Output => {
+                actor.note_row();
                 rows.create(&RowKey::value(&actor.of, &stored.digest), &actor.term, bytes).await?;
             }
             StoredIn::Object | StoredIn::Result | StoredIn::Delta => {
@@ -217,6 +200,11 @@ impl<'r> Values<'r> {
             }
             Ok(())
         })
+    }
+
+    /// After how long the object store of a cloud deletes any object, if it has such a rule.
+    pub(crate) async fn lifetime(self, cloud: CloudIndex) -> Result<Option<std::time::Duration>, StoreError> {
+        self.runtime.clouds[usize::from(cloud)].objects.lifetime().await
     }
 
     /// Checks that the object store of a cloud can be read, with a single request.
@@ -526,16 +514,6 @@ mod tests {
         assert_eq!(beside, 26, "the size of a slot changed: so do the prices of fan-ins");
         // The name of the slot's attribute or column, `s127`.
         assert!(beside + 4 <= SLOT_OVERHEAD);
-    }
-
-    #[test]
-    fn batch_rows_hold_what_is_about_as_small_as_a_reference() {
-        let prices = Provider::AWS.prices();
-        assert!(fits_batch(prices, 120, 32));
-        assert!(fits_batch(prices, 100, 128) && !fits_batch(prices, 150, 128));
-        assert!(fits_batch(prices, 2_000, 2));
-        assert!(!fits_batch(prices, 1_000, 32));
-        assert!(!fits_batch(prices, 100_000, 2));
     }
 
     #[test]

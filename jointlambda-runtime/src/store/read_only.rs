@@ -115,6 +115,10 @@ impl Objects for ReadOnly {
         self.0.objects.get(key, length).await
     }
 
+    async fn lifetime(&self) -> Result<Option<std::time::Duration>, StoreError> {
+        self.0.objects.lifetime().await
+    }
+
     async fn put(&self, _: &ObjectKey, _: Bytes) -> Result<(), StoreError> {
         refuse()
     }

@@ -48,7 +48,7 @@ impl<'r> Rows<'r> {
         term.last_deadline() > ended_at.saturating_add(EXPIRES_IN_TIME_MS) && self.removes_early()
     }
 
-    /// The term by which a batch row expires. It has the values of several runs, and so is removed with none of them.
+    /// The term by which a batch row expires. It has the members of several runs, and so is removed with none of them.
     pub(crate) fn term_of_batch(self, term: &Term) -> Term {
         if self.gets_ticket(term, self.now()) { Term::new(term.started_at, self.now()) } else { term.clone() }
     }

@@ -176,6 +176,37 @@ impl SeriesRows<'_> {
         }
     }
 
+    /// Like [`first_try`](Self::first_try), for an id that leads to a run that is `gone`. If the series was purged or forgotten since
+    /// that run, the id gets another row. Otherwise this returns `None`.
+    pub(crate) async fn first_try_anew(
+        self,
+        topic: &str,
+        id: &str,
+        gone: Member,
+        now: Member,
+    ) -> Result<Option<Member>, Fault> {
+        let after_purge: Option<Member> = Cell::peek(self.runtime, &self.name_of_beginning()).await?;
+        let beginning =
+            after_purge.filter(|member| member.has_generation_of(now)).unwrap_or(now.with_number(0));
+        if !beginning.is_after(gone) {
+            return Ok(None);
+        }
+
+        self.first_try(topic, &format!("{}\n{id}", beginning.key(self.key)), now).await.map(Some)
+    }
+
+    /// Records that all runs were purged, and that the series begins anew with this one. No table can find the rows of the old
+    /// ids, so the record lasts as long as they do.
+    pub(crate) async fn note_beginning(self, member: Member) -> Result<(), Fault> {
+        for _ in 0..SWAPS {
+            let cell = Cell::read(self.runtime, &self.name_of_beginning()).await?;
+            if cell.swap_until(&Some(member), self.runtime.expiry_of_new_runs()).await? {
+                return Ok(());
+            }
+        }
+        Err(StoreError::Throttled.into())
+    }
+
     /// Creates the row of an id, unless it exists. Returns its run, and its topic, which earlier releases did not record.
     async fn record_id(
         self,
@@ -214,6 +245,10 @@ impl SeriesRows<'_> {
     /// The row of an id for any other topic.
     fn row_of_id_on(self, topic: &str, id: &Digest) -> RowKey {
         self.row_of_id(&Digest::of(format!("{id}\n{topic}").as_bytes()))
+    }
+
+    fn name_of_beginning(self) -> String {
+        format!("beginning of {}", self.name())
     }
 
     fn name(self) -> String {

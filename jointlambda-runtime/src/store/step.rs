@@ -118,10 +118,10 @@ impl Step {
     }
 }
 
-/// The id of a call at `path`. A redrive keeps it. With a lock file, nodes may change their meaning: so each run of a key
-/// has its own ids, and a call that is made again carries its old one.
+/// The id of a call at `path`. A redrive keeps it. With a lock file, or after going back, a node may stand for another call: so
+/// each run of a key has its own ids, and a call that is made again carries its old one.
 pub(crate) fn call_id(definition: &Definition, actor: &Actor, node: NodeIndex, path: &[u32]) -> Digest {
-    let of = if definition.lock.is_some() { actor.of } else { actor.origin() };
+    let of = if definition.lock.is_some() || actor.term.is_rewound { actor.of } else { actor.origin() };
     Digest::of(RowKey::instance(&of, node, path).as_str().as_bytes())
 }
 

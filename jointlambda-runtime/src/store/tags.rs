@@ -12,7 +12,7 @@ use crate::{
     backoff, codec,
     error::Fault,
     id::{Digest, Incarnation, RowKey},
-    lang::tags::{MAX_TAG_BYTES, MAX_TAGS},
+    lang::tags::{MAX_TAGS, shortened},
     runtime::actor::Actor,
     time::Timestamp,
 };
@@ -81,7 +81,7 @@ impl<'r> Rows<'r> {
 
     /// How the catalog names a tag of this workflow.
     pub(crate) fn tag_digest(self, tag: &str) -> Digest {
-        digest(self.runtime.definition.name, tag)
+        digest(self.runtime.definition.name, &shortened(tag))
     }
 
     /// Takes a run of a workflow out of the catalog.
@@ -119,10 +119,10 @@ impl<'r> Rows<'r> {
         Box::pin(async move {
             let StoredTags { inherited, own } = self.stored_tags(actor).await?;
             let known = &inherited | &own;
-            let fitting = wanted.difference(&known).filter(|tag| tag.len() <= MAX_TAG_BYTES);
-            let new: Tags = fitting.take(MAX_TAGS.saturating_sub(own.len())).cloned().collect();
+            let room = MAX_TAGS.saturating_sub(own.len());
+            let new: Tags = wanted.difference(&known).take(room).cloned().collect();
             if new.len() < wanted.difference(&known).count() {
-                tracing::warn!(run = %actor.run, "dropped tags: a run has up to {MAX_TAGS}, of {MAX_TAG_BYTES} bytes each");
+                tracing::warn!(run = %actor.run, "dropped tags: a run has up to {MAX_TAGS}");
             }
 
             let slot = Digest::of(&codec::pack_row(&new)).short().max(INHERITED + 1);
@@ -138,6 +138,8 @@ impl<'r> Rows<'r> {
         if tags.is_empty() {
             return Ok(());
         }
+
+        actor.note_row();
 
         // The catalog comes first: a repetition skips the tags that are in the row.
         self.index_tags(actor, tags).await?;

@@ -37,6 +37,43 @@ pub(crate) struct Reader {
     pub(crate) position: u32,
 }
 
+impl Reader {
+    /// No wait has this number, so nothing follows its entry.
+    const FENCE: u32 = u32::MAX;
+
+    /// The entry that gives the messages from a position on to the next run of the series.
+    pub(crate) fn fence(position: u32) -> Self {
+        Reader { number: Self::FENCE, position }
+    }
+
+    pub(crate) fn is_fence(&self) -> bool {
+        self.number == Self::FENCE
+    }
+
+    /// Whether this entry gives the message at a position to the next run.
+    pub(crate) fn passes_on(&self, position: u32) -> bool {
+        self.is_fence() && self.position <= position
+    }
+}
+
+impl Log<'_, Entry> {
+    /// How many messages the log has.
+    pub(crate) async fn count(&self) -> Result<u32, Fault> {
+        let (length, last) = self.end().await?;
+        Ok(length - u32::from(matches!(last, Some(Entry::Closed))))
+    }
+
+    /// Closes the log, unless it is closed. Returns how many messages it has.
+    pub(crate) async fn close(&self) -> Result<u32, Fault> {
+        let (mut length, mut last) = self.end().await?;
+        while !matches!(last, Some(Entry::Closed)) {
+            last = Some(self.put(length, Entry::Closed).await?);
+            length += 1;
+        }
+        Ok(length - 1)
+    }
+}
+
 impl Identified for Entry {
     fn id(&self) -> Option<Digest> {
         if let Entry::Message { id, .. } = self { Some(*id) } else { None }

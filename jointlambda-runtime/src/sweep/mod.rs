@@ -8,6 +8,7 @@ mod export;
 mod keeper;
 mod needs;
 mod other_versions;
+mod own_runs;
 mod removals;
 mod takeover;
 mod timing;

@@ -43,7 +43,7 @@ impl<'r> Sweeper<'r> {
     }
 
     /// Handles a timer that is due according to the index. One that fails does not delay others.
-    async fn wake_one(self, key: &RowKey, row: Row) -> bool {
+    pub(super) async fn wake_one(self, key: &RowKey, row: Row) -> bool {
         let Some(due_at) = row.check_at else { return false };
         let looked_at = row.looked_at.unwrap_or(due_at);
         let woken = async {

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-use super::{Gate, Poller};
+use super::{Gate, Poller, unread};
 use crate::{
     backend::{Arrival, ArrivalMode, Row, StoreError},
     codec,
@@ -15,7 +15,7 @@ use crate::{
     id::RunId,
     lang::child::{ChildOutcome, LAUNCH, Launch, MAX_DEPTH, key_is_taken, too_deep},
     protocol::{
-        extensions::{children, delivery::sweepers::SweeperOf, late, max_calls::repetitions},
+        extensions::{children, delivery::sweepers::SweeperOf, late, max_calls::repetitions, value_checks},
         start::Begin,
     },
     runtime::{Runtime, actor::Actor},
@@ -51,6 +51,13 @@ impl<'r> Gate<'r> {
         let Waiting { frames, frame, .. } = self.waiting;
         let has_child = self.waiting.has_child();
         let outcome = if has_child { self.outcome(poller).await } else { self.detach().await };
+        let outcome = match outcome {
+            Err(fault) if fault.is_of_a_value_check() => {
+                let wait = self.runtime.node(frame.join)?.name;
+                Err(value_checks::judge(self.runtime, self.actor, wait, fault).await)
+            }
+            outcome => outcome,
+        };
         let mut outcome = match outcome {
             Err(fault) if fault.is_of_the_code() => Some(self.failed(fault.to_string())?),
             outcome => outcome?,
@@ -255,12 +262,13 @@ impl<'r> Gate<'r> {
                 Term { context, ..guest.term_of_child(now, own) }
             }
             None if links.has_context => {
-                Term { context: own.context.of_detached(&self.actor.of), ..guest.term_from(now) }
+                Term { context: own.context.of_detached(&self.actor.of), ..guest.term_of_key(key, now) }
             }
-            None => guest.term_from(now),
+            None => guest.term_of_key(key, now),
         };
         let actor = Actor::client_or_sweep(run, term);
         rows.inherit_tags(&actor, inherited).await?;
+        unread::inherit(&guest, &actor, key).await?;
         children::create_as_guest(
             (&guest, site),
             &actor,

@@ -67,10 +67,10 @@ impl Gate<'_> {
             use RunPart::*;
             match part {
                 Series => _ = SeriesRows { runtime, key: series }.advance(member.next()).await?,
-                // It was created with these.
-                Context | Tags => {}
+                // It was created with these, and with the messages that this run has not read.
+                Context | Tags | Messages => {}
                 // These stay here. A row of the series leads a repeated message, and a follower passes from run to run.
-                Messages | Readers | Replies | Streams => {}
+                Readers | Replies | Streams => {}
                 // It begins anew, with its input alone.
                 Steps | Objects | Attempts | Waiters | Signals | Compensations | Records | Children => {}
             }

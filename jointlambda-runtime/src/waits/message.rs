@@ -3,6 +3,8 @@
 
 use std::borrow::Cow;
 
+use futures_util::future::try_join;
+
 use super::{Gate, Poller};
 use crate::{
     error::Fault,
@@ -33,16 +35,22 @@ impl Gate<'_> {
     ) -> Result<Option<Ending>, Fault> {
         let (AwaitedMessage { position, closes, .. }, topic) = (awaited, self.topic(awaited)?);
         let name = self.log_name(awaited).await?;
-        if poller != Poller::Waker {
-            self.register(&name, awaited).await?;
-        }
         let log = topics::messages(self.runtime, self.actor, &name);
-        let entry = if closes {
-            Some(log.put(position, Entry::Closed).await?)
-        } else {
+        let read = async {
+            if closes {
+                return log.put(position, Entry::Closed).await.map(Some);
+            }
             let is_in_time = |(_, note): &(_, Note)| !note.stored_at.is_some_and(|at| self.is_late(at));
-            log.get_noted(position).await?.filter(is_in_time).map(|(entry, _)| entry)
+            Ok(log.get_noted(position).await?.filter(is_in_time).map(|(entry, _)| entry))
         };
+
+        // No sender may miss a wait that has missed its message. Only the dispatcher has to see to that, so a waker saves the time.
+        let (last, entry) = match poller {
+            Poller::Dispatcher | Poller::Walk => (self.register(&name, awaited).await?, read.await?),
+            Poller::Waker => try_join(self.register(&name, awaited), read).await?,
+        };
+        let entry = if last.passes_on(position) { Some(Entry::Closed) } else { entry };
+
         let ended = match entry {
             Some(Entry::Message { shape, value, .. })
                 if shape != (topic.message)().id()
@@ -62,19 +70,28 @@ impl Gate<'_> {
         Ok(Some(self.ending(ended)))
     }
 
-    /// Tells senders which wait to notify, unless a newer one has done so.
+    /// Whether the message that the wait is for has gone to the next run of the series.
+    pub(super) async fn is_passed_on(self, awaited: AwaitedMessage) -> Result<bool, Fault> {
+        let name = self.log_name(awaited).await?;
+        let (_, last) = topics::readers(self.runtime, self.actor, &name).end().await?;
+        Ok(last.is_some_and(|last| last.passes_on(awaited.position)))
+    }
+
+    /// Tells senders which wait to notify, unless a newer one has done so. Returns the last entry in the log of waits.
     async fn register(
         self,
         topic: &str,
         AwaitedMessage { number, position, .. }: AwaitedMessage,
-    ) -> Result<(), Fault> {
+    ) -> Result<Reader, Fault> {
         let readers = topics::readers(self.runtime, self.actor, topic);
         let (mut length, mut last) = readers.end().await?;
-        while last.is_none_or(|last| last.number < number) {
+        loop {
+            if let Some(last) = last.filter(|last| last.number >= number) {
+                return Ok(last);
+            }
             last = Some(readers.put(length, Reader { number, position }).await?);
             length += 1;
         }
-        Ok(())
     }
 
     async fn log_name(self, awaited: AwaitedMessage) -> Result<Cow<'static, str>, Fault> {

@@ -19,6 +19,7 @@ mod order;
 pub(crate) mod orphans;
 mod send;
 pub(crate) mod signal;
+pub(crate) mod unread;
 pub(crate) mod wake;
 
 use std::time::Duration;

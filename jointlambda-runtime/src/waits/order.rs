@@ -86,6 +86,7 @@ impl<'r> Gate<'r> {
                 }
                 WaitFor::Message(awaited) => match topics::stored_at(read.next().flatten())? {
                     _ if awaited.closes => Outcome::Since(0),
+                    Some(_) if (Gate { waiting, ..self }).is_passed_on(awaited).await? => Outcome::Missing,
                     Some(at) => at.map_or(Outcome::Untimed, Outcome::Since),
                     None => Outcome::Missing,
                 },

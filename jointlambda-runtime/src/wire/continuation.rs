@@ -93,7 +93,7 @@ impl<'de> Deserialize<'de> for Fork {
 /// Encoded variables, by the index that the macros gave them.
 pub type Vars = Vec<(VarIndex, Value)>;
 
-/// The variable of a call that holds its id, if a workflow with a lock file makes the call again.
+/// The variable of a call that holds its id, if a later run of its key makes the call again.
 pub(crate) const CALL_ID: VarIndex = VarIndex(u16::MAX - 1);
 
 /// The variable of a call that has moved. It names the row where the old run records that the call has begun.

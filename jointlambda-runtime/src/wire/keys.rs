@@ -17,6 +17,8 @@ use crate::wire::stamp::EventId;
 pub(crate) const TAG: usize = 16;
 /// The length of a secret, in hexadecimal digits.
 const SECRET_DIGITS: usize = 64;
+/// The entry in a list of secrets that stands for the time before the first secret.
+const NONE: &str = "none";
 /// The labels from which the keys of envelopes, tickets and tokens are derived.
 const OF_ENVELOPES: &[u8] = b"jointlambda envelope";
 const OF_TICKETS: &[u8] = b"jointlambda ticket";
@@ -30,6 +32,7 @@ static WITHOUT_SECRET: LazyLock<Hmac<Sha256>> =
 /// The secrets of a workflow, the same on all its clouds. Envelopes and tickets are signed with the first
 /// secret, and accepted if any of the secrets signed them. So a secret can be replaced while runs are in
 /// flight. Without a secret, events are not signed and all are accepted, and anyone can make tickets.
+/// The entry `none` after a secret still accepts those events and tickets, for the runs that began without a secret.
 ///
 /// ```
 /// use jointlambda_runtime::keys::Keys;
@@ -39,7 +42,11 @@ static WITHOUT_SECRET: LazyLock<Hmac<Sha256>> =
 /// # Ok::<(), jointlambda_runtime::keys::NoSecret>(())
 /// ```
 #[derive(Clone, Default)]
-pub struct Keys(Arc<[Derived]>);
+pub struct Keys {
+    secrets: Arc<[Derived]>,
+    /// Whether the list has the entry [`NONE`].
+    lists_none: bool,
+}
 
 /// The keys derived from one secret.
 #[derive(Clone)]
@@ -63,56 +70,70 @@ impl Keys {
         Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// How many secrets there are.
+    /// How many secrets there are. The entry `none` counts as one.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.secrets.len() + usize::from(self.lists_none)
     }
 
     /// Whether there is no secret.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.secrets.is_empty()
+    }
+
+    /// Whether events and tickets that no secret has signed are valid.
+    pub(crate) fn accepts_unsigned(&self) -> bool {
+        self.lists_none || self.is_empty()
+    }
+
+    /// The same secrets, without the entry `none`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_none(self) -> Self {
+        Keys { lists_none: false, ..self }
     }
 
     /// Each secret alone.
     pub(crate) fn each(&self) -> impl Iterator<Item = Keys> {
-        self.0.iter().map(|key| Keys([key.clone()].into()))
+        self.secrets.iter().map(|key| Keys { secrets: [key.clone()].into(), lists_none: false })
     }
 
     /// Signs an envelope for a function. Empty without a secret.
     pub(crate) fn proof(&self, function: &str, envelope: &[u8]) -> Bytes {
-        let Some(key) = self.0.first() else { return Bytes::new() };
+        let Some(key) = self.secrets.first() else { return Bytes::new() };
         Bytes::copy_from_slice(&of(&key.envelopes, function, envelope).finalize().into_bytes()[..TAG])
     }
 
     /// Whether `proof` is a valid signature of an envelope for a function. Without a secret, everything is
     /// valid.
     pub(crate) fn accept(&self, function: &str, envelope: &[u8], proof: &[u8]) -> bool {
+        self.accepts_unsigned() || self.is_signed(function, envelope, proof)
+    }
+
+    fn is_signed(&self, function: &str, envelope: &[u8], proof: &[u8]) -> bool {
         let is_by = |key: &Derived| {
             proof.len() == TAG && of(&key.envelopes, function, envelope).verify_truncated_left(proof).is_ok()
         };
-        self.0.is_empty() || self.0.iter().any(is_by)
+        self.secrets.iter().any(is_by)
     }
 
     /// Signs the content of a ticket, and appends the signature.
     pub(crate) fn seal_ticket(&self, claims: &[u8]) -> Vec<u8> {
-        sealed(self.0.first().map_or(&*WITHOUT_SECRET, |key| &key.tickets), claims)
+        sealed(self.secrets.first().map_or(&*WITHOUT_SECRET, |key| &key.tickets), claims)
     }
 
     /// The content of a ticket, without its signature. `None` if the signature is not valid.
     pub(crate) fn open_ticket<'t>(&self, ticket: &'t [u8]) -> Option<&'t [u8]> {
-        match &*self.0 {
-            [] => opened(&WITHOUT_SECRET, ticket),
-            keys => keys.iter().find_map(|key| opened(&key.tickets, ticket)),
-        }
+        let public = self.accepts_unsigned().then(|| &*WITHOUT_SECRET);
+        self.secrets.iter().map(|key| &key.tickets).chain(public).find_map(|key| opened(key, ticket))
     }
 
     /// Like a ticket, but there is no token without a secret.
     pub(super) fn seal_token(&self, scope: &[u8]) -> Option<Vec<u8>> {
-        Some(sealed(&self.0.first()?.tokens, scope))
+        Some(sealed(&self.secrets.first()?.tokens, scope))
     }
 
     pub(super) fn open_token<'t>(&self, token: &'t [u8]) -> Option<&'t [u8]> {
-        self.0.iter().find_map(|key| opened(&key.tokens, token))
+        self.secrets.iter().find_map(|key| opened(&key.tokens, token))
     }
 
     /// Signs an envelope, and appends the signature.
@@ -125,12 +146,11 @@ impl Keys {
 
     /// The envelope without its signature. `None` if the signature is not valid.
     pub(crate) fn open(&self, function: &str, wire: &Bytes) -> Option<Bytes> {
-        if self.0.is_empty() {
-            return Some(wire.clone());
+        let length = wire.len().saturating_sub(TAG);
+        if self.is_signed(function, &wire[..length], &wire[length..]) {
+            return Some(wire.slice(..length));
         }
-        let length = wire.len().checked_sub(TAG)?;
-        let (envelope, proof) = (wire.slice(..length), &wire[length..]);
-        self.accept(function, &envelope, proof).then_some(envelope)
+        self.accepts_unsigned().then(|| wire.clone())
     }
 }
 
@@ -165,7 +185,13 @@ impl FromStr for Keys {
     type Err = NoSecret;
 
     fn from_str(text: &str) -> Result<Self, NoSecret> {
-        let secrets = text.split(',').map(str::trim).filter(|secret| !secret.is_empty());
+        let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+        let (none, secrets): (Vec<_>, Vec<_>) = entries.partition(|entry| *entry == NONE);
+        let lists_none = !none.is_empty();
+        if lists_none && secrets.is_empty() {
+            return Err(NoSecret);
+        }
+
         let key = |secret: &str| {
             let digits = secret.len() == SECRET_DIGITS && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
             if !digits {
@@ -183,13 +209,13 @@ impl FromStr for Keys {
                 tokens: derived(OF_TOKENS),
             })
         };
-        Ok(Keys(secrets.map(key).collect::<Result<_, _>>()?))
+        Ok(Keys { secrets: secrets.into_iter().map(key).collect::<Result<_, _>>()?, lists_none })
     }
 }
 
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} secrets", self.0.len())
+        write!(f, "{} secrets", self.len())
     }
 }
 
@@ -276,10 +302,10 @@ mod tests {
 
     #[test]
     fn a_secret_is_whole_and_never_shown() {
-        for text in ["abc", &"g".repeat(64), &"a".repeat(63)] {
+        for text in ["abc", "none", &"g".repeat(64), &"a".repeat(63)] {
             assert_eq!(text.parse::<Keys>().unwrap_err(), NoSecret);
         }
-        assert!("".parse::<Keys>().unwrap().0.is_empty());
+        assert!("".parse::<Keys>().unwrap().is_empty());
         assert_eq!(format!("{:?}", keys(&["a"])), "1 secrets");
     }
 }

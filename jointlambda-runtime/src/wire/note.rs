@@ -29,6 +29,9 @@ pub(crate) struct Note {
     /// Beside a term: its [`context`](Term::context).
     #[serde(rename = "c", skip_serializing_if = "Context::is_empty")]
     pub(crate) context: Context,
+    /// Beside a term: its [`is_rewound`](Term::is_rewound).
+    #[serde(rename = "rw", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_rewound: bool,
     /// For a run of a workflow with `cleanup`.
     #[serde(rename = "x", skip_serializing_if = "Option::is_none")]
     pub(crate) cleanup: Option<Box<Cleanup>>,
@@ -47,12 +50,18 @@ pub(crate) struct Note {
     /// For a run: whether its creator has no functions, and has left its first calls to a sweep.
     #[serde(rename = "u", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unsent: bool,
-    /// For a run of a series: whether its workflow has `series = "hold"`.
+    /// For a run of a series: whether its workflow lacks `series = "restart"`.
     #[serde(rename = "h", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_hold: bool,
+    /// For a run: whether its client has had the checks of values, so that these may fail the run.
+    #[serde(rename = "z", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_value_checks: bool,
     /// For a detached run with a long deadline: it leaves a tombstone when it is removed.
     #[serde(rename = "n", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_started_by_workflow: bool,
+    /// For a run with a lock file: the length of its default deadline, or 0 if a deadline was stated. A move may lengthen the former.
+    #[serde(rename = "dl", skip_serializing_if = "Option::is_none")]
+    pub(crate) default_deadline_ms: Option<u64>,
     /// For a run that a repair or a fork has made.
     #[serde(rename = "e", skip_serializing_if = "Option::is_none")]
     pub(crate) repaired: Option<Box<Repaired>>,
@@ -107,12 +116,19 @@ pub(crate) struct OuterStep {
 impl Note {
     /// The note for content with this term.
     pub(crate) fn of(term: &Term) -> Self {
-        Note { parent_deadline: term.parent_deadline, context: term.context.clone(), ..Note::default() }
+        Note::default().with(term)
+    }
+
+    /// This note, for content with this term.
+    pub(crate) fn with(self, term: &Term) -> Self {
+        let Term { parent_deadline, is_rewound, .. } = *term;
+        Note { parent_deadline, context: term.context.clone(), is_rewound, ..self }
     }
 
     /// Completes the term of the content.
     pub(crate) fn complete(&self, term: Term) -> Term {
-        Term { parent_deadline: self.parent_deadline, context: self.context.clone(), ..term }
+        let Note { parent_deadline, is_rewound, .. } = *self;
+        Term { parent_deadline, context: self.context.clone(), is_rewound, ..term }
     }
 
     /// Whether the content came with the same JSON as a request.

@@ -72,12 +72,23 @@ pub struct Term {
     /// It is stored in a note, too.
     #[serde(skip)]
     pub context: Context,
+    /// Set after a repair has gone back, in all later runs of the key. Their calls have ids of their own, because the same node
+    /// may now get other arguments. It is stored in a note, too.
+    #[serde(skip)]
+    pub is_rewound: bool,
 }
 
 impl Term {
     /// The term of a first run that has no parent.
     pub fn new(started_at: Timestamp, deadline: Timestamp) -> Self {
-        Term { started_at, deadline, origin: None, parent_deadline: None, context: Context::default() }
+        Term {
+            started_at,
+            deadline,
+            origin: None,
+            parent_deadline: None,
+            context: Context::default(),
+            is_rewound: false,
+        }
     }
 
     /// The deadline from which the expiry of the run's rows counts.

@@ -13,6 +13,10 @@ use super::keys::Keys;
 /// Lets scanners for secrets recognise a token.
 const PREFIX: &str = "jlt_";
 
+/// Begins the entry among the workflows of a scope that names its stage. No workflow has such a name. Workers of an earlier release
+/// would refuse a token with a new field, and they may run beside those of this release.
+const STAGE: char = '@';
+
 /// A kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -80,6 +84,19 @@ impl Scope {
 
 #[doc(hidden)]
 impl Scope {
+    /// Only for the deployments of this stage, or for those without a stage.
+    #[must_use]
+    pub fn only_stage(mut self, stage: Option<&str>) -> Self {
+        self.workflows.push(format!("{STAGE}{}", stage.unwrap_or_default()));
+        self
+    }
+
+    /// A token of an earlier release names no stage, and stays valid until it expires.
+    pub fn is_for_stage(&self, stage: Option<&str>) -> bool {
+        let mut named = self.workflows.iter().filter_map(|name| name.strip_prefix(STAGE));
+        named.all(|named| named == stage.unwrap_or_default())
+    }
+
     /// The token. `None` without a secret.
     pub fn sign(&self, keys: &Keys) -> Option<String> {
         Some(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(keys.seal_token(&serde_json::to_vec(self).ok()?)?)))

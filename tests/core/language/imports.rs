@@ -476,3 +476,40 @@ fn constants_count_in_the_time_of_a_line() {
 fn constants_that_no_cloud_offers_are_refused() {
     constants::TooLong::definition();
 }
+
+/// The hook for mocks uses each parameter.
+#[deny(unfulfilled_lint_expectations)]
+#[jointlambda::function]
+async fn keep(number: u32, #[expect(unused_variables, reason = "as in plain Rust")] spare: u32) -> u32 {
+    number
+}
+
+#[tokio::test]
+async fn a_parameter_may_expect_to_be_unused() {
+    assert_eq!(keep(1, 2).await, 1);
+}
+
+/// Has the hidden macro of one function, and another function of the same name.
+mod mixed {
+    pub(super) use super::billing::*;
+
+    pub(super) async fn double(number: u64) -> u64 {
+        number
+    }
+}
+
+#[jointlambda::workflow_mod]
+mod mistaken {
+    use super::clouds::HOME;
+
+    #[workflow]
+    pub(crate) async fn run() -> u64 {
+        super::mixed::double(1).await
+    }
+}
+
+#[test]
+#[should_panic = "mixed::double` hides the `#[function]` of the same name"]
+fn a_plain_function_does_not_get_the_keys_of_one_that_it_hides() {
+    mistaken::Run::definition();
+}

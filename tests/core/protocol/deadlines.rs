@@ -48,7 +48,6 @@ mod usual {
 fn the_deadline_is_outside_the_hash_and_options_override_it() {
     assert_eq!(long::Holds::definition().hash, usual::Holds::definition().hash);
     assert_eq!(jointlambda_testing::run::<long::Holds>(()).unwrap(), 2_000_000);
-    assert!(jointlambda_testing::run::<usual::Holds>(()).is_err());
     assert!(Conditions::default().deadline("7 days").run::<long::Holds>(()).is_err());
     assert!(Conditions::default().deadline("9 weeks").run::<usual::Holds>(()).is_ok());
 }

@@ -204,9 +204,9 @@ fn arguments_that_do_not_come_back_as_they_were_are_found() {
         assert_eq!(clouds.run("loud", "ABC".to_owned()).await.unwrap(), 3);
         let Err(EmbeddedError::Run(RunError::Failed(failure))) = clouds.run("soft", "abc".to_owned()).await
         else {
-            panic!("in a debug build it fails")
+            panic!("the run fails")
         };
-        let cause = "failed to keep the arguments of `length`: a `Deserialize` gives another value than was serialised";
+        let cause = "failed to keep the arguments of `length`: a `Loud` is restored as another value";
         assert!(failure.cause.contains(cause), "{failure}");
     });
 }

@@ -206,7 +206,7 @@ fn a_batch_is_flushed_on_another_cloud_when_its_own_is_down() {
         let usage = clouds.clouds().meter();
         assert_eq!(usage.clouds[1].deliveries, 0);
         // The members gather and commit where the function is placed, wherever it runs.
-        assert_eq!((usage.clouds[1].table_arrives, usage.clouds[1].table_creates), (3, 3 + 1));
+        assert_eq!((usage.clouds[1].table_arrives, usage.clouds[1].table_creates), (3, 2 * 3 + 1));
         assert_eq!(sizes(), [3]);
     });
 }

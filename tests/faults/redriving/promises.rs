@@ -164,10 +164,10 @@ fn a_run_that_was_not_ended_in_time_is_redriven_with_a_deadline_of_its_own() {
 }
 
 #[test]
-fn a_redriven_run_does_not_outlive_what_leads_to_it() {
+fn a_late_redrive_keeps_what_leads_to_its_run() {
     let options = unfused::options();
     let hour = Duration::from_secs(3600);
-    for (left, goes_on) in [(24 * hour, true), (3 * hour, false), (hour, false)] {
+    for (left, goes_on) in [(24 * hour, true), (3 * hour, true), (hour, false)] {
         CALLS.take();
         BROKEN.set(true);
         virtual_time(0, async {

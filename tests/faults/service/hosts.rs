@@ -236,10 +236,7 @@ impl Hosts {
         let retention = if self.setup.has_quiet_months() { 25 * RETENTION } else { RETENTION };
         let options = Options::default().fusion(fusion).retention(retention);
         // A parent finds its children by their types, and those do not have the lock files of this release.
-        let with_child = |options: Options, child: &AnyWorkflow| {
-            let deadline = Options::default().deadline_of(child.definition);
-            options.child(child.definition, deadline)
-        };
+        let with_child = |options: Options, child: &AnyWorkflow| options.child(child.definition, None);
         let options = self.releases[release][Kind::Credit as usize..].iter().fold(options, with_child);
         if self.setup.stores_deltas { options.stores_deltas() } else { options }
     }

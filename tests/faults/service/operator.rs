@@ -136,6 +136,9 @@ impl Operator {
         self.known.redrives += 1;
         let run = client.run_id(&self.key());
         let redriven = repeat!(client.redrive_upgraded(&run), RedriveError::Fault(_));
+        if matches!(redriven, Err(RedriveError::UnknownOutcome { .. })) {
+            self.repeat_charge(client).await;
+        }
         if !matches!(self.status(client).await, Ok(Status::Cancelled)) {
             self.known.cancelled = None;
         }

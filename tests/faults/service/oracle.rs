@@ -29,7 +29,7 @@ pub(crate) enum Promise {
     Value,
     /// Each call of the direct call was made, and always with the same id.
     Effects,
-    /// An `at_most_once` function runs again only after a redrive.
+    /// An `at_most_once` function runs again only if the operator names it.
     AtMostOnce,
     /// Of a signal and a timer in a `select!`, the one that was ready first wins.
     FirstReadyWins,
@@ -107,6 +107,8 @@ pub(crate) struct Known {
     pub(crate) cancelled: Option<Instant>,
     /// How often a redrive was requested.
     pub(crate) redrives: usize,
+    /// How often the operator has asked to repeat the `at_most_once` call.
+    pub(crate) repeated_charges: usize,
     /// The features that it has met while it was open.
     pub(crate) met: BTreeSet<&'static str>,
     pub(crate) conversation: Conversation,
@@ -180,8 +182,10 @@ impl Known {
             let late = all.iter().filter(|one| one.began > time && is_counted(one));
             late.map(|one| &one.call_id).collect::<BTreeSet<_>>().len()
         };
-        let (charges, redrives) = (all.iter().filter(|one| one.function == "charge").count(), self.redrives);
-        self.expect(charges <= 1 + redrives, Promise::AtMostOnce, || format!("it charged {charges} times"));
+        let charges = all.iter().filter(|one| one.function == "charge").count();
+        self.expect(charges <= 1 + self.repeated_charges, Promise::AtMostOnce, || {
+            format!("it charged {charges} times")
+        });
         let is_of_meter = |one: &Execution| one.function == "measure";
         // The next run of a series makes calls of its own.
         if let Some(cancelled) = self.cancelled.filter(|_| kind != Kind::Talk) {

@@ -31,6 +31,9 @@ pub(crate) enum Edit {
     Child,
 }
 
+/// How the reason of a repair begins that only repeats a call.
+const REPEAT: &str = "repeat";
+
 /// The requests that have taken effect.
 #[derive(Default)]
 pub(crate) struct Repairs {
@@ -111,6 +114,17 @@ impl Operator {
         }
     }
 
+    /// Redrives a run whose `at_most_once` call has no outcome.
+    pub(crate) async fn repeat_charge(&mut self, client: &Client) {
+        self.known.repeated_charges += 1;
+        let why = format!("{REPEAT} {}", self.known.repeated_charges);
+        let repair = Repair::because(why).upgrading().repeat("charge");
+        _ = repeat!(
+            client.repair(&client.run_id(&self.key()), &repair, RepairMode::Apply),
+            RepairError::Fault(_)
+        );
+    }
+
     /// Sets a variable to the value that it has. That still moves or redrives the run.
     async fn repair_nothing(&mut self, client: &Client) {
         self.known.redrives += 1;
@@ -153,6 +167,7 @@ impl Operator {
                 .unwrap();
         let mut recorded =
             Vec::from_iter(report.repairs.into_iter().filter(|one| one.is_applied).map(|one| one.why));
+        recorded.retain(|why| !why.starts_with(REPEAT));
         let mut applied = Vec::from_iter(self.known.repairs.applied.iter().map(|edit| format!("{edit:?}")));
         [&mut recorded, &mut applied].into_iter().for_each(|all| all.sort());
         self.known

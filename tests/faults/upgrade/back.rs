@@ -13,6 +13,7 @@ use crate::upgrade::{
 
 thread_local! {
     static IS_FIXED: Cell<bool> = const { Cell::new(false) };
+    static LOSES_RESPONSE: Cell<bool> = const { Cell::new(false) };
 }
 
 /// A version that pays for three items, ships them as written, and saves how that has ended.
@@ -159,8 +160,46 @@ fn it_needs_no_lock_file() {
     World::run(&[AnyWorkflow::of::<without_lock::Run>()], async |world| {
         fail(world).await;
         let done = world.repair(0, &back_to("shipment")).await.unwrap();
-        assert!(done.warnings[0].contains("keep their ids"));
         assert_eq!(world.outcome().await, "[0, 1, 2]");
-        assert_eq!(effects().len(), 4);
+        assert_eq!(effects()[3..], ["save", "save"]);
+        assert!(done.warnings.is_empty(), "{:?}", done.warnings);
+    });
+}
+
+version!(saves_without_lock {
+    #[workflow]
+    pub(crate) async fn run() -> Result<String, String> {
+        let shipped = ship().await;
+        sleep("2m").await;
+        save(shipped.is_ok()).await?;
+        note(&format!("mail {}", shipped.is_ok())).await;
+        shipped
+    }
+
+    #[function]
+    async fn ship() -> Result<String, String> {
+        crate::upgrade::world::effect("ship");
+        if super::IS_FIXED.get() { Ok("shipped".to_owned()) } else { Err("no courier".to_owned()) }
+    }
+
+    /// Fails after its effect.
+    #[function]
+    async fn save(is_shipped: bool) -> Result<(), String> {
+        crate::upgrade::world::effect(format!("save {is_shipped}"));
+        if super::LOSES_RESPONSE.take() { Err("no response".to_owned()) } else { Ok(()) }
+    }
+});
+
+#[test]
+fn without_a_lock_file_later_calls_get_new_ids_and_a_redrive_keeps_those() {
+    World::run(&[AnyWorkflow::of::<saves_without_lock::Run>()], async |world| {
+        fail(world).await;
+        LOSES_RESPONSE.set(true);
+        world.repair(0, &back_to("ship")).await.unwrap();
+        assert_eq!(world.outcome().await, "no response");
+
+        world.clients[0].redrive(&world.run).await.unwrap();
+        assert_eq!(world.outcome().await, "shipped");
+        assert_eq!(effects(), ["ship", "save false", "mail false", "save true", "mail true"]);
     });
 }

@@ -342,3 +342,20 @@ fn a_hash_map_can_be_set_although_its_order_differs_each_time() {
         );
     });
 }
+
+version!(capped {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run(cap: Option<f64>) -> String {
+        sleep("1h").await;
+        format!("{cap:?}")
+    }
+});
+
+#[test]
+fn an_infinity_is_not_set_as_none() {
+    World::run(&released!(capped), async |world| {
+        world.start(0, Some(1.5)).await;
+        let refusal = world.repair(0, &Repair::because("why").set("cap", Some(f64::INFINITY))).await;
+        assert!(refusal.unwrap_err().contains("an infinity"));
+    });
+}

@@ -20,10 +20,12 @@ use jointlambda_test_support::{
 
 const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");
 
-/// Runs the binaries of this package, which are compiled from the same blocks. Its unit tests are the tutorial's.
+/// Runs the binaries of this package, which are compiled from the same blocks. Its unit tests are the tutorial's. The binaries use the
+/// lock file of the new package.
 const PREBUILT: &str = r#"
 [[ $1 == jointlambda ]] && exec "$BINARIES/cargo-jointlambda" "$@"
 [[ $1 == run ]] || exit 0
+export JOINTLAMBDA_LOCK_FOLDER=$PWD
 binary=orders
 while (($#)) && [[ $1 != -- ]]; do [[ $1 == orders-server ]] && binary=$1; shift; done
 exec -a "$binary" "$BINARIES/guide-$binary" "${@:2}""#;

@@ -74,13 +74,28 @@ fn a_workflow_that_joins_an_application_keeps_its_store() {
 fn commands_cover_a_child_that_the_application_does_not_name() {
     let directory = tempfile::tempdir().unwrap();
     let store = directory.path().to_str().unwrap();
-    let family = |words: &[&str]| run("family", &[words, &["--store", store]].concat());
+    let locks = tempfile::tempdir().unwrap();
+    let with_locks = |words: &[&str]| {
+        finish(spawn(command("family").env("JOINTLAMBDA_LOCK_FOLDER", locks.path()).args(words)), b"")
+    };
+    let family = |words: &[&str]| with_locks(&[words, &["--store", store]].concat());
+
+    // Without a file to fill, the child's version stays unrecorded.
+    let refused = family(&["run", "whole"]);
+    assert!(refused.error().contains("does not record this version of `part`"), "{refused:?}");
+
+    let lock = locks.path().join("part.lock");
+    std::fs::write(&lock, "").unwrap();
     assert_eq!(family(&["run", "whole"]).code, Some(1));
+    assert_eq!(with_locks(&["lock", "--check"]).code, Some(0));
+
     let list = family(&["list", "part", "--all", "--json"]).json();
     assert_eq!(list["runs"][0]["error"], "sold out", "{list}");
     assert!(family(&["list", "--all"]).stdout.contains("part"));
     assert!(family(&["run", "part"]).error().contains("name it in `app!`"));
-    for stale in [run("family", &["lock", "--check"]), family(&["upgrade"]), family(&["upgrade", "whole"])] {
+
+    std::fs::write(&lock, "").unwrap();
+    for stale in [with_locks(&["lock", "--check"]), family(&["upgrade"]), family(&["upgrade", "whole"])] {
         assert!(stale.error().contains("run `lock`"), "{stale:?}");
     }
     assert!(family(&["upgrade", "monday"]).error().contains("name the workflow first"));

@@ -115,3 +115,50 @@ fn a_refusal_names_its_line_or_its_field_and_an_ignored_field_gets_a_warning() {
     let stderr = said(r#"{ "name": "ada", "times": 1, "dry_run": true }"#);
     assert!(stderr.contains("warning: the input has `dry_run`"), "{stderr}");
 }
+
+/// The keys that `list` prints for a store.
+fn keys_in(program: &str, store: &str, flags: &[&str]) -> Vec<Value> {
+    let list = run(program, &[&["list", "--all", "--json", "--store", store], flags].concat()).json();
+    list["runs"].as_array().unwrap().iter().map(|run| run["key"].clone()).collect()
+}
+
+fn deliver(program: &str, store: &str, event: &Value) {
+    let ran = run_with(program, &["run", "--event", "-", "--store", store], event.to_string().as_bytes());
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}
+
+#[test]
+fn the_run_of_an_upload_has_its_tag_also_if_the_event_was_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = folder.path().to_str().unwrap();
+
+    let object = json!({ "key": "in/new.pdf", "size": 5, "eTag": "1", "sequencer": "1" });
+    let part = json!({ "bucket": { "name": "b" }, "object": object });
+    let record = json!({ "eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": part });
+    deliver(SCANNER, store, &json!({ "Records": [record] }));
+    assert_eq!(keys_in(SCANNER, store, &["--tag", "object=in/new.pdf"]).len(), 1);
+
+    let key = "s3-8589026d6933679c5003b72b86101048";
+    let input = json!({ "bucket": "scans", "key": "in/kept.pdf", "size": 5, "etag": "b1" });
+    deliver(SCANNER, store, &json!({ "key": key, "input": input, "reason": "it does not fit" }));
+    assert_eq!(keys_in(SCANNER, store, &["--tag", "object=in/kept.pdf"]), [key]);
+    assert!(keys_in(SCANNER, store, &["--tag", "object=in/new.pdf"]) != [key]);
+}
+
+#[test]
+fn a_notification_is_one_run_of_a_workflow_without_parameters() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = folder.path().to_str().unwrap();
+    let of_sns = |id| json!({ "Type": "Notification", "MessageId": id, "TopicArn": "t", "Message": "go" });
+
+    for _ in 0..2 {
+        deliver(TICKER, store, &json!({ "Records": [{ "EventSource": "aws:sns", "Sns": of_sns("n-1") }] }));
+    }
+    assert_eq!(keys_in(TICKER, store, &[]), ["sns-n-1"]);
+
+    // An earlier release has named this run after the message of the queue.
+    assert_eq!(run(TICKER, &["run", "--id", "sqs-7", "--store", store]).code, Some(0));
+    let record = json!({ "eventSource": "aws:sqs", "messageId": "7", "body": of_sns("n-2").to_string() });
+    deliver(TICKER, store, &json!({ "Records": [record] }));
+    assert_eq!(keys_in(TICKER, store, &[]).len(), 2);
+}

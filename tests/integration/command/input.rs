@@ -105,3 +105,15 @@ fn unknown_flags_and_values_are_errors() {
     assert!(run(ANSWER, &["graph", "--format", "png"]).error().contains("text, mermaid, dot, svg"));
     assert!(run(ANSWER, &["run", "--id", ""]).error().contains("has 1 to 256 bytes"));
 }
+
+#[test]
+fn an_unknown_field_is_refused_where_a_default_value_would_take_its_place() {
+    for input in [r#"{"scan": {"key": "a"}}"#, r#"{"key": "a", "dryrun": true}"#] {
+        let ran = run(SCANNER, &["run", "--input", input]);
+        assert!(ran.error().contains("default value") && ran.error().contains("`dry_run`"), "{ran:?}");
+    }
+
+    for input in [r#"{"key": "a"}"#, r#"{"key": "a", "dry_run": false, "trace": 1}"#] {
+        assert_eq!(run(SCANNER, &["run", "--json", "--input", input]).json()["result"], "a false");
+    }
+}

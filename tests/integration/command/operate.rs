@@ -363,5 +363,44 @@ fn a_local_run_has_the_timeouts_of_the_packages_settings() {
     assert!(ran.code == Some(2) && ran.stderr.contains("split was still running after"), "{ran:?}");
 
     let ran = run_with_settings("functions.split.timeout = '20 days'");
-    assert!(ran.code == Some(0) && ran.stderr.contains("are not applied: `split` may take"), "{ran:?}");
+    assert!(ran.error().contains("`split` may take"), "{ran:?}");
+}
+
+#[test]
+fn a_local_run_has_the_deadline_of_the_packages_settings_unless_a_flag_names_one() {
+    let package = tempfile::tempdir().unwrap();
+    std::fs::write(package.path().join("jointlambda.toml"), "deadline = '50ms'").unwrap();
+    let run_with = |flags: &[&str]| {
+        let words = ["run", "--input", r#"{"pages": ["a"], "pause_ms": 300}"#];
+        finish(spawn(command(WORD_COUNT).args(words).args(flags).current_dir(&package)), b"")
+    };
+
+    let ran = run_with(&[]);
+    assert!(ran.code == Some(2) && ran.stderr.contains("the run had not ended"), "{ran:?}");
+    assert_eq!(run_with(&["--deadline", "1h"]).code, Some(0));
+}
+
+#[test]
+fn a_key_needs_a_place_in_a_package_with_a_deployment() {
+    let deployment = "[clouds.AWS]\ntable = 'runs'\nbucket = 'runs'";
+    for (file, settings, is_deployed) in [
+        ("jointlambda.toml", deployment, true),
+        ("jointlambda.prod.toml", deployment, true),
+        ("jointlambda.toml", "retention = '9d'", false),
+    ] {
+        let package = tempfile::tempdir().unwrap();
+        std::fs::write(package.path().join(file), settings).unwrap();
+        let run_with = |flags: &[&str]| {
+            let words = ["run", "--input", r#"{"pages": ["a"], "pause_ms": 0}"#];
+            finish(spawn(command(WORD_COUNT).args(words).args(flags).current_dir(&package)), b"")
+        };
+
+        let ran = run_with(&["--id", "order-17"]);
+        match is_deployed {
+            true => assert!(ran.error().contains("`--store`"), "{ran:?}"),
+            false => assert_eq!(ran.code, Some(0), "{ran:?}"),
+        }
+        assert_eq!(run_with(&["--id", "order-17", "--store", "runs"]).code, Some(0));
+        assert_eq!(run_with(&[]).code, Some(0));
+    }
 }

@@ -177,11 +177,11 @@ fn counts_first_and_changes_each_run_of_a_filter_once() {
 }
 
 #[test]
-fn skips_a_sleep_and_warns_of_a_deadline_before_its_end() {
+fn skips_a_sleep_and_refuses_a_deadline_before_its_end() {
     let input = json!({ "customer": "ada", "plan": "sleep" }).to_string();
     let skipped = |flags: &[&str]| run(ORDERS, &[&["run", "--skip-time", "--input", &input], flags].concat());
     let whole = skipped(&[]);
     assert!(whole.stdout.contains(" has returned, 24 h ") && !whole.stderr.contains("warning"), "{whole:?}");
     let cut = skipped(&["--deadline", "1h"]);
-    assert!(cut.stderr.starts_with("warning: a run fails if it gets to its wait of 1d"), "{cut:?}");
+    assert!(cut.error().contains("would fail in its waits of 1d, because its deadline is 1h"), "{cut:?}");
 }

@@ -133,8 +133,8 @@ fn an_answer_that_does_not_count_is_refused_in_a_line() {
     let mut ended = Waits::start_in(answered.directory.clone(), "ended");
     ended.kill();
     assert_eq!(ended.with(&["cancel", "ended"], "").code, Some(0));
-    // Its process died before its deadline of seven days, so nothing has ended the run.
-    let late = Waits::left_in(answered.directory.clone(), "late", &["169"]);
+    // Its process died before its deadline of a year, so nothing has ended the run.
+    let late = Waits::left_in(answered.directory.clone(), "late", &["8761"]);
 
     let first = if answered.ticket.starts_with('A') { "B" } else { "A" };
     let altered = format!("{first}{}", &answered.ticket[1..]);
@@ -174,7 +174,7 @@ fn a_run_that_skips_time_gets_no_answer() {
     let ran = run(ASKING, &["run", "--skip-time", "--input", &file]);
     assert_eq!(ran.code, Some(2), "{ran:?}");
     assert!(ran.stderr.contains("note: waits take no time, and no signal can arrive"), "{ran:?}");
-    assert!(ran.stderr.contains("7 days after its start, and no signal had come"), "{ran:?}");
+    assert!(ran.stderr.contains("365 days after its start, and no signal had come"), "{ran:?}");
     assert!(ran.stdout.contains("without its waits the run took "), "{ran:?}");
 
     let stored = run(ASKING, &["run", "--skip-time", "--input", &file, "--store", "runs"]);

@@ -10,7 +10,10 @@ pub mod mailer;
 pub mod office;
 pub mod orders;
 pub mod readme;
+pub mod scanner;
 pub mod tally;
+pub mod ticker;
+pub mod transfer;
 pub mod trip;
 pub mod word_count;
 pub mod word_count_2;
@@ -31,7 +34,10 @@ fn main() -> ExitCode {
         "monte-carlo" => readme::MAIN,
         "office" => office::MAIN,
         "orders" => orders::MAIN,
+        "scanner" => scanner::MAIN,
         "tally" => tally::MAIN,
+        "ticker" => ticker::MAIN,
+        "transfer" => transfer::MAIN,
         "trip" => trip::MAIN,
         "word_count" => word_count::MAIN,
         "word_count_2" => word_count_2::MAIN,

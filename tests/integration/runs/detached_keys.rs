@@ -29,7 +29,7 @@ mod workflows {
         format!("{late:?}")
     }
 
-    #[workflow(child)]
+    #[workflow(child, deadline = "7d")]
     pub(super) async fn reminder() {
         let mut texts = TEXTS.open();
         let text = texts.next().await;
@@ -62,7 +62,7 @@ fn the_key_of_a_detached_run_is_taken_until_that_run_expires() {
     let kept = ("Err(Ended)", &["mail(1)"][..]);
     let expired = ("Err(NoSuchRun)", &["mail(1)", "mail(3)"][..]);
 
-    // By default a run expires a little over 18 days after its start.
+    // With the default retention, such a run expires a little over 18 days after its start.
     for (hours, (late, mails)) in [(24, kept), (18 * 24 + 1, kept), (18 * 24 + 3, expired)] {
         let conditions = Conditions::default();
 

@@ -201,16 +201,16 @@ fn an_upload_arrives_with_its_name_from_every_source() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_run_of_an_upload_is_tagged_with_the_end_of_its_name() {
+async fn the_run_of_an_upload_is_found_by_its_whole_name() {
     let long = "猫".repeat(300) + ".avi";
 
     for name in NAMES.map(|(name, _)| name).into_iter().chain([long.as_str()]) {
         let deployment = Deployment::<Store>::new(&Schedule::default());
         deployment.receive(&created(name, "01"), "request").await.unwrap();
 
-        let found = deployment.harness.client.find(&Filter::default(), 1).await.unwrap();
-        let tagged = found.runs[0].tags.first().and_then(|tag| tag.strip_prefix("object=")).unwrap();
-        assert!(tagged == name || name == long && name.ends_with(tagged) && tagged.len() > 100, "{tagged}");
+        let mut filter = Filter::default();
+        filter.tags.push(format!("object={name}"));
+        assert_eq!(deployment.harness.client.find(&filter, 1).await.unwrap().runs.len(), 1, "{name}");
     }
 }
 

@@ -56,3 +56,35 @@ async fn a_run_that_has_left_its_filter_is_not_changed_and_its_error_is_found_as
     (filter.conditions, filter.error) = (Vec::new(), "bank said #".to_owned());
     assert_eq!(client.find(&filter, 9).await.unwrap().runs[0].error.as_deref(), Some("the bank said 51"));
 }
+
+mod tagging {
+    use super::*;
+
+    jointlambda::workflow! {
+        const AWS: Cloud = Cloud::aws("us-east-1");
+
+        #[workflow]
+        async fn crawl(url: String) {
+            fetch(url).await
+        }
+
+        #[function]
+        async fn fetch(url: String) {
+            jointlambda::tag("url", url);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_tag_finds_its_run_and_no_other() {
+        let harness = deploy::<Crawl>(&Schedule::default());
+        let url = |key: &str| format!("{0}/{key}/{0}", "猫".repeat(100));
+        for key in ["a", "b"] {
+            harness.client.run(key, url(key)).await.unwrap();
+        }
+
+        let mut filter = Filter::default();
+        filter.tags.push(format!("url={}", url("b")));
+        let found = harness.client.find(&filter, 9).await.unwrap().runs;
+        assert_eq!(Vec::from_iter(found.iter().map(|run| &run.key)), ["b"]);
+    }
+}

@@ -62,7 +62,7 @@ mod workflows {
     }
 
     /// Ends as soon as no message is there.
-    #[workflow]
+    #[workflow(series = "restart")]
     pub(crate) async fn drain() -> Result<u32, String> {
         let (mut pings, mut notes) = (PINGS.open(), NOTES.open());
         while let Some(ping) = pings.next_or_close().await {
@@ -73,7 +73,7 @@ mod workflows {
         Ok(0)
     }
 
-    #[workflow]
+    #[workflow(series = "restart")]
     pub(crate) async fn filler() {
         let mut sizes = SIZES.open();
         for _ in 0..9 {
@@ -82,7 +82,7 @@ mod workflows {
         }
     }
 
-    #[workflow(child, series = "restart")]
+    #[workflow(child)]
     pub(crate) async fn mistake(which: usize) {
         let mut sizes = SIZES.open();
         match which {

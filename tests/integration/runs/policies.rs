@@ -252,11 +252,9 @@ mod saga {
 #[tokio::test(start_paused = true)]
 async fn an_undo_waits_for_the_timeout_that_the_settings_give_a_child() {
     let settings = "clouds.HOME.database = 'postgres://localhost/runs'\nfunctions.reserve.timeout = '5m'";
-    let policies = jointlambda_deploy::Policies::read(settings).unwrap();
-    let options = jointlambda::Options::default()
-        .place_family(AnyWorkflow::of::<saga::Trip>(), &|name| policies.of(name));
+    let options = Deployed::by_settings(settings, AnyWorkflow::of::<saga::Trip>()).unwrap().options;
 
-    let clouds = Embedded::<saga::Trip>::new(Embedded::<saga::Trip>::config(), options.unwrap()).unwrap();
+    let clouds = Embedded::<saga::Trip>::new(Embedded::<saga::Trip>::config(), options).unwrap();
     let run = clouds.client().start("trip", ()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
     clouds.client().cancel(&run).await.unwrap();

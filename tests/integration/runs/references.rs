@@ -1,6 +1,7 @@
 //! What points at a run keeps the run from its early removal, and goes with its purge.
 
 use std::{
+    cell::Cell,
     collections::BTreeSet,
     sync::{Arc, Mutex},
     time::Duration,
@@ -23,7 +24,7 @@ use jointlambda_runtime::{
     untyped::AnyWorkflow,
 };
 use jointlambda_testkit::layer::{self, Layer, Result};
-use tokio::time::sleep;
+use tokio::{sync::Notify, time::sleep};
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -165,6 +166,45 @@ mod marking {
     }
 }
 
+#[jointlambda::workflow_mod]
+mod texts {
+    use jointlambda::prelude::*;
+
+    const HOME: Cloud = Cloud::server("home");
+
+    #[workflow]
+    pub(crate) async fn batched(text: String) -> usize {
+        length(text).await
+    }
+
+    /// The value of its first call is an object.
+    #[workflow]
+    pub(crate) async fn suspended(text: String) -> usize {
+        length(inflate(text).await).await
+    }
+
+    #[function(batch(size = 4, wait = "1s"))]
+    async fn length(texts: Vec<String>) -> Vec<usize> {
+        texts.iter().map(String::len).collect()
+    }
+
+    #[function]
+    async fn inflate(text: String) -> String {
+        super::RESUMED.notified().await;
+        text.repeat(100_000)
+    }
+}
+
+const MARKER: &str = "Zebediah";
+
+/// Ends the call of `inflate`.
+static RESUMED: Notify = Notify::const_new();
+
+thread_local! {
+    /// How far the wall clock is ahead of the monotonic one, which stands still on a suspended machine.
+    static SUSPENDED_MS: Cell<u64> = const { Cell::new(0) };
+}
+
 static TICKETS: Mutex<Vec<(jointlambda::prelude::Ticket, String)>> = Mutex::new(Vec::new());
 
 /// A database with the workers of one release. It remembers the keys of all that is written.
@@ -238,13 +278,21 @@ fn with_lock_file(workflow: AnyWorkflow) -> Options {
     described.record(&mut file, false).unwrap();
 
     let locked = workflow.with_lock(&file.to_string()).definition;
-    Options::default().placed(locked).child(locked, Options::default().deadline_of(locked))
+    Options::default().placed(locked).child(locked, None)
 }
 
 #[derive(Clone, Default)]
 struct Written(Arc<Mutex<(BTreeSet<RowKey>, BTreeSet<ObjectKey>)>>);
 
 impl Layer for Written {
+    fn now(&self, beneath: &Backend) -> u64 {
+        beneath.table.now() + SUSPENDED_MS.get()
+    }
+
+    fn known_time(&self, beneath: &Backend) -> Option<u64> {
+        Some(self.now(beneath))
+    }
+
     async fn create(
         &self,
         beneath: &Backend,
@@ -374,8 +422,6 @@ async fn only_a_series_starts_the_keys_of_its_runs() {
 
 #[tokio::test(start_paused = true)]
 async fn a_purge_leaves_no_text_of_a_series_anywhere() {
-    const MARKER: &str = "Zebediah";
-
     let (database, client) = Database::new::<marking::Customer>();
     let client = client.with_context("tenant", MARKER).tagged("by", MARKER);
     let series = client.series(MARKER).or_start((MARKER.to_owned(), true));
@@ -397,4 +443,73 @@ async fn a_purge_leaves_no_text_of_a_series_anywhere() {
 
     assert_eq!(series.purge().await.unwrap(), 2);
     assert_eq!(database.search(MARKER).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_purge_leaves_no_member_of_a_batch() {
+    let (database, client) = Database::new::<texts::Batched>();
+    let purged = client.start("purged", MARKER.to_owned()).await.unwrap();
+    let kept = client.start("kept", "other".to_owned()).await.unwrap();
+    database.pass_days(2).await;
+
+    client.purge(&purged).await.unwrap();
+    assert_eq!(database.search(MARKER).await, [""; 0]);
+    assert_eq!(client.result(&kept).await.unwrap(), 5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_purge_leaves_no_tag_of_a_repeated_start() {
+    let (database, client) = Database::new::<texts::Batched>();
+    let client = client.tagged("customer", MARKER);
+    for _ in 0..3 {
+        client.start("one", "text".to_owned()).await.unwrap();
+        database.pass_days(1).await;
+    }
+
+    client.purge(&client.run_id("one")).await.unwrap();
+    assert_eq!(database.search(MARKER).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_purge_leaves_nothing_of_a_worker_that_was_suspended() {
+    let (database, client) = Database::new::<texts::Suspended>();
+    let run = client.start("one", MARKER.to_owned()).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    client.cancel(&run).await.unwrap();
+
+    SUSPENDED_MS.set(48 * HOUR.as_millis() as u64);
+    client.purge(&run).await.unwrap();
+    RESUMED.notify_one();
+    sleep(HOUR).await;
+    assert_eq!(database.search(MARKER).await, [""; 0]);
+    assert!(!database.written.0.lock().unwrap().1.is_empty(), "the worker has stored no object");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_purged_series_takes_each_of_its_old_ids_once_more() {
+    let (database, client) = Database::new::<holding::Account>();
+    let ada = client.series("ada").or_start(0);
+
+    for _ in 0..3 {
+        for _ in 0..2 {
+            assert_eq!(ada.ask(&holding::EARN, "order-1", 100).await.unwrap(), 100);
+            database.pass_days(1).await;
+            assert_eq!(ada.ask(&holding::EARN, "order-2", 20).await.unwrap(), 120);
+            database.pass_days(1).await;
+        }
+        assert_eq!(ada.ask(&holding::EARN, "ends", 0).await.unwrap(), 120);
+        database.pass_days(2).await;
+        assert_eq!(ada.purge().await.unwrap(), 3);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_id_of_a_run_that_was_purged_alone_is_refused() {
+    let (database, client) = Database::new::<holding::Account>();
+    let ada = client.series("ada").or_start(0);
+    let first = ada.send(&holding::EARN, "order-1", 100).await.unwrap();
+    database.pass_days(2).await;
+
+    client.purge(&client.run_id(&first)).await.unwrap();
+    assert!(matches!(ada.send(&holding::EARN, "order-1", 100).await, Err(SendError::Purged)));
 }

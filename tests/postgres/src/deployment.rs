@@ -4,12 +4,20 @@ use std::time::Duration;
 
 use jointlambda::{App, Client, RunId, Workflow};
 use jointlambda_deploy::{CloudSettings, Names, on_database};
-use jointlambda_runtime::runtime::Options;
+use jointlambda_runtime::{keys::Keys, runtime::Options};
 use jointlambda_server::{Connected, Durability, Settings, Workers, backend};
 use jointlambda_test_support::{eventually, in_time};
 
 /// A time that no test lasts.
 pub const NEVER: Duration = Duration::from_secs(24 * 3600);
+
+/// The signing secret of the tests whose workflows make tickets.
+pub const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+
+/// The keys of [`SECRET`].
+pub fn signing_keys() -> Keys {
+    SECRET.parse().expect("it is a secret")
+}
 
 /// How a workflow is deployed on one database.
 pub fn deployed<W: Workflow>(address: &str) -> (CloudSettings, Names) {
@@ -26,9 +34,18 @@ pub fn connected<W: Workflow>(address: &str) -> Connected {
 
 /// A client of a workflow whose clouds are all one database.
 pub fn client<W: Workflow>(address: &str) -> Client<W> {
+    client_with(address, Keys::default())
+}
+
+/// The same, for workers with [`signing_settings`].
+pub fn signing_client<W: Workflow>(address: &str) -> Client<W> {
+    client_with(address, signing_keys())
+}
+
+fn client_with<W: Workflow>(address: &str, keys: Keys) -> Client<W> {
     let (settings, names) = deployed::<W>(address);
     let backend = backend(&settings, names).expect("it is an address");
-    Client::new(vec![backend; W::definition().clouds.len()], Options::default())
+    Client::new(vec![backend; W::definition().clouds.len()], Options::default().keys(keys))
 }
 
 /// Starts a run, as soon as the first worker has made the tables.
@@ -65,6 +82,11 @@ pub fn without_repair(address: &str) -> Settings {
 /// Workers of a test: what is lost is found soon, and the disk may forget.
 pub fn settings(address: &str) -> Settings {
     of_tests(Settings::database(address))
+}
+
+/// The same with a secret, for a workflow that makes tickets.
+pub fn signing_settings(address: &str) -> Settings {
+    settings(address).keys(signing_keys())
 }
 
 /// The same for any settings.

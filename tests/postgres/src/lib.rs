@@ -5,6 +5,7 @@ pub mod deployment;
 pub mod orders;
 pub mod tabs;
 pub mod till;
+pub mod trips;
 pub mod workflows;
 
 /// The variable that tells the helper binary which program to be.

@@ -13,6 +13,7 @@ use jointlambda_postgres_tests::{
     orders::Order,
     tabs::Tabs,
     till::{Book, Risky, Till},
+    trips::{short::Ride, trip::Trip},
     workflows::{drawn::Drawn, hazard::Hazard, sums::Sums, versions::asks},
 };
 use jointlambda_shapes::basket::Basket;
@@ -32,6 +33,7 @@ macro_rules! run {
 fn main() -> ExitCode {
     match &*env::var(PROGRAM).unwrap_or_default() {
         "asks" => run!(main!(asks::Hazard)),
+        "asks-server" => run!(serve!(asks::Hazard, server)),
         "bank-server" => run!(serve!(Bank, server)),
         "book-server" => run!(serve!(Book, server)),
         "drawn" => run!(main!(Drawn)),
@@ -40,12 +42,14 @@ fn main() -> ExitCode {
         "hazard-server" => run!(serve!(Hazard, server)),
         "orders" => run!(main!(Order)),
         "orders-server" => run!(serve!(Order, server)),
+        "ride" => run!(main!(Ride)),
         "risky-server" => run!(serve!(Risky, server)),
         "sums-server" => run!(serve!(Sums, server)),
         "tabs" => tabs(),
         "tally-server" => run!(serve!(jointlambda_trials::live::Tally, server)),
         "till" => run!(main!(Till)),
         "till-server" => run!(serve!(Till, server)),
+        "trip" => run!(main!(Trip)),
         "two-workflows" => two_workflows(),
         "verify-server" => run!(serve!(jointlambda_verify::JlVerifyApp, server)),
 

@@ -156,9 +156,7 @@ impl Parts for Losing {
     }
 
     fn options(&self, options: Options) -> Options {
-        self.family[1..]
-            .iter()
-            .fold(options, |options, child| options.child(child, Options::default().deadline_of(child)))
+        self.family[1..].iter().fold(options, |options, child| options.child(child, None))
     }
 
     fn fusion(&self) -> Fusion {

@@ -169,6 +169,11 @@ impl Layer for RealStores {
         beneath.objects.put(key, bytes).await
     }
 
+    /// This request has no number among the operations, so it does not pass [`around`](Layer::around) by itself.
+    async fn lifetime(&self, beneath: &Backend) -> layer::Result<Option<Duration>> {
+        self.around(Operation::GetObject, beneath.objects.lifetime()).await
+    }
+
     /// A fault may have left a row of an earlier trial in the run index. Sweeping it would renumber the operations of this one.
     async fn due(
         &self,

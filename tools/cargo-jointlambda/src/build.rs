@@ -51,15 +51,18 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     let compile_args = with_platforms(&args.compile, &project, args.out.as_deref(), args.stage.as_deref())?;
     let options = Options::new(args, compile_args.runtime());
 
-    let mut programs = Programs::load(project, &compile_args, compile, &|project, described| {
-        load_settings(
-            &out_of(project, Some(described)),
-            project,
-            described,
-            &args.bucket,
-            args.stage.as_deref(),
-        )
-    })?;
+    let load = |project: Project| {
+        Programs::load(project, &compile_args, compile, &|project, described| {
+            load_settings(
+                &out_of(project, Some(described)),
+                project,
+                described,
+                &args.bucket,
+                args.stage.as_deref(),
+            )
+        })
+    };
+    let mut programs = load(project)?;
     let out = out_of(&programs.project, programs.described());
     let absent = programs.programs.iter().find(|program| program.state == State::Absent);
     if let (Some(program), true) = (absent, args.compiled) {
@@ -71,6 +74,13 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
     }
 
     let mut notes = release::locks(&programs, args.dry_run)?;
+    // Workers start runs only on a version that their compiled lock file has. Each note is of a file that was empty.
+    let has_workers =
+        programs.programs.iter().any(|program| program.provider.row().storage == Storage::Database);
+    if compile && has_workers && !notes.is_empty() {
+        programs = load(programs.project)?;
+    }
+
     let Output { mut files, pushes } = output(&mut programs, &out, &options, &mut notes)?;
     let text = &programs.workflows[0].settings.text;
     if File::read(text)?.deploy.is_some() {

@@ -7,7 +7,7 @@ pub(crate) use jointlambda_providers::deployed::DESCRIBE;
 use jointlambda_providers::{
     Range, Storage,
     bounds::CELL_DAYS,
-    deployed::{CALLBACKS, EVENTS, HTTP, ON_LAMBDA, QUORUM, SWEEPER, WORKFLOW, objects_kept},
+    deployed::{CALLBACKS, CHILDREN, EVENTS, HTTP, ON_LAMBDA, QUORUM, SWEEPER, WORKFLOW, objects_kept},
 };
 use std::{
     collections::BTreeMap,
@@ -78,6 +78,8 @@ impl Described {
             .env_remove(ON_LAMBDA)
             .env_remove(WORKFLOW)
             .env_remove(QUORUM)
+            .env_remove(CHILDREN)
+            .envs(settings.and_then(Settings::children).map(|children| (CHILDREN, children)))
             .envs(settings.and_then(Settings::quorum).map(|quorum| (QUORUM, quorum)))
             .envs(workflow.map(|name| (WORKFLOW, name)));
         let serve = format!("is src/bin/{bin}.rs `jointlambda::serve!(…, {provider});` and nothing else?");

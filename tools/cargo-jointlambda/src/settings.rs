@@ -201,12 +201,19 @@ impl Settings {
         sections.filter_map(|(name, section)| Some((name.clone(), section.same_as.clone()?))).collect()
     }
 
-    /// How long rows are kept, in seconds: at least until a day after the deadline. `unless` is the default,
-    /// which is a day after the default deadline.
+    /// How long rows are kept, in seconds: at least until a day after the deadline. `unless` is that time for the workflow's own
+    /// deadline, which the settings may replace.
     pub(crate) fn retention_s(&self, unless: u64) -> u64 {
+        const DEFAULT_RETENTION_S: u64 = 8 * DAY_S;
+
         let seconds = |span: &Option<Span>| span.as_ref().map(|span| span.duration().as_secs());
         let least = seconds(&self.deadline).map_or(unless, |deadline| deadline + DAY_S);
-        seconds(&self.retention).unwrap_or(unless).max(least)
+        seconds(&self.retention).unwrap_or(unless.min(DEFAULT_RETENTION_S)).max(least)
+    }
+
+    /// The placement and the deadline of the descendants, as compact JSON.
+    pub(crate) fn children(&self) -> Option<&str> {
+        self.children.as_deref()
     }
 
     /// The GPU card of a cloud's functions: the one in the settings, or else the provider's first one.
@@ -529,6 +536,10 @@ mod tests {
         assert_eq!(kept("retention = \"1d\"\ndeadline = \"2d\""), 3);
         assert_eq!(kept("retention = \"30d\""), 30);
         assert_eq!(kept("deadline = \"30d\""), 31);
+
+        // The workflow's own deadline is a year.
+        let kept = |text| complete(Some(text), &[]).unwrap().retention_s(366 * DAY_S) / DAY_S;
+        assert_eq!([kept(""), kept("retention = \"1d\""), kept("deadline = \"2d\"")], [366, 366, 8]);
     }
 
     #[test]

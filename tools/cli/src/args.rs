@@ -74,8 +74,8 @@ pub(super) struct RunArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
 pub(super) struct Times {
-    /// Fail the run if it has not ended so long after its start: `90s`, `5m`, `2h`, `3d`; the workflow's `deadline`,
-    /// or 7 days, unless given
+    /// Fail the run if it has not ended so long after its start: `90s`, `5m`, `2h`, `3d`; unless given, the
+    /// workflow's `deadline`, or time for its waits
     #[arg(long, value_name = "TIME", value_parser = span)]
     deadline: Option<Duration>,
     /// Keep what is stored of the run for so long after its end; 8 days unless given. Give `resume`
@@ -101,8 +101,12 @@ impl Times {
 
     /// Checks these times against a deployment with these options: its tables keep rows only for that long.
     #[cfg(feature = "deployed")]
-    pub(super) fn within(&self, options: Options, definition: &Definition) -> Result<Options, Trouble> {
-        let longer = self.deadline.filter(|deadline| *deadline > options.deadline_of(definition));
+    pub(super) fn within(
+        &self,
+        options: Options,
+        workflow: jointlambda_runtime::untyped::AnyWorkflow,
+    ) -> Result<Options, Trouble> {
+        let longer = self.deadline.filter(|deadline| *deadline > options.deadline_of(workflow));
         match (longer, self.retention) {
             (None, None) => Ok(self.over(options)),
             (longer, _) => {

@@ -14,7 +14,6 @@ use super::{
     print,
     run::runtime,
 };
-use jointlambda_providers::span;
 use jointlambda_runtime::{
     ClocksApart, LimitReport, ValuesOf,
     client::{
@@ -237,11 +236,12 @@ fn merged(each: &[(&Cli, Vec<Finding>)]) -> Vec<Finding> {
 
 fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     let ask = async |client: &Client| {
-        Seen::by(client, args, cli).await.map(|seen| (seen, client.deadline(), client.drawn()))
+        let refusal = client.check_deadline().await.err();
+        Seen::by(client, args, cli).await.map(|seen| (seen, client.deadline(), refusal, client.drawn()))
     };
     // The settings say which clouds to ask.
     let seen = runtime()?.block_on(args.at.ask(cli, Use::Look, ask))?;
-    let (seen, deadline, definition) = seen.map_err(|error| Trouble::of(&error))?;
+    let (seen, deadline, refusal, definition) = seen.map_err(|error| Trouble::of(&error))?;
     let command = format!("{} KEY{}", cli.command_line("resume"), args.at.words().unwrap_or_default());
     let mut findings = findings(definition, &seen, args.at.store.is_some(), &command, now());
     findings.extend(failover(args, cli)?);
@@ -251,8 +251,8 @@ fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     #[cfg(feature = "deployed")]
     findings.extend(runtime()?.block_on(crate::reach::findings(&args.at.deployed, cli))?);
     findings.extend(
-        wait_past_deadline(definition, deadline)
-            .map(|text| Finding::note(About::Settings, text, LATER_DEADLINE)),
+        refusal
+            .map(|refusal| Finding::problem(About::Settings, "every start is refused", refusal.to_string())),
     );
     findings.extend(children_past_deadline(cli, deadline));
     findings.extend(runtime()?.block_on(crate::prerequisites::findings(cli, args.at.runs_here())));
@@ -286,23 +286,7 @@ fn children_past_deadline(cli: &Cli, deadline: Duration) -> impl Iterator<Item =
     longer.into_iter().map(|name| {
         let text =
             format!("`{name}` has a longer deadline than its parent, which counts unless it is detached");
-        Finding::note(About::Settings, text, LATER_DEADLINE)
-    })
-}
-
-/// What to do about [`wait_past_deadline`].
-pub(super) const LATER_DEADLINE: &str =
-    "set a later one, by `#[workflow(deadline = …)]`, in the settings, or by `--deadline`";
-
-/// Says so if a wait that the workflow writes as a literal cannot end before this deadline.
-pub(super) fn wait_past_deadline(definition: &Definition, deadline: Duration) -> Option<String> {
-    let (wait, deadline) = (definition.longest_wait_ms, deadline.as_millis() as u64);
-    (wait >= deadline).then(|| {
-        format!(
-            "a run fails if it gets to its wait of {}, because its deadline is {}",
-            span::text(wait),
-            span::text(deadline)
-        )
+        Finding::note(About::Settings, text, "state a later one for the parent, or none")
     })
 }
 

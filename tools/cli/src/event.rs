@@ -3,6 +3,7 @@
 use std::{collections::HashMap, io, process::ExitCode};
 
 use jointlambda_runtime::{
+    Client, RunError,
     error::chain,
     events::{self, Start},
     id::Digest,
@@ -13,7 +14,9 @@ use crate::{
     Cli,
     args::RunArgs,
     exit::{Trouble, say},
-    input, run,
+    input,
+    place::Use,
+    run,
 };
 
 /// The input with which each key has started. Without a store, each run has its own clouds, which would not recognise a repetition.
@@ -36,6 +39,7 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
 
     let mut started = Started::new();
     let mut codes = Vec::new();
+    let tags = args.options.tags.clone();
 
     for (event, read) in reads {
         let starts = read.unwrap_or_else(|why| {
@@ -43,16 +47,23 @@ pub(super) fn run(mut args: RunArgs, file: &str, cli: &Cli) -> Result<ExitCode, 
             Vec::new()
         });
         for start in starts {
-            args.id = Some(start.key.clone());
-            codes.push(run_once(start, &mut started, &args, cli).unwrap_or_else(|trouble| trouble.report()));
+            let own = start.tag.iter().map(|(name, value)| format!("{name}={value}"));
+            args.options.tags = tags.iter().cloned().chain(own).collect();
+            codes.push(
+                run_once(start, &mut started, &mut args, cli).unwrap_or_else(|trouble| trouble.report()),
+            );
         }
     }
     Ok(codes.into_iter().find(|code| *code != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS))
 }
 
 /// Runs an event, unless an earlier one of the file has its key.
-fn run_once(start: Start, started: &mut Started, args: &RunArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
-    let Start { key, is_key_chosen, input, ignored, .. } = start;
+fn run_once(start: Start, started: &mut Started, args: &mut RunArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
+    let Start { key, is_key_chosen, earlier_key, input, ignored, .. } = start;
+    let key = match earlier_key {
+        Some(earlier_key) if has_run(&earlier_key, args, cli)? => earlier_key,
+        _ => key,
+    };
     let digest = input.digest().map_err(|fault| refused(&key, &chain(&fault)))?;
 
     match started.get(&key) {
@@ -62,9 +73,24 @@ fn run_once(start: Start, started: &mut Started, args: &RunArgs, cli: &Cli) -> R
         Some(_) if !has_store(args) => Err(refused(&key, "its key already names a run with another input")),
         _ => {
             input::warn_of_ignored(&ignored);
+            args.id = Some(key.clone());
             started.insert(key, digest);
             run::run(args, || Ok(input), cli)
         }
+    }
+}
+
+fn has_run(key: &str, args: &RunArgs, cli: &Cli) -> Result<bool, Trouble> {
+    let place = run::place_of(args);
+    if !has_store(args) || !place.has_runs(cli) {
+        return Ok(false);
+    }
+
+    let status = async |client: &Client| client.status(&client.run_id(key)).await;
+    match run::runtime()?.block_on(place.ask(cli, Use::Look, status))? {
+        Ok(_) | Err(RunError::OtherDeployment(_)) => Ok(true),
+        Err(RunError::NoSuchRun(_)) => Ok(false),
+        Err(error) => Err(Trouble::of(&error)),
     }
 }
 

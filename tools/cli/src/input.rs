@@ -8,7 +8,7 @@ use std::{
     path::Path,
 };
 
-use jointlambda_runtime::from_json::{self, Misfit, Parameters};
+use jointlambda_runtime::from_json::{self, Misfit, Parameters, Unknown};
 use serde::{
     Serialize,
     de::{DeserializeOwned, IgnoredAny},
@@ -70,7 +70,8 @@ pub(super) fn parse<I: DeserializeOwned + Serialize>(
     parameters: Parameters,
 ) -> Result<I, Trouble> {
     let text = from_json::text(bytes).map_err(|misfit| trouble(&misfit, "", parameters))?;
-    let read = from_json::input(&text, parameters).map_err(|misfit| trouble(&misfit, &text, parameters))?;
+    let read = from_json::input(&text, parameters, Unknown::RefusedBesideDefaults)
+        .map_err(|misfit| trouble(&misfit, &text, parameters))?;
     warn_of_ignored(&read.ignored);
     warn_of_rounding(&text, &read.value);
     Ok(read.value)

@@ -19,6 +19,7 @@ mod emulators;
 mod event;
 mod exit;
 mod filter;
+mod first_version;
 mod follow;
 mod help;
 mod input;
@@ -187,6 +188,8 @@ impl Cli {
         match verb {
             "run" => {
                 let args: RunArgs = args::parse(matches)?;
+                run::check_place(&args, &self)?;
+                first_version::record(self.workflow);
                 match args.event.clone() {
                     Some(file) => event::run(args, &file, &self),
                     None => run::run(&args, || self.input(&args, matches), &self),

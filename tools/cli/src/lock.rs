@@ -17,7 +17,7 @@ use jointlambda_runtime::private::Described;
 use crate::{
     Cli,
     exit::{Trouble, say},
-    print,
+    first_version, print,
 };
 
 /// `lock`.
@@ -110,10 +110,7 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
             .and_then(|()| described.record(&mut file, false))
             .map_err(|error| trouble(&error))?;
         if file != before {
-            let draft = path.with_added_extension("new");
-            fs::write(&draft, file.to_string())
-                .and_then(|()| fs::rename(&draft, path))
-                .map_err(|error| trouble(&error))?;
+            first_version::write(path, &file).map_err(|error| trouble(&error))?;
             say(format!("wrote {name}: commit it"));
         }
         (file, recorded)
@@ -138,10 +135,7 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
     }
     if recorded != Recorded::Known {
         text.extend(
-            described
-                .functions
-                .iter()
-                .filter_map(|function| untranslated_copies(function, &described.functions, &reviews)),
+            described.functions.iter().filter_map(|function| untranslated_copies(function, &reviews)),
         );
     }
     print(&text)?;
@@ -149,24 +143,17 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
 }
 
 /// A warning about the copies of a value that its function does not reach.
-fn untranslated_copies(function: &Function, all: &[Function], reviews: &[Review]) -> Option<String> {
+fn untranslated_copies(function: &Function, reviews: &[Review]) -> Option<String> {
     let (copies, remedy) = match function.target.split_once(" = ")? {
         ("compensation", cleanup) => (
             format!("the runs of `{cleanup}` that have started"),
             "let them end first, or write functions for that workflow",
         ),
         ("var", name) if function.params.contains(&name) => {
-            let of_same_edit = all.iter().filter(|other| other.from == function.from);
-            let arguments =
-                of_same_edit.filter_map(|other| other.target.strip_prefix("arg = ")?.split_once("::"));
-            let translated = Vec::from_iter(arguments.map(|(callee, _)| callee));
-
             let passes_it = |review: &&Review| {
-                let words = || review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+                let mut words = review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
                 let is_compensation = review.text.starts_with("add_compensation");
-                !is_compensation
-                    && words().any(|word| word == name)
-                    && !words().any(|word| translated.contains(&word))
+                !is_compensation && !review.translates_argument && words.any(|word| word == name)
             };
             let calls = BTreeSet::from_iter(reviews.iter().filter(passes_it).map(|review| &*review.text));
             calls.first()?;
@@ -229,15 +216,16 @@ mod tests {
             site: "charge".to_owned(),
             text: call.to_owned(),
             verdict: Verdict::ByFunction,
+            translates_argument: call.starts_with("bill"),
             notes: Vec::new(),
         };
-        untranslated_copies(&function(target), &[function("arg = bill::cents")], &[review])
+        untranslated_copies(&function(target), &[review])
     }
 
     #[test]
     fn a_warning_names_the_copies_that_a_function_does_not_translate() {
         assert!(warning("compensation = refund", "charge()").unwrap().contains("`refund`"));
-        assert!(warning("var = price", "charge(price)").unwrap().contains("`charge(price)`"));
+        assert!(warning("var = price", "charge(price * 2)").unwrap().contains("`charge(price * 2)`"));
         assert_eq!(warning("var = price", "charge(list_price)"), None);
         assert_eq!(warning("var = price", "bill(price)"), None, "its argument has a function");
         assert_eq!(warning("var = price", "add_compensation::<Refund>(price)"), None);

@@ -17,6 +17,7 @@ use jointlambda_local::{
     embedded::{Embedded, config_of},
 };
 use jointlambda_runtime::{
+    Options,
     backend::StoreError,
     client::{Client, RunError},
     error::Fault,
@@ -127,23 +128,24 @@ impl At {
 
     pub(super) async fn open(&self, cli: &Cli, owner: AnyWorkflow, to: Use) -> Result<Place, Trouble> {
         #[cfg(feature = "deployed")]
-        if let Some(client) = self.deployed.client(cli, None)? {
+        if let Some(client) = self.deployed.client_to(to, cli, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
         let store = folder_of(cli, owner, self.store.as_deref().unwrap_or(Path::new(".")));
         check_existing(&store)?;
-        let mut opened = open_store(owner, Storage::Disk(store.clone()));
+        let options = local_options(owner)?;
+        let mut opened = open_store(owner, Storage::Disk(store.clone()), &options);
         #[cfg(unix)]
         for _ in 0..TRIES {
             let Err(OpenError::InUse { .. }) = &opened else { break };
             match of_another_process(owner, &store).await? {
                 Some(place) => return Ok(place),
                 // The process may have ended just now.
-                None => opened = open_store(owner, Storage::Disk(store.clone())),
+                None => opened = open_store(owner, Storage::Disk(store.clone()), &options),
             }
         }
         if let (Err(OpenError::ReadOnly { .. }), Use::Look) = (&opened, to) {
-            opened = open_store(owner, Storage::CopyOf(store));
+            opened = open_store(owner, Storage::CopyOf(store), &options);
         }
         opened.map(|clouds| Place::Embedded(Box::new(clouds))).map_err(|error| refused(&error))
     }
@@ -154,14 +156,14 @@ impl At {
     pub(super) async fn open_to_look(&self, cli: &Cli) -> Result<Place, Trouble> {
         let owner = self.owners(cli)[0];
         #[cfg(feature = "deployed")]
-        if let Some(client) = self.deployed.client(cli, None)? {
+        if let Some(client) = self.deployed.client_to(Use::Look, cli, None)? {
             return Ok(Place::Elsewhere(Box::new(client)));
         }
         let store = folder_of(cli, owner, self.store.as_deref().unwrap_or(Path::new(".")));
         check_existing(&store)?;
         let mut tries = 1;
         loop {
-            let opened = open_store(owner, Storage::CopyOf(store.clone()));
+            let opened = open_store(owner, Storage::CopyOf(store.clone()), &local_options(owner)?);
             let is_in_use = matches!(opened, Err(OpenError::InUse { .. }));
             #[cfg(unix)]
             if is_in_use && let Some(place) = of_another_process(owner, &store).await? {
@@ -241,7 +243,7 @@ pub(super) fn folder_of(cli: &Cli, owner: AnyWorkflow, directory: &Path) -> Path
     let is_own = || {
         directory.join(STORE_FILE).is_file()
             && !matches!(
-                open_store(owner, Storage::CopyOf(directory.to_owned())),
+                open_store(owner, Storage::CopyOf(directory.to_owned()), &Options::default()),
                 Err(OpenError::OtherOwner { .. })
             )
     };
@@ -253,8 +255,12 @@ fn config(owner: AnyWorkflow, storage: Storage) -> Config {
     Config { storage, ..config_of(owner.definition) }
 }
 
-pub(super) fn open_store(owner: AnyWorkflow, storage: Storage) -> Result<Embedded, OpenError> {
-    Embedded::of(owner, config(owner, storage), local_options(owner))
+pub(super) fn open_store(
+    owner: AnyWorkflow,
+    storage: Storage,
+    options: &Options,
+) -> Result<Embedded, OpenError> {
+    Embedded::of(owner, config(owner, storage), options.clone())
 }
 
 /// A store that another process has open. `None` if no process answers.
@@ -263,7 +269,7 @@ async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<P
     match jointlambda_local::backends_in_use(&config(owner, Storage::Disk(store.to_owned()))).await {
         Ok(backends) => {
             let old = tables_beside(owner.definition, &backends);
-            let client = Client::of(owner, backends, local_options(owner)).moved_from(old);
+            let client = Client::of(owner, backends, local_options(owner)?.keeps_runs()).moved_from(old);
             Ok(Some(Place::Elsewhere(Box::new(client))))
         }
         Err(OpenError::InUse { .. }) => Ok(None),
@@ -273,16 +279,15 @@ async fn of_another_process(owner: AnyWorkflow, store: &Path) -> Result<Option<P
 
 #[cfg(feature = "deployed")]
 pub(super) mod deployed {
-    use std::{fs, path::PathBuf, sync::LazyLock};
+    use std::{path::PathBuf, sync::LazyLock};
 
     use clap::{ArgMatches, Args, ValueEnum, builder::PossibleValue};
 
-    use super::{Cli, Trouble};
+    use super::{Cli, Trouble, Use};
     use crate::{args::Times, settings_file};
     use jointlambda_deploy::{self as deployment, FILE};
     use jointlambda_providers::{Provider, Storage};
     use jointlambda_runtime::client::Client;
-    use jointlambda_settings::deploy::file_name;
     use jointlambda_text::shell_word;
 
     /// Help for new users.
@@ -305,11 +310,11 @@ pub(super) mod deployed {
         pub(crate) settings: Option<PathBuf>,
         /// The stage, whose settings are the package's `jointlambda.NAME.toml`
         #[arg(long = "stage", id = "run-stage", value_name = "NAME", requires = "target")]
-        #[arg(conflicts_with_all = ["settings", "database"], value_parser = settings_file::stage)]
+        #[arg(conflicts_with = "settings", value_parser = settings_file::stage)]
         pub(crate) stage: Option<String>,
-        /// With `--target server`, the PostgreSQL that all clouds of the workflow are, instead of such a file:
-        /// `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read that variable. `run`, `resume` and `redrive` then have workers of their own
-        #[arg(long, value_name = "ADDRESS", requires = "target", conflicts_with = "settings")]
+        /// With `--target server`, the PostgreSQL that all clouds of the workflow are, instead of the stores in that file:
+        /// `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read that variable. `run`, `resume` and `redrive` then run the calls of their own run
+        #[arg(long, value_name = "ADDRESS", requires = "target")]
         pub(crate) database: Option<String>,
     }
 
@@ -393,56 +398,60 @@ pub(super) mod deployed {
             }
         }
 
-        /// The text of the settings, and the path of their file.
-        pub(crate) fn file(&self) -> Result<(PathBuf, String), Trouble> {
-            let stage = self.stage.as_deref();
-            let named = match self.target {
-                Some(Target::Emulators) if self.settings.is_some() || stage.is_some() => {
-                    return Err(Trouble::new("the emulators have their own settings")
-                        .hint("leave out `--settings` and `--stage`"));
+        /// The path and the text of the settings. `None` if there is no such file, and nothing has named one.
+        pub(crate) fn optional_file(&self) -> Result<Option<(PathBuf, String)>, Trouble> {
+            match self.target {
+                Some(Target::Emulators) if self.settings.is_some() || self.stage.is_some() => {
+                    Err(Trouble::new("the emulators have their own settings")
+                        .hint("leave out `--settings` and `--stage`"))
                 }
-                Some(Target::Emulators) => crate::emulators::settings(),
-                _ => settings_file::named(self.settings.as_deref(), stage),
-            };
-            let is_named = named.is_some() || stage.is_some();
-            let path =
-                named.or_else(|| settings_file::of_package(stage)).unwrap_or_else(|| file_name(stage).into());
-
-            match fs::read_to_string(&path) {
-                Ok(text) => Ok((path, text)),
-                Err(_) if !is_named && self.is_database() => {
-                    Err(Trouble::new("`--target server` needs a PostgreSQL")
-                        .hint(NO_DATABASE)
-                        .commands(&INSTALL))
-                }
-                Err(error) => Err(Trouble::new(format!("failed to read {}: {error}", path.display()))
-                    .hint("`cargo jointlambda init` and `build` write it into the package: run this command there, or give the file as `--settings`")),
+                Some(Target::Emulators) => settings_file::find(crate::emulators::settings().as_deref(), None),
+                _ => settings_file::find(self.settings.as_deref(), self.stage.as_deref()),
             }
         }
 
-        /// The deployment that the settings describe, and the path of their file.
+        /// The path and the text of the settings.
+        pub(crate) fn file(&self) -> Result<(PathBuf, String), Trouble> {
+            self.optional_file()?.ok_or_else(|| match self.is_database() {
+                true => {
+                    Trouble::new("`--target server` needs a PostgreSQL").hint(NO_DATABASE).commands(&INSTALL)
+                }
+                false => Trouble::new(format!("failed to read {FILE}: there is no such file"))
+                    .hint(settings_file::NO_FILE),
+            })
+        }
+
+        /// The deployment that the settings and the flags describe, and the path of the settings.
         pub(crate) fn read(&self, cli: &Cli) -> Result<(deployment::Deployed, PathBuf), Trouble> {
-            let (path, text) = self.file()?;
-            let deployed = deployment::Deployed::by_settings(&text, cli.workflow);
+            let database = self.checked_database()?;
+            let file = if database.is_some() { self.optional_file()? } else { Some(self.file()?) };
+            let (path, text) = file.unzip();
+            let path = path.unwrap_or_else(|| FILE.into());
+
+            let deployed = deployment::Deployed::resolve(text.as_deref(), database, cli.workflow);
             let mut deployed = deployed.map_err(|error| Trouble::of_settings(&error, &path))?;
 
-            deployed.options.keys = settings_file::signing_secret(cli, &text)?;
+            deployed.options.keys = settings_file::signing_secret(cli, deployed.text())?;
             Ok((deployed, path))
         }
 
         /// A client of the deployment. `None` if the command names no target.
         pub(crate) fn client(&self, cli: &Cli, times: Option<&Times>) -> Result<Option<Client>, Trouble> {
+            self.client_to(Use::Change, cli, times)
+        }
+
+        pub(super) fn client_to(
+            &self,
+            to: Use,
+            cli: &Cli,
+            times: Option<&Times>,
+        ) -> Result<Option<Client>, Trouble> {
             let Some(only) = self.target.map(Target::provider) else { return Ok(None) };
-            let (mut deployed, path) = match self.checked_database()? {
-                Some(address) => {
-                    let deployed =
-                        deployment::Deployed::on_database(address, cli.definition()).and_then(|deployed| {
-                            deployed.with_policies(cli.workflow, &settings_file::policies(cli.workflow))
-                        });
-                    (deployed.map_err(|error| Trouble::of(&error))?, PathBuf::from(FILE))
-                }
-                None => self.read(cli)?,
-            };
+            let (mut deployed, path) = self.read(cli)?;
+
+            // A command that only reads runs does no harm without the settings of the workers.
+            deployed.has_settings |= to == Use::Look;
+
             let mut defs = deployed.definition.clouds.iter().zip(&deployed.clouds);
             let other = defs.find(|(_, settings)| only.is_some_and(|only| only != settings.provider));
             if let (Some(only), Some((def, settings))) = (only, other) {
@@ -456,7 +465,7 @@ pub(super) mod deployed {
                     )));
             }
             if let Some(times) = times {
-                deployed.options = times.within(deployed.options, deployed.definition)?;
+                deployed.options = times.within(deployed.options, cli.workflow)?;
             }
             deployed
                 .client(cli.workflow, cli.platforms)

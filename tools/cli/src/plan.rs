@@ -387,7 +387,7 @@ fn probe(cli: &Cli, input: &dyn Fn() -> Result<AnyInput, Trouble>) -> Result<Vec
     let inputs = (0..=PROBES).map(|_| input()).collect::<Result<Vec<_>, _>>()?;
     let config = config_of(cli.definition());
     runtime()?.block_on(async {
-        let clouds = Embedded::of(cli.workflow, config, crate::settings_file::local_options(cli.workflow))
+        let clouds = Embedded::of(cli.workflow, config, crate::settings_file::local_options(cli.workflow)?)
             .map_err(|error| Trouble::of(&error))?;
         let sample = clouds.sample_any(inputs, PROBES).await.map_err(|error| Trouble::of(&error))?;
         Ok(sample.reports)

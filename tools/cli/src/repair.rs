@@ -29,6 +29,9 @@ struct EditArgs {
     /// Give a call its result in place of its function, as in `charge[3]={"Ok":"ch_91"}`
     #[arg(long, value_name = "CALL=JSON", value_parser = assignment)]
     give: Vec<(String, String)>,
+    /// Make an `at_most_once` call again although its outcome is unknown; may be repeated
+    #[arg(long, value_name = "CALL")]
+    repeat: Vec<String>,
     /// The reason, for the record. The same edits with the same reason take effect once
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     why: String,
@@ -88,7 +91,7 @@ pub(super) struct ForkArgs {
 
 pub(super) fn commands(name: &str) -> [Command; 2] {
     let repair = RepairArgs::augment_args(StoredRun::augment_args(Command::new("repair")))
-        .group(ArgGroup::new("edits").args(["set", "give", "fail", "back_to"]).multiple(true).required(true))
+        .group(ArgGroup::new("edits").args(["set", "give", "fail", "back_to", "repeat"]).multiple(true).required(true))
         .about("Edit a run's variables or the result of a call, and continue the run")
         .after_help(format!(
             "`status KEY --show-values` prints the names.\n\nExamples:\n  {name} repair monday --set 'ship::address.zip=\"10115\"' --why 'ticket 812' --dry-run --store runs\n  {name} repair --error 'unknown carrier' --set 'carrier=\"dhl\"' --why 'incident 7' --store runs"
@@ -152,6 +155,7 @@ pub(super) fn login() -> String {
 impl EditArgs {
     fn repair(&self) -> Repair {
         let repair = Repair::because(&self.why).by(self.by.clone().unwrap_or_else(login));
+        let repair = self.repeat.iter().fold(repair, Repair::repeat);
         let repair = self.set.iter().fold(repair, |repair, (name, json)| repair.set_json(name, json));
         self.give.iter().fold(repair, |repair, (call, json)| repair.give_json(call, json))
     }

@@ -16,6 +16,7 @@ use jointlambda_runtime::{
     client::{RunError, RunReport, RunSummary},
     definition::Definition,
     envelope::Failure,
+    untyped::AnyWorkflow,
 };
 
 /// How many executions the JSON object lists. It only counts the others.
@@ -76,6 +77,25 @@ impl Ended {
             Ended::Error { .. } => ERR_VALUE,
             Ended::Failed(_) | Ended::Cancelled => FAILED,
         }
+    }
+
+    /// The `at_most_once` function that has failed the run, or one of its children.
+    pub(super) fn at_most_once_call(&self, workflow: AnyWorkflow) -> Option<&'static str> {
+        let Ended::Failed(Failure { at, cause, .. }) = self else { return None };
+        let definition = workflow.definition;
+        let node = definition.nodes.iter().find(|node| node.name == at)?;
+        if let Some(function) = definition.function_of(node) {
+            return function.at_most_once.then_some(function.name);
+        }
+
+        // The failure of a child names its function only in its text.
+        let is_named = |name: &str| {
+            cause.split(|letter: char| !letter.is_alphanumeric() && letter != '_').any(|word| word == name)
+        };
+        let mut functions = workflow.family().into_iter().flat_map(|one| one.definition.functions);
+        functions
+            .find(|function| function.at_most_once && is_named(function.name))
+            .map(|function| function.name)
     }
 
     /// The message for stderr. `redrive` is the command that continues the run if it has failed.

@@ -2,25 +2,22 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     path::Path,
 };
 
 use jointlambda_graph::data::{self, Held, Settings};
 use jointlambda_runtime::untyped::AnyWorkflow;
-use jointlambda_settings::{File, deploy::file_name, for_workflow};
+use jointlambda_settings::{File, for_workflow};
 use serde::Serialize;
 
 use crate::{args::GraphArgs, exit::Trouble, json, settings_file};
 
 /// The report, as text or as JSON.
 pub(super) fn report(args: &GraphArgs, workflow: AnyWorkflow) -> Result<String, Trouble> {
-    let stage = args.stage.as_deref();
-    let path =
-        settings_file::named(args.settings.as_deref(), stage).or_else(|| settings_file::of_package(stage));
-    let path = path.or_else(|| stage.map(|_| file_name(stage).into()));
-    let settings = path.as_deref().map(|path| read(path, workflow)).transpose()?.unwrap_or_default();
-    let path = path.map(|path| path.display().to_string());
+    let file = settings_file::find(args.settings.as_deref(), args.stage.as_deref())?;
+    let settings =
+        file.as_ref().map(|(path, text)| read(path, text, workflow)).transpose()?.unwrap_or_default();
+    let path = file.map(|(path, _)| path.display().to_string());
     if !args.json {
         let source =
             path.map_or("No settings were read.".to_owned(), |path| format!("The settings are {path}."));
@@ -56,18 +53,16 @@ impl Value {
     }
 }
 
-fn read(path: &Path, workflow: AnyWorkflow) -> Result<Settings, Trouble> {
-    let text = fs::read_to_string(path)
-        .map_err(|error| Trouble::new(format!("failed to read {}: {error}", path.display())))?;
+fn read(path: &Path, text: &str, workflow: AnyWorkflow) -> Result<Settings, Trouble> {
     let mistaken = |error| Trouble::of_settings(&error, path);
     let mut placed = Vec::new();
     for AnyWorkflow { definition, .. } in workflow.family() {
         let clouds: Vec<_> = definition.clouds.iter().map(|cloud| cloud.name).collect();
-        let own = for_workflow(&text, definition.name, &clouds).and_then(|own| File::read(&own));
+        let own = for_workflow(text, definition.name, &clouds).and_then(|own| File::read(&own));
         let placement = own.map_err(mistaken)?.placement_with_policies();
         placed.push(definition.placed(&placement).map_err(|error| Trouble::of(&error))?);
     }
-    let File { clouds, quorum, deltas, .. } = File::read(&text).map_err(mistaken)?;
+    let File { clouds, quorum, deltas, .. } = File::read(text).map_err(mistaken)?;
     Ok(Settings {
         placed,
         same_as: clouds.into_iter().filter_map(|(name, section)| Some((name, section.same_as?))).collect(),

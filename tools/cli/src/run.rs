@@ -16,7 +16,6 @@ use super::{
     args::{self, AgainArgs, RunArgs},
     chart::Canvas,
     detail::Detail,
-    doctor,
     exit::{ERR_VALUE, FAILED, Trouble, say},
     interrupt, page,
     place::{At, folder_of},
@@ -36,9 +35,9 @@ use jointlambda_local::{
 use jointlambda_runtime::{
     client::{Client, RedriveError, RunError, StartError, Status},
     current::functions_left,
-    definition::Definition,
     id::RunId,
     random,
+    runtime::OwnRuns,
     untyped::{AnyInput, AnyOutput, AnyWorkflow},
 };
 
@@ -67,6 +66,16 @@ pub(super) fn run(
     // Do not wait for user functions: those of a failed run may never end.
     runtime.shutdown_background();
     code
+}
+
+/// Refuses a run key without a place in a package that is deployed. The user would take the run for one of the deployment, but it
+/// would run in memory, where a repeated key repeats the effects.
+pub(super) fn check_place(args: &RunArgs, cli: &Cli) -> Result<(), Trouble> {
+    if args.id.is_some() && place_of(args).words().is_none() && crate::settings_file::has_deployment(cli)? {
+        return Err(Trouble::new("`--id` needs `--store` or `--target` in a package with a deployment")
+            .hint("add one of them; or leave out `--id` to run the functions here, in memory"));
+    }
+    Ok(())
 }
 
 /// Continues a run and prints the report, as [`run`] does.
@@ -171,7 +180,7 @@ pub(super) async fn open(args: &RunArgs, cli: &Cli, owner: AnyWorkflow) -> Resul
             seed: random::rng().u64(..),
             ..config_of(owner.definition)
         };
-        match Embedded::of(owner, config, args.times.over(crate::settings_file::local_options(owner))) {
+        match Embedded::of(owner, config, args.times.over(crate::settings_file::local_options(owner)?)) {
             Err(OpenError::InUse { .. }) if tries < TRIES => tokio::time::sleep(PAUSE).await,
             opened => return opened.map_err(|error| refused(&error)),
         }
@@ -205,26 +214,25 @@ async fn beside_workers(
     begin: impl FnOnce() -> Result<Begin, Trouble>,
     cli: &Cli,
 ) -> Result<ExitCode, Trouble> {
-    let on_clouds = async |begin| on_clouds(args, begin, cli).await;
+    let on_clouds = async |begin, own_runs| on_clouds(args, begin, own_runs, cli).await;
     #[cfg(feature = "deployed")]
     {
         workers::beside(cli, &args.deployed, begin, on_clouds).await
     }
     #[cfg(not(feature = "deployed"))]
     {
-        on_clouds(begin()?).await
+        on_clouds(begin()?, None).await
     }
 }
 
-/// Warns before a run starts whose deadline is too early for one of its waits.
-fn warn_of_waits(client: &Client, definition: &Definition, begin: &Begin) {
-    if let (Begin::Start(_), Some(text)) = (begin, doctor::wait_past_deadline(definition, client.deadline()))
-    {
-        say(format_args!("warning: {text}: {}", doctor::LATER_DEADLINE));
-    }
-}
-
-async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, Trouble> {
+/// `own_runs` are those of the command's workers, if it has any.
+#[cfg_attr(not(feature = "deployed"), expect(unused_variables, reason = "there are no workers"))]
+async fn on_clouds(
+    args: &RunArgs,
+    begin: Begin,
+    own_runs: Option<OwnRuns>,
+    cli: &Cli,
+) -> Result<ExitCode, Trouble> {
     let definition = cli.definition();
     let key = args.id.clone().unwrap_or_else(fresh_key);
     args.html.as_deref().map_or(Ok(()), page::check)?;
@@ -234,7 +242,7 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
             return Err(Trouble::new("only embedded clouds can skip time")
                 .hint("leave out `--target`, or `--skip-time`"));
         }
-        warn_of_waits(&client, definition, &begin);
+        let client = own_runs.into_iter().fold(client, Client::limited_to);
         return deployed(args, &key, &client, begin, cli).await;
     }
     crate::prerequisites::prepare(cli).await?;
@@ -243,7 +251,6 @@ async fn on_clouds(args: &RunArgs, begin: Begin, cli: &Cli) -> Result<ExitCode, 
         Some(store) if !is_start => open_with(&key, args, cli, store).await?,
         _ => open(args, cli, cli.workflow).await?,
     };
-    warn_of_waits(clouds.client(), definition, &begin);
     let before = match (&args.store, &begin) {
         (Some(_), Begin::Start(_) | Begin::Resume) => before(clouds.client(), &key).await?,
         (None, _) => Before::Nothing,
@@ -382,8 +389,9 @@ async fn deployed(
 ) -> Result<ExitCode, Trouble> {
     let (definition, run) = (client.drawn(), client.run_id(key));
     // Such a run may wait for messages for months.
-    let ends_hold =
-        matches!(begin, Begin::Redrive | Begin::RedriveUpgraded) && cli.workflow.code().links.holds_series;
+    let ends_hold = matches!(begin, Begin::Redrive | Begin::RedriveUpgraded)
+        && cli.workflow.code().links.holds_series
+        && jointlambda_runtime::client::series_of(key).is_some();
     match begin.with(&args.options.apply(client), key).await {
         Err(error) if is_no_such_run(&error) => return Err(no_such_run(args, key)),
         begun => begun.map_err(|error| not_run(&error))?,
@@ -413,6 +421,7 @@ async fn deployed(
     let mut output = None;
     let result = tokio::select! {
         result = client.any_result(&run) => result,
+        never = workers::keep_own_runs(client, &run) => match never {},
         never = crate::stalls::watch(client, &run, cli) => match never {},
     };
     let ended = match result {
@@ -449,10 +458,25 @@ async fn deployed(
         result + &trace::text(&report, None, definition, canvas, list::now())
     };
     print(&text)?;
-    match ended.trouble(command_for("redrive", args, cli, key)) {
+    match trouble_of(&ended, args, cli, key) {
         Some(trouble) => Err(trouble),
         None => Ok(ExitCode::from(ended.exit_code())),
     }
+}
+
+/// The message for a run that has ended without a value, with the command that continues the run.
+fn trouble_of(ended: &Ended, args: &RunArgs, cli: &Cli, key: &str) -> Option<Trouble> {
+    let Some(call) = ended.at_most_once_call(cli.workflow) else {
+        return ended.trouble(command_for("redrive", args, cli, key));
+    };
+
+    let trouble = ended.trouble(None)?;
+    let Some(repair) = command_for("repair", args, cli, key) else { return Some(trouble) };
+    let repair = repair.strip_suffix(&args.times.words()).unwrap_or(&repair);
+    Some(trouble.hint(format!(
+        "`{call}` runs at most once, so find out whether its effect has happened. If it has, `repair --give` takes its result. \
+         If not, repeat it: {repair} --repeat {call} --why 'it had no effect'"
+    )))
 }
 
 /// A command line for further work on the run. `None` if the run is not kept anywhere.
@@ -513,7 +537,7 @@ fn finish(
     cli: &Cli,
 ) -> Result<ExitCode, Trouble> {
     let code = report.ended.exit_code();
-    let trouble = report.ended.trouble(command_for("redrive", args, cli, key));
+    let trouble = trouble_of(&report.ended, args, cli, key);
     if args.json {
         print(&report.json()?)?;
     } else {

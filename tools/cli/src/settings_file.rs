@@ -4,85 +4,107 @@ use std::{
     collections::BTreeMap,
     env, fs,
     path::{Path, PathBuf},
-    sync::{Mutex, Once, PoisonError},
+    sync::{Mutex, PoisonError},
 };
 
 use jointlambda_runtime::{Options, untyped::AnyWorkflow};
-use jointlambda_settings::{FILE, File, Policies, deploy::file_name};
+use jointlambda_settings::{FILE_VARIABLE, File, Placement, Span, deploy::file_name, for_workflow};
 
-use crate::{
-    Cli,
-    exit::{Trouble, say},
-};
-
-/// The variable with the path of the settings, if no flag names them.
-const SETTINGS: &str = "JOINTLAMBDA_SETTINGS";
+use crate::{Cli, exit::Trouble};
 
 /// The path that the user has given, with a flag or with the variable. The flag `--stage` counts before the variable.
-pub(crate) fn named(flag: Option<&Path>, stage: Option<&str>) -> Option<PathBuf> {
-    let of_variable = env::var_os(SETTINGS).filter(|_| stage.is_none());
+fn named(flag: Option<&Path>, stage: Option<&str>) -> Option<PathBuf> {
+    let of_variable = env::var_os(FILE_VARIABLE).filter(|_| stage.is_none());
     flag.map(Path::to_owned).or(of_variable.map(PathBuf::from))
 }
 
 /// The package's own settings, or those of one of its stages.
-pub(crate) fn of_package(stage: Option<&str>) -> Option<PathBuf> {
+fn of_package(stage: Option<&str>) -> Option<PathBuf> {
     let name = PathBuf::from(file_name(stage));
     if name.exists() {
         return Some(name);
     }
 
-    // `cargo run` names the package, also with `-p` in the root of a workspace.
+    packages().map(|package| package.join(&name)).find(|path| path.exists())
+}
+
+/// The folders that may be the package of this program.
+fn packages() -> impl Iterator<Item = PathBuf> {
     let here = env::current_dir().unwrap_or_default();
     let around = here.ancestors().find(|folder| folder.join("Cargo.toml").exists()).map(Path::to_owned);
-    let packages = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).into_iter().chain(around);
-    packages.map(|package| package.join(&name)).find(|path| path.exists())
+
+    // `cargo run` names the package, also with `-p` in the root of a workspace.
+    env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).into_iter().chain(around)
 }
+
+/// The path and the content of the settings that the flags, the variable or the package give. `None` if there is no such file, and
+/// nothing has named one.
+pub(crate) fn find(flag: Option<&Path>, stage: Option<&str>) -> Result<Option<(PathBuf, String)>, Trouble> {
+    let path = named(flag, stage).or_else(|| of_package(stage));
+    let Some(path) = path.or_else(|| stage.map(|_| file_name(stage).into())) else { return Ok(None) };
+
+    match fs::read_to_string(&path) {
+        Ok(text) => Ok(Some((path, text))),
+        Err(error) => Err(Trouble::new(format!("failed to read {}: {error}", path.display())).hint(NO_FILE)),
+    }
+}
+
+/// How to get a settings file.
+pub(crate) const NO_FILE: &str = "`cargo jointlambda init` and `build` write it into the package: run this command there, or give the file as `--settings`";
 
 /// What the package's settings say about a workflow, for a command that names no deployment. Without a file, the defaults.
 pub(crate) fn of_workflow(cli: &Cli) -> Result<File, Trouble> {
-    let Some(path) = named(None, None).or_else(|| of_package(None)) else { return Ok(File::default()) };
-
-    let text = fs::read_to_string(&path)
-        .map_err(|error| Trouble::new(format!("failed to read {}: {error}", path.display())))?;
+    let Some((path, text)) = find(None, None)? else { return Ok(File::default()) };
     crate::plan::settings_of(cli, &text).map_err(|error| Trouble::of_settings(&error, &path))
 }
 
-/// The options of a workflow on embedded clouds. Its functions have the timeouts and retries of the package's settings.
-pub(crate) fn local_options(workflow: AnyWorkflow) -> Options {
-    local(workflow).1
+/// Whether the package's settings name the stores of a deployment, or the package has those of a stage.
+pub(crate) fn has_deployment(cli: &Cli) -> Result<bool, Trouble> {
+    let is_of_stage = |name: &str| name.split('.').nth(1).is_some_and(|stage| name == file_name(Some(stage)));
+    let folders = packages().chain([PathBuf::from(".")]);
+    let mut files = folders.filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
+
+    Ok(!of_workflow(cli)?.clouds.is_empty()
+        || files.any(|file| file.file_name().to_str().is_some_and(is_of_stage)))
 }
 
-/// The same timeouts and retries, for the database that `--database` names.
-#[cfg(feature = "deployed")]
-pub(crate) fn policies(workflow: AnyWorkflow) -> Policies {
-    local(workflow).0
-}
-
-/// Reads the package's policies, and applies them. A command that names no deployment needs no settings, so a mistake in them only
-/// gets a warning.
-fn local(workflow: AnyWorkflow) -> (Policies, Options) {
+/// The options of a workflow on embedded clouds: the deadlines, the retention, the timeouts and the retries of the package's
+/// settings. A placement would change the version of the runs in a store, so it is left out.
+pub(crate) fn local_options(workflow: AnyWorkflow) -> Result<Options, Trouble> {
     // A definition with policies is never freed, and the web UI opens a store for each request.
-    static APPLIED: Mutex<BTreeMap<&str, (Policies, Options)>> = Mutex::new(BTreeMap::new());
-    static WARNED: Once = Once::new();
-
-    let apply = || -> Result<_, String> {
-        let Some(path) = named(None, None).or_else(|| of_package(None)) else {
-            return Ok(Default::default());
-        };
-        let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let policies = Policies::read(&text).map_err(|mistake| mistake.what)?;
-
-        let options = Options::default().place_family(workflow, &|name| policies.of(name));
-        Ok((policies, options.map_err(|error| error.to_string())?))
-    };
-    let without = |why| {
-        WARNED
-            .call_once(|| say(format!("warning: the timeouts and retries of {FILE} are not applied: {why}")));
-        Default::default()
-    };
+    static APPLIED: Mutex<BTreeMap<&str, Options>> = Mutex::new(BTreeMap::new());
 
     let mut applied = APPLIED.lock().unwrap_or_else(PoisonError::into_inner);
-    applied.entry(workflow.type_name).or_insert_with(|| apply().unwrap_or_else(without)).clone()
+    if let Some(options) = applied.get(workflow.type_name) {
+        return Ok(options.clone());
+    }
+    let Some((path, text)) = find(None, None)? else { return Ok(Options::default()) };
+
+    let options_of = |one: AnyWorkflow| {
+        let file = for_workflow(&text, one.definition.name, &[]).and_then(|own| File::read(&own));
+        let file = file.map_err(|mistake| Trouble::of_settings(&mistake, &path))?;
+
+        let policies =
+            Placement { policies: file.placement_with_policies().policies, ..Placement::default() };
+        let placed = one.definition.placed(&policies).map_err(|error| {
+            Trouble::new(format!("`functions` in {}: {error}", path.display()))
+                .hint("correct it, or change the source")
+        })?;
+
+        let options = Options::default().placed(placed);
+        let options = file.deadline.iter().map(Span::duration).fold(options, Options::deadline);
+        Ok::<_, Trouble>(file.retention.iter().map(Span::duration).fold(options, Options::retention))
+    };
+
+    let mut options = options_of(workflow)?;
+    for child in workflow.family().into_iter().skip(1) {
+        let theirs = options_of(child)?;
+        let placed = theirs.placement_of(child);
+        options = options.child(placed, theirs.stated_deadline(placed));
+    }
+
+    applied.insert(workflow.type_name, options.clone());
+    Ok(options)
 }
 
 /// Parses the value of `--stage`, which becomes part of a file's name.

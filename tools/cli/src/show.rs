@@ -4,13 +4,12 @@
 //! text, one for other errors, one for other values.
 
 pub mod summary;
-mod tree;
 
 use std::{any::Any, fmt};
 
 use serde::Serialize;
 
-use jointlambda_runtime::{ErrorChain, error::Error, private::Probe};
+use jointlambda_runtime::{ErrorChain, Tree, error::Error, private::Probe};
 
 /// The layout of JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +89,7 @@ impl<T: Serialize> ShowValue<T> for Probe<T> {
 }
 
 fn json<T: Serialize>(value: &T, layout: Layout) -> Result<String, serde_json::Error> {
-    let tree = tree::Tree::of(value)?;
+    let tree = Tree::of(value)?;
     match layout {
         Layout::Compact => serde_json::to_string(&tree),
         Layout::Pretty => serde_json::to_string_pretty(&tree),

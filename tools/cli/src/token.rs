@@ -8,6 +8,7 @@ use std::{
 
 use clap::{Args, Command};
 use jointlambda_runtime::token::{Scope, Verb};
+use jointlambda_settings::File;
 
 use crate::{Cli, args, exit::Trouble, place::deployed::Deployed, print, settings_file};
 
@@ -19,6 +20,9 @@ pub(super) struct TokenArgs {
     /// Only for the run with this key
     #[arg(long, allow_hyphen_values = true)]
     key: Option<String>,
+    /// For all workflows of an application, instead of the one that you name
+    #[arg(long, conflicts_with = "key")]
+    all: bool,
     /// How long it is valid
     #[arg(long, value_name = "TIME", value_parser = args::span, default_value = "24h")]
     expires: Duration,
@@ -42,10 +46,13 @@ pub(super) fn token(args: &TokenArgs, all: &[Cli]) -> Result<ExitCode, Trouble> 
     if workflows.is_empty() {
         return Err(Trouble::new("the workflow is not served over HTTP").hint("write `#[workflow(http)]`"));
     }
-    if args.key.is_some() && workflows.len() > 1 {
-        return Err(Trouble::new("a key names a run in each workflow")
-            .hint(format!("name one of {}", workflows.join(", "))));
+    if !args.all && workflows.len() > 1 {
+        return Err(Trouble::new("several workflows are served over HTTP").hint(format!(
+            "name one of {}, or pass `--all` for a token for all of them",
+            workflows.join(", ")
+        )));
     }
+
     let allowed = Verb::ALL.into_iter().filter(|(_, name)| args.allow.iter().any(|given| given == name));
     let scope = Scope::new(
         &workflows,
@@ -53,13 +60,17 @@ pub(super) fn token(args: &TokenArgs, all: &[Cli]) -> Result<ExitCode, Trouble> 
         SystemTime::now() + args.expires,
     );
 
-    // A token needs no settings, unless the secret is in an account.
+    // A token needs no settings, unless the secret is in an account, or the deployment has a stage.
     let at = Deployed { settings: args.settings.clone(), stage: args.stage.clone(), ..Deployed::default() };
-    let settings = match at.file() {
-        Err(trouble) if at.settings.is_some() || at.stage.is_some() => return Err(trouble),
-        file => file.map(|(_, text)| text).unwrap_or_default(),
-    };
+    let settings = at.optional_file()?.map(|(_, text)| text).unwrap_or_default();
     let keys = settings_file::signing_secret(&all[0], &settings)?;
+
+    let file = File::read(&settings).map_err(|mistake| Trouble::of(&mistake))?;
+    if let Some(stage) = args.stage.as_ref().filter(|_| file.stage().is_none()) {
+        return Err(Trouble::new(format!("the settings of `{stage}` have no `stage`, so a token cannot name it"))
+            .hint("give the file as `--settings`: the token is then valid in each deployment that has its secret and no stage"));
+    }
+    let scope = scope.only_stage(file.stage());
 
     let token = args.key.iter().fold(scope, Scope::only_key).sign(&keys).ok_or_else(|| {
         Trouble::new("there is no secret to sign a token with")

@@ -281,7 +281,8 @@ impl Desk {
         let mut working = locked(&self.working);
         if working.clouds.is_none() {
             let owner = self.at.owners(&self.cli)[0];
-            let opened = open_store(owner, Storage::Disk(folder_of(&self.cli, owner, store)));
+            let options = crate::settings_file::local_options(owner).ok()?;
+            let opened = open_store(owner, Storage::Disk(folder_of(&self.cli, owner, store)), &options);
             // A page may be copying the store. `open` waits for that.
             let awaited = || match Handle::current().block_on(self.at.open(&self.cli, owner, Use::Change)) {
                 Ok(Place::Embedded(clouds)) => Some(*clouds),

@@ -70,6 +70,7 @@ pub(crate) fn estimate(definition: &Definition, calls: &Calls<'_>, settings: &Bi
         if has_event {
             let is_short = has_returned && took_ms <= READ_AFTER_MS;
             store.reads += f64::from(!is_short || function.dedupe_before || function.at_most_once);
+            store.reads += f64::from(function.retry.attempts > 1);
         }
 
         let used = &mut used[cloud];

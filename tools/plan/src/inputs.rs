@@ -162,13 +162,14 @@ impl Took {
         Took { mean_ms, deviation_ms: self.deviation_ms * factor }
     }
 
-    /// The share of calls that read their row. A ramp stands for the distribution of their times.
+    /// How many rows a call reads on average: its own, and that of its attempts. A ramp stands for the distribution of their times.
     pub(crate) fn reading(self, function: &FunctionDef) -> f64 {
+        let attempts = f64::from(function.retry.attempts > 1);
         if function.dedupe_before || function.at_most_once || function.batch.is_some() {
-            return 1.0;
+            return 1.0 + attempts;
         }
         let over_ms = self.mean_ms.usable() - READ_AFTER_MS as f64 - 0.5;
-        (0.5 + over_ms / (3.0 * self.deviation_ms).max(1.0)).clamp(0.0, 1.0)
+        (0.5 + over_ms / (3.0 * self.deviation_ms).max(1.0)).clamp(0.0, 1.0) + attempts
     }
 
     /// How long the slowest of so many takes longer than the average one, in milliseconds.

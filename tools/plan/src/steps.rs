@@ -182,8 +182,8 @@ impl Caller<'_> {
         let mut usd = cloud.prices.invocations_per_million / MILLION;
         if let Some(Batch { calls, full, .. }) = batch {
             usd *= (1.0 + full) / calls;
-            // A batched call is written to a row, which is read before the batch runs.
-            usd += writes(stored_on, 0.0) * (1.0 + 1.0 / calls) + reads(stored_on, 0.0) * 2.0 / calls;
+            // A batched call gets a row of its own and a slot in the batch's row. Both are read before the batch runs.
+            usd += writes(stored_on, 0.0) * (2.0 + 1.0 / calls) + reads(stored_on, 0.0) * (1.0 + 2.0 / calls);
         }
         let is_apart = bytes > longest(self.inputs, function, to);
         if is_apart {

@@ -393,7 +393,8 @@ impl<W> Harness<W> {
     /// Checks that nothing is left after all rows and objects have expired. `lag` is the longest delay of an
     /// expiry.
     pub async fn leaves_nothing(&self, lag: Duration) -> Result<(), String> {
-        tokio::time::sleep(self.options.retention + DEFAULT_OBJECT_LIFETIME + lag).await;
+        let for_waits = self.observer.deadline().saturating_sub(Options::default().deadline);
+        tokio::time::sleep(for_waits + self.options.retention + DEFAULT_OBJECT_LIFETIME + lag).await;
         self.clouds.sweep_expired().await.map_err(|error| error.to_string())?;
         let holdings = self.holdings()?;
         if holdings.rows > 0 || holdings.objects > 0 {

@@ -215,7 +215,7 @@ impl Conditions {
         Conditions { has_real_io: true, ..self }
     }
 
-    /// Sets how long the run may take, in the place of the workflow's `deadline` or the default of 7 days.
+    /// Sets how long the run may take, in the place of the workflow's `deadline` or the default one.
     ///
     /// # Panics
     /// If the text is no duration.

@@ -152,6 +152,7 @@ impl Conditions {
                 };
                 let key = message.send(&recipient, &harness.faults, id).await?;
                 if let (Some(key), None, Some((_, collector))) = (key, to, series) {
+                    while collector.add_heir(&harness.observer).await? {}
                     collector.add_run(&key);
                 }
             }
@@ -162,6 +163,10 @@ impl Conditions {
 }
 
 impl Messages {
+    pub(crate) fn count(&self) -> usize {
+        self.0.len()
+    }
+
     fn add<T: Travel>(&mut self, after: Duration, to: Option<String>, topic: &'static str, message: &T) {
         let [encoded, value] = [encode_answer(message), encode_value(message)]
             .map(|bytes| bytes.unwrap_or_else(|fault| panic!("{fault}")));

@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use jointlambda_runtime::{
-    NotSent, TimedOut, Travel, child::Child, current::call, private::Known, testing, topic::Topic,
+    NotSent, TimedOut, Travel, child::Child, current::call_or_new, private::Known, testing, topic::Topic,
     untyped::AnyWorkflow,
 };
 
@@ -78,7 +78,7 @@ impl Conditions {
     /// Replaces a `#[function]` with a closure, in the direct call and in distributed runs. The closure has the
     /// parameters and the return type of the function, and is not `async`.
     ///
-    /// Like the function, it may run several times for one call. [`call`] works in
+    /// Like the function, it may run several times for one call. [`call`](jointlambda_runtime::current::call) works in
     /// it. Each argument that it borrows is a copy, which is never freed. For a closure that counts, use
     /// [`mock_mut`](Self::mock_mut).
     #[must_use]
@@ -109,7 +109,8 @@ impl Conditions {
             let states = Mutex::new((mock.clone(), BTreeMap::new()));
             Arc::new(move |args| {
                 let args = *args.downcast().expect("the mock is that of another function");
-                let (call, mut states) = (call(), states.lock().unwrap_or_else(PoisonError::into_inner));
+                let call = call_or_new();
+                let mut states = states.lock().unwrap_or_else(PoisonError::into_inner);
                 let ((current, before), attempt) =
                     (&mut *states, (call.recorded_ids()[0].clone(), call.attempt()));
                 if let Some(mut earlier) = before.get(&attempt).cloned() {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use jointlambda_runtime::{
     Client, FollowError, Status, Travel,
     stream::Stream,
-    testing::{decode_value, replies_of},
+    testing::{decode_value, heir_of, replies_of},
     topic::Topic,
     untyped::AnyWorkflow,
 };
@@ -63,6 +63,15 @@ impl Collector {
 
     pub(crate) fn last_key(&self) -> Option<String> {
         self.runs.borrow().last().map(|(key, _)| key.clone())
+    }
+
+    /// Adds the run that has inherited unread messages of the last one. Returns whether there is such a run.
+    pub(crate) async fn add_heir(&self, client: &Client) -> Result<bool, String> {
+        let Some(last) = self.last_key() else { return Ok(false) };
+        let heir = heir_of(client, &last).await.map_err(|fault| fault.to_string())?;
+
+        heir.iter().for_each(|heir| self.add_run(heir));
+        Ok(self.last_key() != Some(last))
     }
 
     /// Reads each run soon after its end. Returns only with an error.

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use jointlambda_runtime::{
     NotSent, Ticket,
-    current::call,
+    current::call_or_new,
     definition::FunctionDef,
     private::Known,
     runtime::Options,
@@ -111,14 +111,18 @@ impl Around {
     /// How long a store would keep a detached run.
     fn lifetime_of(&self, run: &Address) -> Option<Duration> {
         let options = if run.0 == self.root.0 { &self.options } else { &self.options.of_child(run.0) };
-        Some(options.lifetime_of(self.workflow_of(run)?))
+        let workflow = self.workflow_of(run)?;
+
+        // A workflow cannot choose a key in a series, and only the runs of a series are kept for a second deadline.
+        let of_series = options.last_deadline_of(workflow).saturating_sub(options.deadline_of(workflow));
+        Some(options.lifetime_of(workflow).saturating_sub(of_series))
     }
 
     fn record(&self, def: &'static FunctionDef, args: &Bytes) {
         let function = name_in(def.name);
         let members = if def.batch.is_some() { Call::members(args) } else { vec![args.clone()] };
 
-        for (id, args) in call().recorded_ids().iter().cycle().zip(members) {
+        for (id, args) in call_or_new().recorded_ids().iter().cycle().zip(members) {
             if self.known.borrow_mut().insert((id.clone(), function)) {
                 let begun = Call::new(function, id, args, &self.tickets.borrow(), self.elapsed());
                 self.calls.borrow_mut().push(begun);

@@ -35,7 +35,7 @@ impl Conditions {
             options = children.iter().fold(settings.options_of(own.definition), |options, child| {
                 let theirs = settings.options_of(child.definition);
                 let placed = theirs.placement_of(*child);
-                options.child(placed, theirs.deadline_of(placed))
+                options.child(placed, theirs.stated_deadline(placed))
             });
         }
         self.deadline.into_iter().fold(options, Options::deadline)

@@ -19,6 +19,7 @@ use jointlambda_runtime::{
     backend::{Backend, Handler},
     client::{Client, RunError},
     definition::{Definition, races::Races},
+    envelope::Failure,
     machine::Workflow,
     runtime::Options,
     testing::{RememberedDigests, direct_run, with_cleanup, with_io},
@@ -120,7 +121,7 @@ fn finish_detached<'a>(
 /// How long a test waits for detached runs, which may start others for ever.
 fn longest_detached(workflow: AnyWorkflow) -> Duration {
     let descendants = workflow.children().flat_map(AnyWorkflow::family);
-    descendants.map(|child| Options::default().deadline_of(child.definition)).max().unwrap_or_default()
+    descendants.map(|child| Options::default().deadline_of(child)).max().unwrap_or_default()
 }
 
 /// A workflow and its input without their types, so that the trials are compiled once, and not for each test.
@@ -401,6 +402,12 @@ impl<'c> Trials<'c> {
         starting: impl Sized,
         canceller: Option<Canceller>,
     ) -> Result<Result<AnyOutput, RunError>, String> {
+        // A test of a deadline that is too short expects an error, wherever the run meets that deadline.
+        if let (Begin::Input(_), Err(refusal)) = (&self.begin, harness.observer.check_deadline().await) {
+            let failure = Failure::new("the start", Vec::new(), refusal.to_string(), 1);
+            return Ok(Err(RunError::Failed(failure)));
+        }
+
         let begun = Instant::now();
         let run = match &self.begin {
             Begin::Input(input) => harness.start_any(self.conditions.run_key(), &**input).await?,
@@ -440,10 +447,20 @@ impl<'c> Trials<'c> {
             sent = self.conditions.send_all(self.workflow, harness, Instant::now(), Some((&series, collector))) => sent?,
             never = harness.sweep_for_ever() => match never {},
         }
-        let last = collector
-            .last_key()
-            .ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
-        let ended = harness.any_ends_of(&[harness.client.run_id(&last)]).await?.remove(0);
+
+        // A workflow may pass a message on for ever, so only as many runs count as could each read one.
+        let mut heirs = 0;
+        let ended = loop {
+            let last = collector
+                .last_key()
+                .ok_or("a series starts with a message: add `.send(…)` to the `Conditions`")?;
+            let ended = harness.any_ends_of(&[harness.client.run_id(&last)]).await?.remove(0);
+
+            if heirs == self.conditions.messages.count() || !collector.add_heir(&harness.observer).await? {
+                break ended;
+            }
+            heirs += 1;
+        };
         if self.workflow.cleanup().is_some() {
             _ = timeout(longest_detached(self.workflow), harness.ends_of_all()).await;
         }
@@ -533,7 +550,7 @@ impl Parts for Trial<'_> {
     }
 
     fn longest(&self) -> Duration {
-        self.of.options().deadline_of(self.of.workflow.definition).saturating_add(LATEST)
+        self.of.options().deadline_of(self.of.workflow).saturating_add(LATEST)
     }
 }
 

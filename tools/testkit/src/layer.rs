@@ -165,6 +165,7 @@ pub trait Layer: Send + Sync + Sized + 'static {
         table.ask_time() -> Result<()>;
         table.hides_old_keys() -> Result<bool>;
         table.fence_key(run: &RunId, started_at: Timestamp) -> Result<bool>;
+        objects.lifetime() -> Result<Option<Duration>>;
         objects.get(key: &ObjectKey, length: usize) -> Result<Option<Bytes>>;
         objects.delete_run(of: &Incarnation, which: ObjectsOf) -> Result<()>;
     }

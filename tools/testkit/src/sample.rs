@@ -3,7 +3,7 @@
 use jointlambda_providers::Cloud;
 use jointlambda_runtime::definition::{
     BatchDef, CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind,
-    Outline, RetryDef, StateAt, StateIndex, WaitKind,
+    Outline, RetryDef, StateAt, StateIndex, WaitKind, Waits,
 };
 
 const RETRY: RetryDef = RetryDef::NONE;
@@ -180,6 +180,7 @@ pub static ALL: Definition = Definition {
     public_callbacks: true,
     deadline_ms: None,
     longest_wait_ms: 0,
+    waits: Waits::NONE,
     state: StateAt::Placed,
     lock: None,
 };
@@ -203,6 +204,7 @@ pub static NOTHING: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    waits: Waits::NONE,
     state: StateAt::Placed,
     lock: None,
 };
@@ -239,6 +241,7 @@ pub static LINE: Definition = Definition {
     public_callbacks: false,
     deadline_ms: None,
     longest_wait_ms: 0,
+    waits: Waits::NONE,
     state: StateAt::Placed,
     lock: None,
 };

@@ -69,6 +69,7 @@ impl Call<'_> {
             ("GET", false, true) => "ListBuckets",
             ("PUT", true, true) if asks("versioning") => "PutBucketVersioning",
             ("GET", true, true) if asks("versioning") => "GetBucketVersioning",
+            ("GET", true, true) if asks("lifecycle") => "GetBucketLifecycle",
             ("PUT", true, true) if self.query.is_empty() => "PutBucket",
             ("DELETE", true, true) if self.query.is_empty() => "DeleteBucket",
             ("GET", true, true) if self.value("list-type") == Some("2") => "ListObjectsV2",
@@ -203,6 +204,9 @@ impl Oss {
             }
             "PutBucketVersioning" => bucket.put_versioning(&call.request.body),
             "GetBucketVersioning" => Ok(bucket.versioning()),
+            "GetBucketLifecycle" => {
+                Err(Refusal::new(404, "NoSuchLifecycle", "The emulator expires no objects."))
+            }
             "ListObjectsV2" => list::list(bucket, name, call),
             "DeleteMultipleObjects" => bucket.delete_many(call),
             "PutObject" => bucket.put(call, now).inspect(|_| {

@@ -320,6 +320,11 @@ impl Objects for Sharded<objects::Objects> {
         self.of(key.as_str()).put_until(key, bytes, expires_at).await
     }
 
+    async fn lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        // Each object has an expiry of its own.
+        Ok(None)
+    }
+
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError> {
         self.of(key.as_str()).get(key, length).await
     }

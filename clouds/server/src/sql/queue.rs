@@ -7,17 +7,28 @@
 mod cursors;
 mod holder;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
 pub(crate) use self::{cursors::Cursors, holder::HOLDER};
-use super::ms;
-use crate::connect::pool::{Pool, values};
+use super::{
+    backlog::{MARK_BYTES, MARK_FROM},
+    ms,
+};
+use crate::connect::{
+    connection::Values,
+    lock,
+    pool::{Blob, Pool, values},
+};
 use jointlambda_runtime::{
     backend::StoreError,
     error::{Cause, GivenUp},
+    runtime::OwnRuns,
 };
 
 /// Whether an event is deferred (`backend/functions.rs`), and may be taken before its time if there is room.  A sweeper has
@@ -35,19 +46,26 @@ macro_rules! deferred {
 /// `$4` has the cursor of each function, and rows without an id have the next ones. They stay a little behind, for events
 /// whose commit is in flight. `$5` skips the entries that leases have left before the deferred events. `$7` has
 /// the most events of each function.
-const TAKE: &str = concat!(
-    "\
+///
+/// Only events that meet `$condition` are taken.
+macro_rules! take {
+    ($condition:expr) => {
+        concat!(
+            "\
 with f as materialized (select unnest($1::text[]) as name, unnest($4::timestamptz[]) as since, unnest($7::int8[]) as most),
 due as materialized (
     select f.name, e.* from f cross join lateral (
-        select id, visible_at from jl.events where function = f.name and visible_at between f.since and now()
+        select id, visible_at from jl.events where function = f.name and visible_at between f.since and now()",
+            $condition,
+            "
         order by visible_at limit f.most for update skip locked) e
     limit $2::int8),
 deferred as materialized (
     select e.id from f cross join lateral (
         select id from jl.events where function = f.name and visible_at > now() + $5::int8 * interval '1 ms' and ",
-    deferred!(),
-    "
+            deferred!(),
+            $condition,
+            "
         order by visible_at limit f.most - (select count(*) from due where name = f.name) for update skip locked) e
     limit $2::int8 - (select count(*) from due)),
 taken as (
@@ -62,7 +80,14 @@ select null, name, null, null, null, null, null, null, least(now() - interval '2
     case when (select count(*) from due) = $2::int8 or (select count(*) from due where name = f.name) = f.most
         then coalesce((select max(visible_at) from due where name = f.name), since) end)
 from f"
-);
+        )
+    };
+}
+
+const TAKE: &str = take!("");
+/// `$10` has the marks of some runs, and `$11` the events that these runs share with others.
+const TAKE_OF_RUNS: &str =
+    take!(" and substring(envelope, $8::int4, $9::int4) = any($10::bytea[]) and id <> all($11::int8[])");
 
 /// Events are deferred for at least twice as long.
 const LONGEST_SKIP: Duration = Duration::from_secs(5 * 60);
@@ -135,6 +160,21 @@ pub(crate) struct Queue {
     /// How long a process keeps an event for itself. If the process dies, another one takes the event after
     /// that.
     pub(crate) lease: Duration,
+    /// Set if this process takes the events of only some runs.
+    pub(crate) only: Option<Arc<Only>>,
+}
+
+/// The events that a process takes, if it leaves all other runs alone.
+pub(crate) struct Only {
+    runs: OwnRuns,
+    /// The events with the mark of such a run that have turned out to be for other runs, too.
+    shared: Mutex<Vec<i64>>,
+}
+
+impl Only {
+    pub(crate) fn new(runs: OwnRuns) -> Arc<Self> {
+        Arc::new(Only { runs, shared: Mutex::default() })
+    }
 }
 
 impl Queue {
@@ -146,19 +186,47 @@ impl Queue {
         most: usize,
         cursors: &mut Cursors,
     ) -> Result<Vec<Event>, StoreError> {
+        let Some(only) = &self.only else {
+            return self.lease(TAKE, Vec::new(), functions, most, cursors).await;
+        };
+
+        let marks = Vec::from_iter(only.runs.marks().into_iter().map(Blob));
+        let skipped = lock(&only.shared).clone();
+        let condition = values![MARK_FROM, MARK_BYTES, marks, skipped];
+        // A run may become known after its events were sent, so each poll begins at the start.
+        let events = self.lease(TAKE_OF_RUNS, condition, functions, most, &mut Cursors::default()).await?;
+
+        let (shared, own): (Vec<_>, Vec<_>) =
+            events.into_iter().partition(|event| OwnRuns::is_shared(&event.envelope));
+        if !shared.is_empty() {
+            let ids = Vec::from_iter(shared.iter().map(|event| event.id));
+            lock(&only.shared).extend(&ids);
+            // Otherwise their leases run out.
+            _ = self.let_go(ids).await;
+        }
+        Ok(own)
+    }
+
+    /// Sends one form of `take!`, with the values of its condition.
+    async fn lease(
+        &self,
+        statement: &'static str,
+        condition: Values,
+        functions: Vec<(String, usize)>,
+        most: usize,
+        cursors: &mut Cursors,
+    ) -> Result<Vec<Event>, StoreError> {
         let bounds = Vec::from_iter(functions.iter().map(|(_, bound)| most.min(*bound) as i64));
         let functions = Vec::from_iter(functions.into_iter().map(|(name, _)| name));
 
         let (began, is_rewound) = (Instant::now(), cursors.is_rewind_due());
         let skip = if is_rewound { Duration::ZERO } else { self.lease.min(LONGEST_SKIP) };
         let since: Vec<_> = functions.iter().map(|function| cursors.of(function, is_rewound)).collect();
-        let rows = self
-            .pool
-            .ask(
-                TAKE,
-                values![functions, most as i64, ms(self.lease), since, ms(skip), HOLDER.as_deref(), bounds],
-            )
-            .await;
+        let mut values: Values =
+            values![functions, most as i64, ms(self.lease), since, ms(skip), HOLDER.as_deref(), bounds];
+        values.extend(condition);
+
+        let rows = self.pool.ask(statement, values).await;
         if is_rewound {
             cursors.rewound(began.elapsed(), rows.is_ok());
         }

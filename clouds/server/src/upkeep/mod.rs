@@ -1,5 +1,6 @@
 //! What a database records about itself and its deployments.
 
+pub(crate) mod configured;
 pub(crate) mod diagnosis;
 mod gauges;
 pub(crate) mod identity;

@@ -1,5 +1,8 @@
 //! Which deployments have workers. The workers of each keep a row `w/DEPLOYMENT/NUMBER` from expiring. So after a release,
 //! lists and logs can name the open runs that nobody will continue.
+//!
+//! Two more rows of that form say which version of a workflow was released last. They outlast its workers, so that clients can tell
+//! a restart of those workers from their replacement.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,6 +18,7 @@ use jointlambda_runtime::{
     backend::{Band, StoreError, Unserved},
     id::DeploymentId,
     random,
+    runtime::ReleaseIds,
 };
 
 /// How often workers report. They count as gone after three reports are missing.
@@ -23,6 +27,26 @@ const REPORT_EVERY: Duration = Duration::from_secs(10);
 const REPORT: &str = "\
 insert into jl.rows (key, bytes, expires_at)
 select unnest($1::text[]), 0, (extract(epoch from clock_timestamp()) * 1000)::int8 + $2::int8
+on conflict (key) do update set expires_at = excluded.expires_at";
+
+/// How long the last release stays known without any workers. `sql/clock.rs` would remove a report that lasts for days.
+const RELEASE_KEPT: Duration = Duration::from_secs(36 * 3600);
+/// How long the workers of the last release may be gone, before a version that still has workers takes its place.
+const RESTART_TAKES: Duration = Duration::from_secs(2 * 60);
+
+/// The row `$1` of the workflow decides, and names the row `$2` of one version. `$3` says that a worker has just started. The rows
+/// of all versions end with the same id, and are among those that begin with `$4`.
+const CLAIM_RELEASE: &str = "\
+with claimed as (
+    insert into jl.rows as r (key, body, bytes, expires_at)
+    values ($1::text, convert_to($2::text, 'UTF8'), 0, (extract(epoch from clock_timestamp()) * 1000)::int8 + $5::int8)
+    on conflict (key) do update set body = excluded.body, expires_at = excluded.expires_at
+    where $3::bool or r.body = excluded.body or r.expires_at < excluded.expires_at - $6::int8
+    returning expires_at),
+replaced as (
+    delete from jl.rows where key > $4::text || '/' and key < $4::text || '0'
+        and right(key, 17) = right($2::text, 17) and key <> $2::text and exists (select from claimed))
+insert into jl.rows (key, bytes, expires_at) select $2::text, 0, expires_at from claimed
 on conflict (key) do update set expires_at = excluded.expires_at";
 
 const LEAVE: &str = "delete from jl.rows where key = any($1::text[])";
@@ -67,6 +91,15 @@ pub(crate) struct Presence {
     sweeper: Option<Runtime>,
 }
 
+/// When workers count as the last release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Claim {
+    /// In any case: they are a release or a rollback.
+    AsNewWorker,
+    /// If they are that already, or if its workers have not come back.
+    IfOwnOrLapsed,
+}
+
 impl Presence {
     pub(crate) async fn announce(
         stage: &Stage,
@@ -77,6 +110,7 @@ impl Presence {
         let presence =
             Presence { pool: stage.pool.clone(), prefix, process: random::rng().u64(..), ids, sweeper };
         presence.report().await?;
+        presence.claim_release(Claim::AsNewWorker).await?;
         Ok(presence)
     }
 
@@ -87,6 +121,7 @@ impl Presence {
                 sleep(REPORT_EVERY).await;
                 // The queue logs a database that is down.
                 _ = self.report().await;
+                _ = self.claim_release(Claim::IfOwnOrLapsed).await;
                 // Its clock may have been set.
                 _ = self.pool.hear_time().await;
             }
@@ -101,6 +136,24 @@ impl Presence {
 
     async fn report(&self) -> Result<(), StoreError> {
         Ok(self.pool.ask(REPORT, values![self.keys(), 3 * ms(REPORT_EVERY)]).await.map(drop)?)
+    }
+
+    /// Records that the version of these workers is the last release of its workflow.
+    async fn claim_release(&self, claim: Claim) -> Result<(), StoreError> {
+        let Some(ReleaseIds { any, own }) = self.sweeper.as_ref().map(Runtime::release_ids) else {
+            return Ok(());
+        };
+
+        let reports = format!("{}w", self.prefix);
+        let values = values![
+            format!("{reports}/{any}/release"),
+            format!("{reports}/{own}/{any}"),
+            claim == Claim::AsNewWorker,
+            reports,
+            ms(RELEASE_KEPT),
+            ms(RESTART_TAKES),
+        ];
+        Ok(self.pool.ask(CLAIM_RELEASE, values).await.map(drop)?)
     }
 
     fn keys(&self) -> Vec<String> {

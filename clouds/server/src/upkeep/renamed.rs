@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, select_ok};
 
-use super::moved;
+use super::{configured, moved};
 use crate::{
     connect::{
         address,
@@ -28,6 +28,7 @@ pub(crate) fn locate(
     definition: &'static Definition,
     clouds: Vec<CloudSettings>,
     has_old_tables: bool,
+    has_settings: bool,
 ) -> BoxFuture<'static, Result<Option<Vec<CloudSettings>>, StoreError>> {
     Box::pin(async move {
         let address = address::of(&clouds[usize::from(definition.home)]);
@@ -40,6 +41,11 @@ pub(crate) fn locate(
             Box::pin(async move {
                 if !has_old_tables && clouds[usize::from(definition.home)].quorum.is_none() {
                     moved::check(&one.pool, names).await?;
+                }
+                if !has_settings
+                    && let Some(mistake) = configured::refusal(&one.pool, definition.name).await?
+                {
+                    return Err(StoreError::Denied(mistake.to_string()));
                 }
                 find(&one.pool, definition, clouds).await
             })

@@ -9,7 +9,7 @@ use crate::{
     backend::Connected,
     connect::address,
     process::database::Database,
-    upkeep::{moved, renamed},
+    upkeep::{configured, moved, renamed},
 };
 use std::sync::Arc;
 
@@ -17,12 +17,18 @@ use jointlambda_deploy::{
     self as deployment, Backends, CloudSettings, Deployed, Mistake, Names, SWEEPER, SettingsError,
     callbacks::Callbacks, exporter, http::Api,
 };
-use jointlambda_providers::{Provider, deployed::objects_kept};
+use jointlambda_providers::{
+    Provider,
+    deployed::{KEYS, objects_kept},
+};
 use jointlambda_runtime::{
     Client, Fusion, app::AnyApp, backend::StoreError, definition::fusion_plan::Processes, error::chain,
     runtime::Runtime, untyped::AnyWorkflow,
 };
-use jointlambda_settings::database::{Url, urls};
+use jointlambda_settings::{
+    File,
+    database::{Url, urls},
+};
 
 pub(super) struct Deployment {
     pub(super) own: Connected,
@@ -37,7 +43,8 @@ pub(super) struct Deployment {
 impl Deployment {
     /// The deployments of the workflows that have functions or rows on this server: one for each shard.
     pub(super) fn all(app: &AnyApp, settings: &Settings) -> Result<Vec<Self>, SettingsError> {
-        deployment::check_app(app, settings.text())?;
+        // The workers of a command have only some workflows of their program, and the file may name others.
+        deployment::check_app(app, if settings.own_runs.is_some() { "" } else { settings.text() })?;
         let (mut all, mut elsewhere) = (Vec::new(), None);
         for &workflow in &app.workflows {
             let (deployed, secret) = Deployment::read(workflow, settings)?;
@@ -84,18 +91,19 @@ impl Deployment {
         workflow: AnyWorkflow,
         settings: &Settings,
     ) -> Result<(Deployed, Option<&String>), SettingsError> {
-        Ok(match &settings.source {
-            Source::Toml(text) => (Deployed::by_settings(text, workflow)?, None),
-            Source::Database(address) => {
-                // The settings of clouds are printed and passed on, so they get only the name of the database.
-                let urls: Vec<_> = urls(address).into_iter().filter_map(Url::of).collect();
-                let secret = urls.first().filter(|_| urls.iter().any(|url| url.has_password));
-                let public = secret
-                    .map_or_else(|| address.clone(), |url| format!("postgres://localhost/{}", url.name));
-                let deployed = Deployed::on_database(&public, workflow.definition)?;
-                (deployed.with_policies(workflow, &settings.policies)?, secret.and(Some(address)))
-            }
-        })
+        let Source { file, database } = &settings.source;
+
+        // The settings of clouds are printed and passed on, so they get only the name of the database.
+        let urls: Vec<_> = database.iter().flat_map(|address| urls(address)).filter_map(Url::of).collect();
+        let secret = urls.first().filter(|_| urls.iter().any(|url| url.has_password));
+        let public = secret.map(|url| format!("postgres://localhost/{}", url.name));
+
+        let mut deployed =
+            Deployed::resolve(file.as_deref(), public.as_deref().or(database.as_deref()), workflow)?;
+        if let Some(keys) = &settings.keys {
+            deployed.options.keys = keys.clone();
+        }
+        Ok((deployed, secret.and(database.as_ref())))
     }
 
     /// Records the name of the database, and returns the deployment under the name that the database knows it by.
@@ -109,6 +117,22 @@ impl Deployment {
         let Deployment { own, workflow, mut deployed, .. } = self;
         deployed.clouds = clouds;
         Ok(Deployment::on(own.shards.clone(), own.shard(), workflow, deployed, settings)?)
+    }
+
+    /// Records that the workers have settings, or checks that they need none.
+    pub(super) async fn keep_settings(&self, settings: &Settings) -> Result<(), StartError> {
+        let pool = &self.own.database.pool;
+        let workflow = self.workflow.definition.name;
+
+        if !self.deployed.has_settings {
+            return configured::refusal(pool, workflow).await?.map_or(Ok(()), |mistake| Err(mistake.into()));
+        }
+
+        // The settings of a command say nothing about those of the deployed workers.
+        if settings.own_runs.is_none() && !File::read(self.deployed.text())?.names_only_a_database() {
+            configured::record(pool, workflow).await?;
+        }
+        Ok(())
     }
 
     /// Records that the settings have `moved_from`, or checks that they need none.
@@ -212,6 +236,11 @@ impl Deployment {
         let old_databases = deployment::old_databases(&settings.platforms, deployed.text(), definition)?;
         let has_old_tables = !old_databases.is_empty();
         let runtime = Runtime::of(workflow, backends.into(), options).on(here).moved_from(old_databases);
+        let runtime = match &settings.own_runs {
+            Some(runs) => runtime.limited_to(runs.clone()),
+            None => runtime,
+        };
+        check_secret(&runtime)?;
         let functions = functions(&runtime, clouds, here);
 
         let exporter = exporter::of_settings(definition, deployed.text())?;
@@ -228,6 +257,18 @@ impl Deployment {
 
 fn is_server(cloud: &CloudSettings) -> bool {
     cloud.provider == Provider::SERVER
+}
+
+/// Refuses a workflow whose tickets anyone could forge.
+fn check_secret(runtime: &Runtime) -> Result<(), Mistake> {
+    let Some(workflow) = runtime.maker_of_public_tickets() else { return Ok(()) };
+    Err(Mistake::new(
+        format!("`{workflow}` makes tickets, which anyone could forge without a secret"),
+        format!(
+            "set {KEYS} to the output of `cargo jointlambda key new`; if runs are open that began without a secret, append \
+             `,none` until they have ended"
+        ),
+    ))
 }
 
 /// Checks that some workflow has each function that the workers are to take alone.

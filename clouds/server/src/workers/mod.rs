@@ -28,6 +28,7 @@ use thiserror::Error;
 use tokio::{runtime::Handle, sync::watch};
 
 pub use self::settings::Settings;
+pub(crate) use self::settings::Source;
 use self::{
     deployment::Deployment,
     endpoint::{Listening, Member, Starting},
@@ -40,7 +41,10 @@ use crate::{
     backend::Connected,
     connect::{background, is_child, lock},
     process::capacity::{self, Room, Share, Siblings},
-    sql::{clock::Times, queue::Queue},
+    sql::{
+        clock::Times,
+        queue::{Only, Queue},
+    },
     upkeep::{
         identity, metrics,
         presence::{self, Presence},
@@ -180,6 +184,7 @@ impl Workers {
                 if let Some(name) = app.name {
                     owner::claim(own, name, runtime.definition().name).await?;
                 }
+                deployment.keep_settings(&settings).await?;
                 deployment.share_stage().await?;
                 deployment.keep_old_keys().await?;
                 ready.push(deployment.located(&settings).await?);
@@ -318,20 +323,28 @@ impl Running {
             .into_iter()
             .chain(schedule)
             .chain(runtime.into_iter().flat_map(Runtime::secret_ids))
+            .chain(runtime.into_iter().flat_map(Runtime::continued_ids))
             .collect();
 
-        let queue = Queue { pool: database.quick.clone(), lease: settings.lease };
+        let only = settings.own_runs.clone().map(Only::new);
+        let is_limited = only.is_some();
+        let queue = Queue { pool: database.quick.clone(), lease: settings.lease, only };
         let shards = own.shards.iter().map(|shard| shard.pool.clone());
         let quarantine = Quarantine::new(database.pool.clone(), shards.collect(), settings.lease);
         quarantine.refresh().await?;
         // The leases also end by themselves, and the poll logs what is wrong with the queue.
         _ = queue.end_leases_of_dead(functions.keys().cloned().collect()).await;
 
-        let presence = Presence::announce(&own.stage, ids, runtime.cloned()).await?;
+        // Nobody else may rely on workers that take only their own runs.
+        let (ids, sweeper) = if is_limited { (Vec::new(), None) } else { (ids, runtime.cloned()) };
+        let presence = Presence::announce(&own.stage, ids, sweeper).await?;
         let (stuck_after, stage) = (settings.stuck_after, own.stage.clone());
         let has_lock_file = runtime.is_none_or(|runtime| runtime.definition().lock.is_some());
         let turn = Arc::new(Turn::new(stage.clone(), subject.deployment, settings.sweep_every));
-        let sweeping = sweeps.map(|sweeps| main.spawn(sweeps.run(stage.clone(), turn.clone(), times)));
+        let sweeping = sweeps.map(|sweeps| match is_limited {
+            true => main.spawn(sweeps.run_for_own_runs()),
+            false => main.spawn(sweeps.run(stage.clone(), turn.clone(), times)),
+        });
 
         Ok(Running::new(health.clone(), |stopped| {
             let worker = Arc::new(QueueWorker {
@@ -363,7 +376,7 @@ impl Running {
                 if has_left {
                     _ = turn.leave().await;
                 }
-                if has_left && !has_lock_file {
+                if has_left && !has_lock_file && !is_limited {
                     _ = presence::warn_of_runs_left(&stage, subject.workflow, subject.deployment).await;
                 }
                 join_all(listening.into_iter().map(Listening::leave)).await;

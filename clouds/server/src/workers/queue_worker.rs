@@ -209,7 +209,8 @@ impl QueueWorker {
                     self.health.beat();
                     failures = 0;
                     let count = events.len();
-                    if count < most && !was_starved {
+                    // A hand-off could be for any run.
+                    if count < most && !was_starved && self.queue.only.is_none() {
                         self.inbox.open(offer.clone());
                     } else {
                         self.inbox.close();

@@ -3,7 +3,8 @@
 use std::{fmt, net::SocketAddr, time::Duration};
 
 use jointlambda_deploy::Platform;
-use jointlambda_settings::{File, Policies};
+use jointlambda_runtime::{keys::Keys, runtime::OwnRuns};
+use jointlambda_settings::File;
 
 use crate::{backend::PLATFORM, upkeep::schema::Durability};
 
@@ -23,8 +24,8 @@ const SHORTEST_LEASE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub(crate) source: Source,
-    /// The timeouts and retries, if the source is no settings file.
-    pub(crate) policies: Policies,
+    /// The signing secrets, if they are not those of the environment.
+    pub(crate) keys: Option<Keys>,
     pub(crate) platforms: Vec<Platform>,
     pub(crate) cloud: Option<String>,
     pub(crate) only: Vec<String>,
@@ -41,48 +42,47 @@ pub struct Settings {
     pub(crate) check_after: Option<Duration>,
     pub(crate) durability: Durability,
     pub(crate) runs_schedules: bool,
+    pub(crate) own_runs: Option<OwnRuns>,
 }
 
 /// The source of the clouds' settings.
 #[derive(Clone)]
-pub(crate) enum Source {
+pub(crate) struct Source {
     /// The content of a `jointlambda.toml`.
-    Toml(String),
-    /// All clouds are one server, with the database at this address.
-    Database(String),
+    pub(crate) file: Option<String>,
+    /// The address of a database that replaces the stores of the file.
+    pub(crate) database: Option<String>,
 }
 
 impl fmt::Debug for Source {
     /// Leaves out the address, which may have a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Source::Toml(text) => f.debug_tuple("Toml").field(text).finish(),
-            Source::Database(_) => f.debug_tuple("Database").finish_non_exhaustive(),
-        }
+        f.debug_struct("Source").field("file", &self.file).finish_non_exhaustive()
     }
 }
 
 impl Settings {
     /// Reads the clouds from the content of a `jointlambda.toml`.
     pub fn toml(text: impl Into<String>) -> Self {
-        Settings::of(Source::Toml(text.into()))
+        Settings::of(Source { file: Some(text.into()), database: None })
     }
 
     /// Puts all clouds of the workflow on one server with this database, whatever the workflow declares. The
-    /// address may have a password, or be `$DATABASE_URL` to read that variable.
+    /// address may have a password, or be `$DATABASE_URL` to read that variable. These workers have no settings file, so they
+    /// refuse a database whose workers had one.
     pub fn database(address: impl Into<String>) -> Self {
-        Settings::of(Source::Database(address.into()))
+        Settings::of(Source { file: None, database: Some(address.into()) })
     }
 
     /// The content of the `jointlambda.toml`. Empty without one.
     pub(crate) fn text(&self) -> &str {
-        if let Source::Toml(text) = &self.source { text } else { "" }
+        self.source.file.as_deref().unwrap_or_default()
     }
 
-    fn of(source: Source) -> Self {
+    pub(crate) fn of(source: Source) -> Self {
         Settings {
             source,
-            policies: Policies::default(),
+            keys: None,
             platforms: vec![PLATFORM],
             cloud: None,
             only: Vec::new(),
@@ -99,6 +99,7 @@ impl Settings {
             check_after: None,
             durability: Durability::default(),
             runs_schedules: true,
+            own_runs: None,
         }
     }
 
@@ -108,11 +109,25 @@ impl Settings {
         Settings { runs_schedules: false, ..self }
     }
 
-    /// Gives the workers of [`database`](Self::database) the timeouts and retries of a settings file.
+    /// These workers take only the events and timers of some runs. They run no schedule, migrate nothing, and do not count as workers
+    /// of their version.
     #[must_use]
     #[doc(hidden)]
-    pub fn policies(self, policies: Policies) -> Self {
-        Settings { policies, ..self }
+    pub fn limited_to(self, runs: OwnRuns) -> Self {
+        Settings { own_runs: Some(runs), ..self }
+    }
+
+    /// The workers of a command that has the flag `--database`. `file` is the content of the command's settings.
+    #[doc(hidden)]
+    pub fn of_command(address: String, file: Option<String>) -> Self {
+        Settings::of(Source { file, database: Some(address) })
+    }
+
+    /// Replaces the secrets of `JOINTLAMBDA_KEYS`. Tests that share a process use this.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn keys(self, keys: Keys) -> Self {
+        Settings { keys: Some(keys), ..self }
     }
 
     /// The providers that the program can use. You need this if the workflow also has functions elsewhere.

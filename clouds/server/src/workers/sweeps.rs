@@ -53,6 +53,16 @@ impl Sweeps {
         futures_util::join!(in_turns, schedule);
     }
 
+    /// What workers do instead if they are limited to some runs.
+    pub(super) async fn run_for_own_runs(self) {
+        loop {
+            pause(self.every).await;
+            if let Err(fault) = self.runtime.sweep_own_runs().await {
+                tracing::warn!(function = SWEEPER, why = chain(&fault), "failed to sweep");
+            }
+        }
+    }
+
     /// Into how many parts the time between two sweeps is divided. Also checks the lock file.
     fn parts(&self) -> u32 {
         let Some(locked) = self.runtime.described() else { return 1 };

@@ -37,6 +37,11 @@ impl Glue<'_> {
             let (node, via, inlined) = (index(*node), route.via.join("; "), &route.inlined);
             quote!((#node, #via, #inlined))
         });
+        let stored = lowered.labels.passed.iter().filter(|(.., var)| self.hoisted.contains(var));
+        let passed = stored.map(|&(node, position, var)| {
+            let indexes = [index(node), index(position), self.index(var)];
+            quote!((#(#indexes),*))
+        });
         let params = model.functions.iter().map(|function| {
             let each = function.params.iter().enumerate().map(|(at, param)| {
                 let name =
@@ -59,6 +64,7 @@ impl Glue<'_> {
                 layout: #layout,
                 nodes: &[#(#nodes),*],
                 routes: &[#(#routes),*],
+                passed: &[#(#passed),*],
                 vars: &[#(#vars),*],
                 params: &[#(#params),*],
                 results: &[#(|| __private::Probe::<#results>::new().codec()),*],

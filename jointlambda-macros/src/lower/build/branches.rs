@@ -11,6 +11,7 @@ use crate::lower::{
     constructs::{FanOut, Join, Word, bounded, is_catch, is_fan_out, is_join, is_sleep, without_generics},
     imported::Origin,
     topics, unwrapped,
+    waits::{Length, literal_ms},
 };
 use crate::model::Param;
 
@@ -114,6 +115,7 @@ impl Builder<'_> {
     fn within(&mut self, caught: &ExprCall, time: &Expr) -> Expr {
         let (function, call) = self.caught(caught);
         let (span, drawn) = (call.func.span(), compact(time));
+        let length = Length::Within(literal_ms(time));
         // As in plain Rust, the arguments are evaluated before the time.
         let mut args = self.operands(call.args.iter().chain([time]).cloned().collect());
         let time = args.pop().expect("the time is the last of them");
@@ -132,6 +134,7 @@ impl Builder<'_> {
             wait: Some(Wait::Call),
         };
         let node = self.node("within", kind, span);
+        self.out.lengths.insert(node, length);
         let (region, branch, body) = self.branch(None, span, |this| {
             let outcome = this.call(function, args, true, span);
             this.deliver(outcome, Dest::Return);
@@ -196,6 +199,9 @@ impl Builder<'_> {
         };
         let fork = |this: &mut Self| {
             let node = this.node(name, NodeKind::Join { home: 0, branches: None, first, wait: None }, span);
+            if matches!(bound, Some((Bound::AtMost, _))) {
+                this.out.lengths.insert(node, Length::InTurns);
+            }
             let output = match &closure.output {
                 syn::ReturnType::Type(_, ty) => Some((**ty).clone()),
                 syn::ReturnType::Default => each.branch_type(&call.func),

@@ -1,6 +1,6 @@
 //! What a lock file says about sites and variables, so that a later definition can recognise them.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter};
 
 use proc_macro2::Ident;
 use syn::{
@@ -27,6 +27,8 @@ pub(crate) struct Labels {
     pub(crate) vars: BTreeMap<VarId, Label>,
     /// For each node inside a subroutine: how a run gets there.
     pub(crate) routes: BTreeMap<NodeId, Route>,
+    /// Each argument that has the value of a variable: its node, its position, and the variable.
+    pub(crate) passed: Vec<(NodeId, usize, VarId)>,
 }
 
 /// See `via` and `inlined` of `Site` in the crate `jointlambda-lock`.
@@ -43,6 +45,8 @@ pub(crate) struct Label {
     pub(crate) name: Option<String>,
     pub(crate) value: Option<String>,
     pub(crate) copy_of: Option<String>,
+    /// For a parameter of a subroutine: the variable of the caller that has the same value for as long as the parameter lives.
+    original: Option<VarId>,
     pub(crate) topic: Option<Ident>,
 }
 
@@ -64,9 +68,24 @@ impl Builder<'_> {
 
     /// Labels a call, or the start of a child.
     pub(super) fn label_call(&mut self, node: NodeId, name: &str, args: &[Expr]) {
-        if self.model.workflow.lock.is_some() {
-            let args: Vec<_> = args.iter().map(|arg| self.text(arg)).collect();
-            self.out.labels.nodes.insert(node, format!("{name}({})", args.join(", ")));
+        if self.model.workflow.lock.is_none() {
+            return;
+        }
+
+        let texts = Vec::from_iter(args.iter().map(|arg| self.text(arg)));
+        self.out.labels.nodes.insert(node, format!("{name}({})", texts.join(", ")));
+
+        for (position, arg) in args.iter().enumerate() {
+            // A later argument may change the variable.
+            let stays = |var: &VarId| {
+                let mut later = args[position + 1..].iter().map(|later| self.names.of_expr(later));
+                !self.out.vars[*var].mutable
+                    || later.all(|later| !later.reads.contains(var) && !later.assigns.contains(var))
+            };
+
+            let passed = self.names.of_path(without_copy(arg)).filter(stays);
+            let all = Vec::from_iter(iter::successors(passed, |var| self.out.labels.vars.get(var)?.original));
+            self.out.labels.passed.extend(all.into_iter().map(|var| (node, position, var)));
         }
     }
 
@@ -133,11 +152,7 @@ impl Builder<'_> {
 
     /// Labels a parameter of a subroutine that only stands for a variable of its caller.
     pub(super) fn label_parameter(&mut self, pat: &Pat, arg: &Expr) {
-        let passed = match unwrapped(arg) {
-            Expr::Reference(borrow) => &borrow.expr,
-            Expr::MethodCall(call) if call.method == "clone" => &call.receiver,
-            other => other,
-        };
+        let passed = without_copy(arg);
         if let Pat::Ident(name) = pat
             && name.mutability.is_none()
             && let Some(var) = self.names.find(&name.ident.to_string())
@@ -153,6 +168,10 @@ impl Builder<'_> {
         {
             let name = format!("{original} as {}", self.out.vars[var].user.clone().unwrap_or_default());
             self.label(var, |label| (label.name, label.copy_of) = (Some(name), Some(original)));
+
+            if matches!(unwrapped(arg), Expr::Reference(_)) || !self.out.vars[passed].mutable {
+                self.label(var, |label| label.original = Some(passed));
+            }
         }
     }
 
@@ -170,6 +189,15 @@ impl Builder<'_> {
         let mut expr = expr.clone();
         Anonymous.visit_expr_mut(&mut expr);
         compact(&expr)
+    }
+}
+
+/// An argument without its borrow or its `clone()`.
+fn without_copy(arg: &Expr) -> &Expr {
+    match unwrapped(arg) {
+        Expr::Reference(borrow) => &borrow.expr,
+        Expr::MethodCall(call) if call.method == "clone" => &call.receiver,
+        other => other,
     }
 }
 

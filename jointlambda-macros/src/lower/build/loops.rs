@@ -7,7 +7,7 @@ use syn::{
 };
 
 use super::{Builder, Dest, drawn::compact};
-use crate::lower::{Op, Outline, StateId, Target, Turns, VarId, unwrapped};
+use crate::lower::{Op, Outline, StateId, Target, Turns, VarId, unwrapped, waits::literal_turns};
 
 /// A loop, or a labelled block, that has become states.
 pub(super) struct Loop {
@@ -113,7 +113,7 @@ impl Builder<'_> {
         let outline = std::mem::take(&mut self.outline);
         self.stmts(body, Dest::Discard);
         let drawn = std::mem::replace(&mut self.outline, outline);
-        self.outline.push(Outline::Loop { head: drawn_head, body: drawn });
+        self.outline.push(Outline::Loop { head: drawn_head, turns: None, body: drawn });
         if self.cursor.is_some() {
             let target = self.next_turn(self.loops.len() - 1);
             self.goto(target);
@@ -183,6 +183,9 @@ impl Builder<'_> {
             self.out.vars[id].is_element = true;
         }
         self.loop_on(cond, body, head, Vec::new());
+        if let Some(Outline::Loop { turns, .. }) = self.outline.last_mut() {
+            *turns = literal_turns(&looped.expr);
+        }
         self.lent = lent;
         self.exit(dest, looped.for_token.span);
         self.loop_unit(dest, looped.for_token.span);

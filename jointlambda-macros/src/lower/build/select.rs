@@ -23,6 +23,7 @@ use crate::lower::{
     mentions::Names,
     topics::{received, sent},
     unwrapped,
+    waits::Length,
 };
 
 impl Builder<'_> {
@@ -58,6 +59,7 @@ impl Builder<'_> {
                         let (node, message) =
                             this.wait_for(request, Wait::Message, "message", drawn_wait(future));
                         this.label_reader(node, cursor);
+                        this.out.lengths.insert(node, Length::Outside);
                         // The request is a temporary, which has no line.
                         this.out.nodes[node].span = future.span();
                         message
@@ -77,6 +79,17 @@ impl Builder<'_> {
             branches.push(seq);
             drawn.push(body);
         }
+
+        // An arm without a condition that only sleeps is a time limit for the others.
+        let sleeps = drawn.iter().enumerate().filter_map(|(arm, body)| {
+            let ([Outline::Wait { node, .. }], None) = (&body[..], &conditions[arm]) else { return None };
+            let Some(&Length::Sleep(Some(sleep_ms))) = self.out.lengths.get(node) else { return None };
+            Some((sleep_ms, arm))
+        });
+        if let Some((sleep_ms, arm)) = sleeps.min() {
+            self.out.lengths.insert(node, Length::Select { sleep_ms, arm });
+        }
+
         self.outline.push(Outline::Join { node, branches: drawn });
         let winner = self.fork(node, Over::Branches(branches), None, Outcomes::Winner { regions }, span);
 

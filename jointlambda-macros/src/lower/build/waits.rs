@@ -13,19 +13,24 @@ use crate::lower::{
     constructs::{TAKING, slept, without_generics},
     topics::Read,
     unwrapped,
+    waits::{Length, literal_ms},
 };
 
 impl Builder<'_> {
     /// Lowers a wait for a time or for answers. Returns an expression for the result.
     pub(super) fn wait(&mut self, on: &Expr) -> Expr {
-        let wait = match slept(on) {
+        let (wait, name, length) = match slept(on) {
             Some((call, word, wait)) => {
                 self.out.words.push((word, (*call.func).clone()));
-                wait
+                let time = call.args.first().filter(|_| word == Word::Sleep);
+                (wait, "sleep", Length::Sleep(time.and_then(literal_ms)))
             }
-            None => Wait::Answers,
+            None => (Wait::Answers, "answer", Length::of_signals(on)),
         };
-        self.wait_for(on, wait, if wait == Wait::Answers { "answer" } else { "sleep" }, drawn_wait(on)).1
+
+        let (node, result) = self.wait_for(on, wait, name, drawn_wait(on));
+        self.out.lengths.insert(node, length);
+        result
     }
 
     /// Lowers `child::<W>(…)` in any of its forms.
@@ -52,6 +57,11 @@ impl Builder<'_> {
         let (node, result) = self.wait_for(&on, Wait::Child, &name, drawn);
         self.label_call(node, &name, &child.call.args.iter().cloned().collect::<Vec<_>>());
         self.out.children.push((node, child.workflow.clone()));
+        self.out.lengths.extend(match (child.catch, child.argument) {
+            (_, None) => Some((node, Length::Child)),
+            (Some(_), Some(time)) => Some((node, Length::ChildWithin(literal_ms(time)))),
+            (None, Some(_)) => None,
+        });
         if is_in_catch { self.unless_failed(result, span) } else { result }
     }
 
@@ -72,6 +82,11 @@ impl Builder<'_> {
         };
         let (node, message) = self.wait_for(&on, Wait::Message, "message", drawn_wait(written));
         self.label_reader(node, cursor);
+        self.out.lengths.extend(match read {
+            Read::Next => Some((node, Length::Outside)),
+            Read::Within(time) => Some((node, Length::Within(literal_ms(time)))),
+            Read::OrClose => None,
+        });
         let has_come: Expr = if matches!(read, Read::Next) {
             parse_quote!(true)
         } else {

@@ -19,6 +19,7 @@ use crate::lower::{
         is_sleep,
     },
     unwrapped,
+    waits::literal_ms,
 };
 
 const OWN_BRANCHES: &str = "a workflow runs branches by constructs of its own\n\
@@ -319,30 +320,5 @@ impl Checker<'_> {
             );
         }
         true
-    }
-}
-
-/// A duration that is written as a text, or as `Duration::from_secs(30 * 86_400)` or the like, in milliseconds.
-fn literal_ms(time: &Expr) -> Option<u64> {
-    fn number(expr: &Expr) -> Option<u64> {
-        match unwrapped(expr) {
-            Expr::Lit(ExprLit { lit: Lit::Int(number), .. }) => number.base10_parse().ok(),
-            Expr::Binary(product) if matches!(product.op, syn::BinOp::Mul(_)) => {
-                number(&product.left)?.checked_mul(number(&product.right)?)
-            }
-            _ => None,
-        }
-    }
-    match unwrapped(time) {
-        Expr::Lit(ExprLit { lit: Lit::Str(text), .. }) => span::milliseconds(&text.value()),
-        Expr::Call(call) => {
-            let function = call.func.to_token_stream().to_string().replace(' ', "");
-            span::milliseconds(&format!(
-                "{} {}",
-                number(call.args.first()?)?,
-                function.split_once("Duration::from_")?.1
-            ))
-        }
-        _ => None,
     }
 }

@@ -112,7 +112,7 @@ impl Planner<'_> {
             // The parent's rows were extended beyond the child's, which must not begin a second time.
             let may_have_expired = wait.stored_launch().is_none()
                 || rows.now() + self.runtime.afterwards() > self.runtime.expires_at(&parent.run.record.term);
-            return Ok(match self.keeps_state && may_have_expired {
+            return Ok(match may_have_expired {
                 true => Adoption::Redriven { gave_err: true, plan: Err(RedriveError::TooLate) },
                 false => Adoption::NotStarted,
             });

@@ -3,11 +3,14 @@
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
-use super::{Edits, Plan, Way};
+use super::{Edits, Plan, UnknownCalls, Way};
 use crate::{
     carryover::{
         Obstacle, RedriveError,
-        source::{EarlierCall, Past},
+        source::{
+            EarlierCall, Past,
+            timeline::{Timeline, flatten},
+        },
     },
     codec::{shape, splice::listed},
     definition::StateIndex,
@@ -15,6 +18,7 @@ use crate::{
     error::{Fault, StoreError},
     id::{Digest, RunId},
     lang::machine::{self, Input, Machine, SHAPES},
+    protocol::start::check_deadline,
     runtime::Runtime,
     store::runs::Run,
     wire::{
@@ -85,17 +89,38 @@ pub(in crate::carryover) fn of_fork<'a>(
             return Err(ForkRefusal::LiveAnswer { variable, step });
         }
 
+        check_deadline(runtime).await.map_err(|refusal| ForkRefusal::Other(refusal.into()))?;
+
         let rows = runtime.home_rows();
         rows.learn_time().await?;
         let now = rows.start_time(&RunId::derive(runtime.definition.name, key));
         let values = Vec::from_iter(latest.record.term.context.values());
-        let term =
-            Term { context: Context::of(&values).map_err(ForkRefusal::Context)?, ..runtime.term_from(now) };
+        let term = Term {
+            context: Context::of(&values).map_err(ForkRefusal::Context)?,
+            ..runtime.term_of_key(key, now)
+        };
 
         let way = Way::Fork(Fork { key: key.to_owned(), input, step, past });
         let plan = Plan::new(runtime, latest, way, term, Continuation::Call(call))?;
-        Ok(plan.with_edits(runtime, Some(Edits { repair, of: latest.actor.of, record: None })))
+        let plan = plan.with_edits(runtime, Some(Edits { repair, of: latest.actor.of, record: None }));
+        let unknown = unknown_from(UnknownCalls { runtime, accepted: &repair.repeats }, latest, from).await?;
+        plan.unless_repeating(unknown).map_err(ForkRefusal::Other)
     })
+}
+
+/// The titles of the `at_most_once` calls with unknown outcomes that a run has reached from a call on.
+async fn unknown_from(calls: UnknownCalls<'_>, latest: &Run, from: &str) -> Result<Vec<String>, Fault> {
+    if !calls.are_possible() {
+        return Ok(Vec::new());
+    }
+
+    let runs = calls.runtime.home_rows().history(&latest.actor.run).await?;
+    let timeline = Timeline::read(calls.runtime, &runs).await?;
+
+    // The timeline lacks the steps before a repair.
+    let is_first = |step| timeline.title(step).replace(' ', "") == from.replace(' ', "");
+    let first = timeline.steps.iter().position(is_first).unwrap_or(0);
+    calls.among(&timeline, flatten(&timeline.steps[first..])).await
 }
 
 /// The name of a call's variable that holds an `Answer`.

@@ -1,28 +1,33 @@
 //! Plans the new run in memory. Each runtime here is [read-only](Runtime::read_only), so a refusal has changed nothing.
 
 mod children;
+mod deadline;
 mod fork;
 mod reopen;
 mod rewind;
+mod unknown;
 
 use std::collections::HashSet;
 
 use futures_util::future::BoxFuture;
 use jointlambda_lock::Refusal;
 
-pub(super) use self::fork::{Fork, of_fork};
-use self::reopen::Reopening;
+pub(super) use self::{
+    deadline::default_deadline_after_move,
+    fork::{Fork, of_fork},
+};
 pub(crate) use self::{
     fork::{ForkRefusal, ForkRequest},
     reopen::failed_branches,
     rewind::{Rewound, failed_steps},
 };
+use self::{reopen::Reopening, unknown::UnknownCalls};
 use super::{Obstacle, OpenRun, OtherDeployment, RedriveError, source::Source};
 use crate::{
     edit::{self, Edited, Editor, Repair, records::Entry},
     error::Fault,
     id::Incarnation,
-    protocol::extensions::max_calls::check_calls,
+    protocol::{extensions::max_calls::check_calls, start::check_buckets},
     recovery::{
         branches::{branch_of, is_open},
         expiry,
@@ -79,7 +84,11 @@ pub(crate) struct Request<'a> {
     pub(crate) upgrades: bool,
     /// The names of failed steps, in the run or in its descendants.
     pub(crate) back_to: &'a [String],
+    /// The names of `at_most_once` calls that may be made again although their outcomes are unknown.
+    pub(crate) repeats: &'a [String],
     pub(crate) edits: Option<Edits<'a>>,
+    /// Whether the new run has to end before the rows of the old one expire, because those could not be extended.
+    pub(crate) keeps_expiry: bool,
 }
 
 /// The edits of a repair or a fork.
@@ -101,12 +110,14 @@ pub(super) struct Planner<'a> {
     runtime: &'a Runtime,
     request: Request<'a>,
     stopped: &'a Stopped,
-    /// Whether the root of the tree holds its series. Its state is in its runs, so a redrive must not lack time.
+    /// Whether the root of the tree holds its series. Its state is in its runs, so these are kept well beyond their deadline.
     keeps_state: bool,
     /// The repair, if it edits the run that is being planned.
     repair: Option<&'a Repair>,
     /// Whether it only looks for the children that a later redrive may need. Then the refusal of one hides no other.
     is_looking_ahead: bool,
+    /// Whether the plan will not be committed, because the planner of an ancestor looks ahead.
+    is_hypothetical: bool,
 }
 
 impl Plan {
@@ -119,13 +130,23 @@ impl Plan {
     pub(crate) fn rewound(&self) -> Rewound {
         let mut all = self.rewound.clone();
         for child in &self.children {
-            let Rewound { names, repeats, keeps_ids } = child.rewound();
+            let Rewound { names, repeats, .. } = child.rewound();
             all.names.extend(names);
             all.repeats
                 .extend(repeats.iter().map(|title| format!("{title} of the child {}", child.workflow)));
-            all.keeps_ids |= keeps_ids;
         }
         all
+    }
+
+    /// Whether it is a redrive that may get less than its whole deadline: one that holds no series, and for which nobody has
+    /// lengthened the deadline.
+    pub(super) fn can_do_without_extension(&self, runtime: &Runtime) -> bool {
+        let Run { record, note, .. } = &self.old;
+        let had_ms =
+            record.term.deadline.saturating_sub(note.first_started_at.unwrap_or(record.term.started_at));
+        let gets_ms = self.term.deadline.saturating_sub(self.term.started_at);
+
+        matches!(self.way, Way::Redrive) && Hold::of(runtime, &self.old).is_none() && gets_ms <= had_ms
     }
 
     /// The title of the call from which a fork begins.
@@ -195,21 +216,27 @@ pub(super) fn of_move<'a>(open: &'a OpenRun<'_>) -> BoxFuture<'a, Result<Plan, O
             left => left?,
         };
 
-        let term = continued(runtime, run, run.record.term.clone());
-        Plan::new(runtime, run, Way::Move { open: open.steps().clone(), is_redrive: false }, term, left)
+        let (term, extended) = deadline::after_move(runtime, run).await?;
+        let way = Way::Move { open: open.steps().clone(), is_redrive: false };
+        Ok(Plan { extended, ..Plan::new(runtime, run, way, continued(runtime, run, term), left)? })
     })
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(runtime: &'a Runtime, request: Request<'a>, stopped: &'a Stopped) -> Self {
+    pub(super) fn new(runtime: &'a Runtime, root: &Run, request: Request<'a>, stopped: &'a Stopped) -> Self {
         Planner {
             runtime: runtime.read_only(),
             request,
             stopped,
-            keeps_state: runtime.code.links.holds_series,
+            keeps_state: runtime.code.links.holds_series && runtime.code.links.reserves_key(&root.record.key),
             repair: None,
             is_looking_ahead: false,
+            is_hypothetical: false,
         }
+    }
+
+    fn unknown_calls(self) -> UnknownCalls<'a> {
+        UnknownCalls { runtime: self.runtime, accepted: self.request.repeats }
     }
 
     fn for_run(self, run: &Run) -> Self {
@@ -241,17 +268,22 @@ impl<'a> Planner<'a> {
             self.check(old).await?;
 
             let source = Source::new(runtime, old)?;
-            let (term, extends_rows) = self.term_after(&source, parent).await?;
+            let (mut term, extends_rows) = self.term_after(&source, parent).await?;
             let mut children = Vec::new();
-            let (left, rewound) = match self.rewind(old, &term, &mut children).await? {
+            let (mut left, rewound) = match self.rewind(old, &term, &mut children).await? {
                 Some(rewound) => rewound,
                 None => (self.left_of(&source, &term, &mut children).await?, Rewound::default()),
             };
+            term.is_rewound |= !rewound.names.is_empty();
+
+            let mut unknown = self.unknown_calls().reset(&mut left, &[Vec::new()]).await?;
+            unknown.extend_from_slice(&rewound.unknown);
 
             let extended = if extends_rows { self.needed_later(&source, &term).await? } else { Vec::new() };
             let plan =
                 Plan { extended, rewound, children, ..Plan::new(runtime, old, Way::Redrive, term, left)? };
-            Ok(plan.with_edits(runtime, self.request.edits))
+            let plan = plan.with_edits(runtime, self.request.edits);
+            if self.is_hypothetical { Ok(plan) } else { plan.unless_repeating(unknown) }
         })
     }
 
@@ -268,13 +300,15 @@ impl<'a> Planner<'a> {
             let mut plan = of_move(open).await?;
 
             let failed = failed_branches(open.source.reader(), run).await?;
-            let mut reopened = self.reopen(run, failed, &run.record.term, &mut plan.children).await?.branches;
+            let mut reopened = self.reopen(run, failed, &plan.term, &mut plan.children).await?.branches;
             let is_redrive = !reopened.is_empty();
-            reopened.begin_times(self.runtime.home_rows().now(), run.record.term.deadline);
+            reopened.begin_times(self.runtime.home_rows().now(), plan.term.deadline);
+            let branches = Vec::from_iter(reopened.0.iter().map(|(branch, _)| branch.clone()));
             reopened.put_into(&mut plan.left);
+            let unknown = self.unknown_calls().reset(&mut plan.left, &branches).await?;
             plan.way = Way::Move { open: open.steps().clone(), is_redrive };
 
-            let plan = plan.with_edits(self.runtime, self.request.edits);
+            let plan = plan.with_edits(self.runtime, self.request.edits).unless_repeating(unknown)?;
             Ok((is_redrive || plan.edited.is_some()).then_some(plan))
         })
     }
@@ -339,24 +373,36 @@ impl<'a> Planner<'a> {
         let now = runtime.home_rows().start_time(&old.actor.of.redriven());
 
         let kept_until = expiry::kept_until(source.reader(), old).await?;
+        // Only an extension that has created no run gives a later time than this, and on a quorum it may have missed some copies.
+        let written_until = runtime.expires_at(&old.record.term);
+        let keeps_expiry = self.request.keeps_expiry;
+        let kept_until = if keeps_expiry { kept_until.min(written_until) } else { kept_until };
+
         let within = runtime.term_within(now, kept_until).ok_or(RedriveError::TooLate)?;
+        let is_enough = !self.keeps_state && within.deadline >= now + runtime.shortest_redrive_ms();
         let term = match parent {
             Some(parent) => runtime.term_of_child(now, parent),
-            None if self.keeps_state => runtime.term_from(now),
-            None => within,
+            None if is_enough || keeps_expiry => within,
+            None => runtime.term_of_key(&old.record.key, now),
         };
+        if parent.is_none() {
+            check_buckets(runtime).await?;
+        }
 
-        // An extension may scan a table. So it waits until an operator would lose half of the time after the new deadline, or
-        // a sender a part of the retention.
+        // An extension may scan a table, so it waits until the rows would expire before the new deadline. For a held series, it
+        // waits until an operator would lose half of the time after that deadline, or a sender a part of the retention.
         let deadline = parent.unwrap_or(&term).deadline;
-        let retained_until = deadline.saturating_add(runtime.afterwards() + runtime.retention_ms());
-        let needed_until = deadline.midpoint(runtime.expires_at(&term)).max(retained_until);
-        // Only an extension that has created no run gives a later time, and on a quorum it may have missed some copies.
-        let is_unfinished = kept_until > runtime.expires_at(&old.record.term);
+        let mut needed_until = deadline.saturating_add(runtime.afterwards());
+        if self.keeps_state {
+            let retained_until = needed_until.saturating_add(runtime.retention_ms());
+            needed_until = deadline.midpoint(runtime.expires_at(&term)).max(retained_until);
+        }
+
+        let is_unfinished = kept_until > written_until && (self.keeps_state || written_until < needed_until);
 
         // A wait of the first run may last until that run's deadline.
         let term = Term { deadline: term.deadline.max(old.record.term.deadline), ..term };
-        Ok((continued(runtime, old, term), self.keeps_state && (kept_until < needed_until || is_unfinished)))
+        Ok((continued(runtime, old, term), !keeps_expiry && (kept_until < needed_until || is_unfinished)))
     }
 }
 
@@ -370,7 +416,9 @@ fn has_only_its_old_failure(old: &Run, inherited: &Branches, left: &mut Continua
 
 /// Makes a term that of the run which continues one. If its row expired first, the old run would count again.
 pub(super) fn continued(runtime: &Runtime, old: &Run, term: Term) -> Term {
-    let term = Term { context: context_after(runtime, old), origin: Some(old.actor.origin()), ..term };
+    let is_rewound = old.record.term.is_rewound;
+    let term =
+        Term { context: context_after(runtime, old), origin: Some(old.actor.origin()), is_rewound, ..term };
     runtime.term_lasting_until(term, old.expires_at)
 }
 

@@ -63,7 +63,7 @@ impl<'a> Planner<'a> {
                 return Ok(Reopening::default());
             }
 
-            let mut runs = self.runs_up_to(run).await?;
+            let mut runs = runs_up_to(self.runtime, run).await?;
             runs.pop_if(|_| !run.is_open());
             self.reopen_among(&runs, inherited, term, children).await
         })
@@ -91,11 +91,11 @@ impl<'a> Planner<'a> {
     /// What a later redrive may need of a run that has ended: the children of its failed branches, and the runs of its key.
     /// The first of these comes last, so that after a crash the next plan extends all of them again.
     pub(super) async fn needed_later(self, source: &Source<'_>, term: &Term) -> Result<Vec<Run>, Fault> {
-        let runs = self.runs_up_to(source.run).await?;
+        let runs = runs_up_to(self.runtime, source.run).await?;
         let failed = failed_branches(source.reader(), source.run).await?;
 
         // A branch that cannot begin again needs nothing.
-        let ahead = Planner { is_looking_ahead: true, repair: None, ..self };
+        let ahead = Planner { is_looking_ahead: true, is_hypothetical: true, repair: None, ..self };
         let mut plans = Vec::new();
         if !failed.is_empty()
             && let Err(RedriveError::Fault(fault)) = ahead.reopen_among(&runs, failed, term, &mut plans).await
@@ -113,14 +113,6 @@ impl<'a> Planner<'a> {
         }
         needed.extend(runs.into_iter().rev());
         Ok(needed)
-    }
-
-    /// The runs of a key, from the first one up to this one.
-    async fn runs_up_to(self, run: &Run) -> Result<Vec<Run>, Fault> {
-        let rows = self.runtime.home_rows();
-        let mut chain: Vec<_> = rows.chain(&rows.first_id(run), MAX_REDRIVES).try_collect().await?;
-        chain.truncate(chain.iter().position(|old| old.actor.of == run.actor.of).map_or(0, |own| own + 1));
-        Ok(chain)
     }
 
     /// Reopens branches in the runs in which they ended. The newest run is the last.
@@ -199,6 +191,14 @@ impl<'a> Planner<'a> {
         children.extend(plans);
         Ok(inherited)
     }
+}
+
+/// The runs of a key, from the first one up to this one.
+pub(super) async fn runs_up_to(runtime: &Runtime, run: &Run) -> Result<Vec<Run>, Fault> {
+    let rows = runtime.home_rows();
+    let mut chain: Vec<_> = rows.chain(&rows.first_id(run), MAX_REDRIVES).try_collect().await?;
+    chain.truncate(chain.iter().position(|old| old.actor.of == run.actor.of).map_or(0, |own| own + 1));
+    Ok(chain)
 }
 
 /// Leaves out the branches of a run that have ended with a result that an operator gave.

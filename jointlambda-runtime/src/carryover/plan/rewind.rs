@@ -33,8 +33,8 @@ pub(crate) struct Rewound {
     pub(crate) names: Vec<String>,
     /// The titles of the later steps with effects.
     pub(crate) repeats: Vec<String>,
-    /// Whether such steps keep their ids, because their workflow has no lock file.
-    pub(crate) keeps_ids: bool,
+    /// The titles of the later `at_most_once` calls whose outcomes are unknown.
+    pub(super) unknown: Vec<String>,
 }
 
 /// Finds the way to the named steps.
@@ -42,6 +42,8 @@ struct Search<'t> {
     timeline: &'t Timeline<'t>,
     names: &'t [String],
     rewound: Rewound,
+    /// The steps that have followed the named ones.
+    later: Vec<&'t PastStep>,
     /// For each run: the named steps, and the fan-ins around them.
     discarded: BTreeMap<usize, Discarded>,
     /// For each run: the branches that are taken from it. The empty one stands for the whole.
@@ -74,12 +76,16 @@ impl<'a> Planner<'a> {
                 timeline,
                 names,
                 rewound: Rewound::default(),
+                later: Vec::new(),
                 discarded: BTreeMap::new(),
                 taken: BTreeMap::new(),
             };
             if !search.enter(&timeline.steps, &[], None).map_err(RedriveError::NoWayBack)? {
                 return Ok(None);
             }
+
+            search.rewound.unknown =
+                self.unknown_calls().among(timeline, mem::take(&mut search.later)).await?;
 
             match self.assemble(&mut search, term, children).await {
                 Err(RedriveError::Fault(Fault::Store(StoreError::Corrupt(_)))) => {
@@ -135,9 +141,14 @@ impl<'a> Planner<'a> {
     }
 }
 
-impl Search<'_> {
+impl<'t> Search<'t> {
     /// Searches a branch whose fan-in counts as that of the run `around`. Returns whether it has a named step.
-    fn enter(&mut self, steps: &[PastStep], branch: &[u32], around: Option<usize>) -> Result<bool, String> {
+    fn enter(
+        &mut self,
+        steps: &'t [PastStep],
+        branch: &[u32],
+        around: Option<usize>,
+    ) -> Result<bool, String> {
         let mut found = None;
         for (at, step) in steps.iter().enumerate() {
             if !self.visit(step, branch)? {
@@ -154,12 +165,13 @@ impl Search<'_> {
         if around != Some(steps[at].run) {
             self.taken.entry(steps[at].run).or_default().insert(branch.to_vec());
         }
+        self.later.extend(flatten(&steps[at + 1..]));
         flatten(&steps[at + 1..]).into_iter().try_for_each(|later| self.repeat(later))?;
         Ok(true)
     }
 
     /// Discards the outcome of a step if it is named, or has a named one inside. Returns whether it has.
-    fn visit(&mut self, step: &PastStep, branch: &[u32]) -> Result<bool, String> {
+    fn visit(&mut self, step: &'t PastStep, branch: &[u32]) -> Result<bool, String> {
         let names = Vec::from_iter(self.names_of(step).cloned());
         // The outcome of a wait is in its first branch.
         let mut entered = Vec::from_iter(names.first().map(|_| 0));
@@ -187,6 +199,7 @@ impl Search<'_> {
     fn repeat(&mut self, step: &PastStep) -> Result<(), String> {
         let reader = self.timeline.reader_of(step);
         let title = self.timeline.title(step);
+        // Without a lock file, a child or a message is named by its node alone.
         let keeps_id = reader.definition.lock.is_none();
 
         let run = self.timeline.sources[step.run].run;
@@ -211,7 +224,6 @@ impl Search<'_> {
         };
         if has_effect {
             self.rewound.repeats.push(title);
-            self.rewound.keeps_ids |= keeps_id;
         }
         Ok(())
     }

@@ -121,6 +121,15 @@ impl<W> Client<W> {
         }
     }
 
+    /// Tells the clients of a deployment, whose run rows are in `table`, that its functions may be removed.
+    pub async fn mark_as_pruned(
+        &self,
+        deployment: DeploymentId,
+        table: &Arc<dyn Table>,
+    ) -> Result<(), Fault> {
+        self.core.located().await?.on_table(table).rows().mark_as_pruned(deployment).await
+    }
+
     /// Whether a deployment will start the next tick of a workflow, whose schedule has its state in `table`.
     pub async fn starts_ticks(
         &self,

@@ -118,7 +118,7 @@ impl<W> Client<W> {
     /// The workflow has no schedule, or the store fails.
     pub async fn start_tick(&self, tick: Tick) -> Result<bool, ScheduleError> {
         let (core, run) =
-            (self.core.located().await?, self.run_id(&tick.key(self.core.runtime.definition.name)));
+            (self.core.signing().await?, self.run_id(&tick.key(self.core.runtime.definition.name)));
         Ok(core.find_in_old_tables(&run).await?.is_none() && core.scheduler()?.backfill(tick).await?)
     }
 

@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use crate::client::{Activity, RunSummary, Status};
+use crate::lang::tags::shortened;
 use crate::time::Timestamp;
 
 /// Which runs [`Client::find`](crate::client::Client::find) returns. By default, all.
@@ -125,7 +126,7 @@ impl Filter {
     }
 
     pub(in crate::client) fn has_tags(&self, run: &RunSummary) -> bool {
-        self.tags.iter().all(|tag| run.tags.contains(tag))
+        self.tags.iter().all(|tag| run.tags.contains(&*shortened(tag)))
     }
 
     pub(in crate::client) fn may_end_as(&self, letter: char) -> bool {

@@ -5,7 +5,10 @@ use std::{pin::pin, time::Duration};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, Either, pending, select};
 
-use super::send::{Accepted, Message};
+use super::{
+    send::{Accepted, Message},
+    series::Pursuit,
+};
 use crate::client::{Client, Core, SendError, Status};
 use crate::{
     backoff::{self, Backoff},
@@ -31,6 +34,8 @@ pub struct Asking<'a, R> {
     topic: &'a str,
     sending: BoxFuture<'a, Result<Accepted, SendError>>,
     read: fn(ReplyType, &[u8]) -> Result<R, String>,
+    /// Set for a message to a series.
+    pursuit: Option<Pursuit<'a>>,
 }
 
 impl<W> Client<W> {
@@ -47,7 +52,7 @@ impl<W> Client<W> {
         message: T,
     ) -> Asking<'a, R> {
         let message = Message::of(topic, id, &message);
-        let sending = async move { self.core.located().await?.send(key, message?).await };
+        let sending = async move { self.core.signing().await?.send(key, message?).await };
         Asking::typed(&self.core, topic.name(), Box::pin(sending))
     }
 
@@ -60,7 +65,7 @@ impl<W> Client<W> {
         json: &'a str,
     ) -> Asking<'a, String> {
         let sending =
-            async move { self.core.located().await?.send(key, self.core.message_of(topic, id, json)?).await };
+            async move { self.core.signing().await?.send(key, self.core.message_of(topic, id, json)?).await };
         Asking::json(&self.core, topic, Box::pin(sending))
     }
 }
@@ -72,7 +77,7 @@ impl<'a> Asking<'a, String> {
         sending: BoxFuture<'a, Result<Accepted, SendError>>,
     ) -> Self {
         let read = |of: ReplyType, reply: &[u8]| of.json(reply).ok_or_else(|| "it is damaged".to_owned());
-        Asking { core, topic, sending, read }
+        Asking { core, topic, sending, read, pursuit: None }
     }
 }
 
@@ -83,7 +88,11 @@ impl<'a, R: Travel> Asking<'a, R> {
         sending: BoxFuture<'a, Result<Accepted, SendError>>,
     ) -> Self {
         let read = |_, reply: &[u8]| codec::decode(reply, "the reply").map_err(|fault| fault.to_string());
-        Asking { core, topic, sending, read }
+        Asking { core, topic, sending, read, pursuit: None }
+    }
+
+    pub(in crate::client) fn pursuing(self, pursuit: Option<Pursuit<'a>>) -> Self {
+        Asking { pursuit, ..self }
     }
 
     /// Sends the message, and then waits for at most `time`. `None` if no reply has come by then. Prefer this to a timeout
@@ -98,11 +107,21 @@ impl<'a, R: Travel> Asking<'a, R> {
 
     /// Sends the message, and waits for its reply until `stop` ends. Also returns the key of the run that has the message.
     #[doc(hidden)]
-    pub async fn until(self, stop: BoxFuture<'a, ()>) -> Result<(String, Option<R>), SendError> {
-        let Asking { core, topic, sending, read } = self;
+    pub async fn until(self, mut stop: BoxFuture<'a, ()>) -> Result<(String, Option<R>), SendError> {
+        let Asking { core, topic, sending, read, mut pursuit } = self;
         let of_type = (core.topic(topic)?.reply)().ok_or_else(|| SendError::NoReplies(topic.to_owned()))?;
-        let accepted = sending.await?;
-        let reply = core.located().await?.reply(&accepted, stop).await?;
+        let mut accepted = sending.await?;
+        let core = core.located().await?;
+
+        let reply = loop {
+            let reply = core.reply(&accepted, &mut stop).await;
+            let passed_on = match (&reply, &mut pursuit) {
+                (Err(SendError::NoReply(_)), Some(pursuit)) => pursuit.next(&accepted).await?,
+                _ => None,
+            };
+            let Some(passed_on) = passed_on else { break reply? };
+            accepted = passed_on;
+        };
         if reply.as_deref() == Some(TOO_LARGE) {
             return Err(SendError::ReplyTooLarge);
         }
@@ -144,11 +163,32 @@ pub async fn replies_of(
     Ok(all)
 }
 
+/// The key of the next run of a series, if the run with this key has passed unread messages on to it.
+///
+/// # Errors
+/// The store fails.
+#[cfg(feature = "testing")]
+pub async fn heir_of(client: &Client, key: &str) -> Result<Option<String>, crate::error::Fault> {
+    let core = &client.core;
+    let Some(((series, member), run)) = crate::store::series::Member::of(key).zip(core.run_with(key).await?)
+    else {
+        return Ok(None);
+    };
+
+    for topic in &run.record.relations.topics {
+        let (_, last) = topics::readers(&core.runtime, &run.actor, &topic.name).end().await?;
+        if last.is_some_and(|last| last.is_fence()) {
+            return Ok(core.run_with(&member.next().key(series)).await?.map(|heir| heir.record.key));
+        }
+    }
+    Ok(None)
+}
+
 impl Core {
     fn reply<'a>(
         &'a self,
         accepted: &'a Accepted,
-        mut stop: BoxFuture<'a, ()>,
+        stop: &'a mut BoxFuture<'_, ()>,
     ) -> BoxFuture<'a, Result<Option<Bytes>, SendError>> {
         Box::pin(async move {
             let Accepted { key, actor, topic, position, .. } = accepted;

@@ -110,7 +110,7 @@ pub enum SendError {
     /// The current run of the series takes no more messages, and has not ended yet. Send it again with the same id.
     #[error("the run of the series takes no more messages, and has not ended yet: send it again")]
     Closing,
-    /// The newest run of the series has ended without a value, and its workflow has `series = "hold"`. The message is not stored.
+    /// The newest run of the series has ended without a value, and still has the state. The message is not stored.
     #[error(
         "the series is held, because its run `{}` has ended without a value: send it again when an operator has redriven, repaired or reset that",
         .key.escape_debug()
@@ -123,7 +123,7 @@ pub enum SendError {
     /// The series has no open run, and the sender has given no input for a new one.
     #[error("the series `{}` has no open run: give an input to start one", .0.escape_debug())]
     NoOpenRun(String),
-    /// The id was first sent to a run of the series that has been purged since, and may have been read there.
+    /// The id was first sent to a run that has been purged since without its series, and may have been read there.
     #[error(
         "this id was sent to a run that no longer exists: give the message another id, if it is to be read again"
     )]
@@ -176,7 +176,8 @@ impl<'a> Message<'a> {
         id: &'a str,
         message: &T,
     ) -> Result<Self, Fault> {
-        let (value, of_type) = (answers::encode(message)?, AnswerType::of::<T>());
+        let value = answers::encode(message).map_err(Fault::of_new_value)?;
+        let of_type = AnswerType::of::<T>();
         Ok(Message { topic: topic.name(), id, of_type, value, request: None })
     }
 

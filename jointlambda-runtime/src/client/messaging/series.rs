@@ -2,9 +2,10 @@
 //!
 //! A sender records for its message id the run at which it begins. From there it tries each run in turn, and leaves one only
 //! when that can never take the message: its log is closed. So every repetition of the send ends at the same run. A run is
-//! started only when the one before it has ended, or by that run itself.
+//! started only when the one before it has ended, or by that run itself, and begins with that run's unread messages.
 
 mod hold;
+mod pursuit;
 
 use std::{fmt, marker::PhantomData, sync::Arc, time::Duration};
 
@@ -12,6 +13,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 pub use self::hold::ResetError;
+pub(super) use self::pursuit::Pursuit;
 use super::send::{Accepted, Message};
 use crate::{
     backend::Measured,
@@ -28,7 +30,7 @@ use crate::{
     store::{
         runs::Run,
         series::{Hold, Member, SeriesRows},
-        topics::{self, Entry},
+        topics,
     },
 };
 
@@ -74,7 +76,7 @@ impl<W: Workflow> Series<W> {
     /// Lets a message start a run with this input, if none is open. That run finds the message before its first step.
     #[must_use]
     pub fn or_start(self, input: W::Input) -> Self {
-        let encoded = codec::encode_to_travel(&input, "the input");
+        let encoded = codec::lossless::encode(&input, "the input").map_err(Fault::of_new_value);
         self.or_start_with(move || {
             Ok(AnyInput::of::<W::Input>(codec::decode(&encoded.clone()?, "the input")?))
         })
@@ -101,7 +103,7 @@ impl<W> Series<W> {
         Ok(self.of.core.located().await?.newest_of(&self.of.key).await?)
     }
 
-    /// [Purges](Client::purge) all its runs, and ends its hold. The next message begins it anew. Returns the number of runs,
+    /// [Purges](Client::purge) all its runs, and ends its hold. The next message begins it anew, with any id. Returns the number of runs,
     /// which is 1 if only the hold of an expired run was left.
     ///
     /// # Errors
@@ -110,7 +112,8 @@ impl<W> Series<W> {
         self.of.core.located().await?.purge_series(&self.of.key).await
     }
 
-    /// Like [`Client::send`], to the open run. Returns its key. For as long as the `retention`, an id is stored in one run only.
+    /// Like [`Client::send`], to the open run. Returns its key. If that run ends without reading the message, the next run reads it.
+    /// A repetition of the id is ignored for at least the `retention`.
     ///
     /// # Errors
     /// See [`SendError`]. After [`SendError::Closing`] or [`SendError::Fault`], send it again with the same id.
@@ -132,7 +135,7 @@ impl<W> Series<W> {
         Ok(self.of.send(self.of.core.message_of(topic, id, json)).await?.key)
     }
 
-    /// Like [`Client::ask`], to the open run.
+    /// Like [`Client::ask`], to the open run. The reply comes from the run that reads the message.
     pub fn ask<'a, T: Travel, R: Travel>(
         &'a self,
         topic: &Topic<T, R>,
@@ -140,12 +143,15 @@ impl<W> Series<W> {
         message: T,
     ) -> Asking<'a, R> {
         let message = Message::of(topic, id, &message).map_err(SendError::from);
-        Asking::typed(&self.of.core, topic.name(), self.of.send(message))
+        let pursuit = Pursuit::new(&self.of, &message);
+        Asking::typed(&self.of.core, topic.name(), self.of.send(message)).pursuing(pursuit)
     }
 
     /// Like [`Client::ask_json`], to the open run.
     pub fn ask_json<'a>(&'a self, topic: &'a str, id: &'a str, json: &str) -> Asking<'a, String> {
-        Asking::json(&self.of.core, topic, self.of.send(self.of.core.message_of(topic, id, json)))
+        let message = self.of.core.message_of(topic, id, json);
+        let pursuit = Pursuit::new(&self.of, &message);
+        Asking::json(&self.of.core, topic, self.of.send(message)).pursuing(pursuit)
     }
 }
 
@@ -172,7 +178,7 @@ impl AnySeries {
             if !(1..=MAX_SERIES_BYTES).contains(&bytes) {
                 return Err(SendError::BadSeries { bytes });
             }
-            let core = self.core.located().await?;
+            let core = self.core.signing().await?;
             let rows = SeriesRows { runtime: &core.runtime, key: &self.key };
             Sender { core: &core, rows, input: self.input.as_ref(), message }.send().await
         })
@@ -194,8 +200,21 @@ impl Sender<'_> {
             Some(member) => self.rows.advance(member).await?,
             None => self.rows.current().await?.ok_or_else(|| self.no_open_run())?,
         };
-        let (mut member, until) =
-            (self.rows.first_try(self.message.topic, self.message.id, now).await?, Instant::now() + PATIENCE);
+        let Message { topic, id, .. } = self.message;
+        let first = self.rows.first_try(topic, id, now).await?;
+
+        let sent = self.send_from(first).await;
+        if matches!(sent, Err(SendError::Purged))
+            && let Some(first) = self.rows.first_try_anew(topic, id, first, now).await?
+        {
+            return self.send_from(first).await;
+        }
+        sent
+    }
+
+    /// Tries each run from this one on.
+    async fn send_from(&self, mut member: Member) -> Result<Accepted, SendError> {
+        let until = Instant::now() + PATIENCE;
         loop {
             let key = member.key(self.rows.key);
             let sent = self.core.send(&key, self.message.clone()).await;
@@ -321,13 +340,7 @@ impl Sender<'_> {
         else {
             return Ok(());
         };
-        let log = topics::messages(&core.runtime, &run.actor, &topic.name);
-        let (mut length, mut last) = log.end().await?;
-        while !matches!(last, Some(Entry::Closed)) {
-            last = Some(log.put(length, Entry::Closed).await?);
-            length += 1;
-        }
-        Ok(())
+        topics::messages(&core.runtime, &run.actor, &topic.name).close().await.map(drop)
     }
 
     fn held_by(&self, member: Member) -> SendError {

@@ -17,6 +17,7 @@ use crate::{
         records::{self, DecidingRow, Entry},
     },
     id::{Digest, RunId, check_key},
+    protocol::start::{self, StartError},
     recovery::report::{InstanceReport, WaitsFor},
     store::runs::Run,
 };
@@ -38,7 +39,11 @@ impl<W> Client<W> {
         repair: &Repair,
         mode: RepairMode,
     ) -> Result<RunRepair, RepairError> {
-        self.core.located().await?.fork(source, from, key, repair, mode).await
+        self.core
+            .signing_unless(mode == RepairMode::DryRun)
+            .await?
+            .fork(source, from, key, repair, mode)
+            .await
     }
 }
 
@@ -73,6 +78,11 @@ impl Core {
             if let Some(existing) = self.rows().unexpired_run(&id).await? {
                 return self.forked_before(&existing, input, mode).await;
             }
+
+            start::check_version(runtime).await.map_err(|error| match error {
+                StartError::Fault(fault) => RepairError::Fault(fault),
+                refusal => RepairError::Refused(refusal.to_string()),
+            })?;
 
             let plan =
                 carryover::plan_fork(runtime, &latest, ForkRequest { from, key, repair, input }).await?;

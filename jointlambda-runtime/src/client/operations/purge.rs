@@ -43,7 +43,8 @@ impl Core {
     ) -> BoxFuture<'a, Result<usize, PurgeError>> {
         Box::pin(async move {
             // Any of the runs may have expired, or have been purged alone.
-            let newest = self.member_of(key).await?.map(Member::next);
+            let named = self.member_of(key).await?;
+            let newest = named.map(Member::next);
             let mut members = iter::successors(newest, |member| member.previous()).peekable();
             let mut found = Vec::new();
             while members.peek().is_some() {
@@ -55,6 +56,10 @@ impl Core {
             self.purge_all(&found.concat()).await?;
 
             let series = SeriesRows { runtime: &self.runtime, key };
+            if let Some(named) = named {
+                series.note_beginning(named).await?;
+            }
+
             let had_state = series.holder().await?.is_some();
             series.forget_holder().await?;
             Ok(found.len().max(had_state.into()))

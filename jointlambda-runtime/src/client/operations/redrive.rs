@@ -8,7 +8,9 @@ use crate::client::{Core, ParentRun, RedriveError, Status};
 use crate::{
     backoff,
     carryover::{self, Redriven, Request, failed_branches},
+    error::Fault,
     id::RunId,
+    protocol::start,
     store::runs::Run,
 };
 
@@ -43,6 +45,10 @@ impl Core {
         run: &Run,
         request: Request<'_>,
     ) -> Result<bool, RedriveError> {
+        if start::is_retired(&self.runtime).await? {
+            return Err(RedriveError::Retired);
+        }
+
         match carryover::redrive(&self.runtime, run, request).await? {
             Redriven::Needless => return Ok(false),
             Redriven::Before(new) if new.is_open() && self.runtime.owns(&new) => {
@@ -51,6 +57,12 @@ impl Core {
             Redriven::Before(_) | Redriven::Now => {}
         }
         Ok(true)
+    }
+
+    /// Whether an open run has a branch that a redrive would begin again.
+    pub(super) async fn has_failed_branch(&self, run: &Run) -> Result<bool, Fault> {
+        let Some(reader) = self.runtime.reader_of(run) else { return Ok(false) };
+        Ok(!failed_branches(&reader, run).await?.is_empty())
     }
 
     async fn redrive_once(&self, run: &Run, request: Request<'_>) -> Result<RunId, RedriveError> {
@@ -81,8 +93,7 @@ impl Core {
 
     /// Returns whether an open run had branches to begin again. Without a failed one, it does not matter whether it is in a call.
     async fn redrive_branches(&self, run: &Run, request: Request<'_>) -> Result<bool, RedriveError> {
-        let Some(reader) = self.runtime.reader_of(run) else { return Ok(false) };
-        if failed_branches(&reader, run).await?.is_empty() {
+        if !self.has_failed_branch(run).await? {
             return Ok(false);
         }
         if !request.upgrades {

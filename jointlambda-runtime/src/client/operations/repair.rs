@@ -107,7 +107,7 @@ impl<W> Client<W> {
         repair: &Repair,
         mode: RepairMode,
     ) -> Result<RunRepair, RepairError> {
-        self.core.located().await?.repair(run, repair, mode).await
+        self.core.signing_unless(mode == RepairMode::DryRun).await?.repair(run, repair, mode).await
     }
 }
 
@@ -120,7 +120,7 @@ impl Core {
     ) -> BoxFuture<'a, Result<RunRepair, RepairError>> {
         Box::pin(async move {
             repair.check().map_err(RepairError::Refused)?;
-            if repair.edits.is_empty() && repair.back_to.is_empty() {
+            if repair.edits.is_empty() && repair.back_to.is_empty() && repair.repeats.is_empty() {
                 return refuse("there is nothing to repair: set a value, give a result, or fail a call");
             }
             // The place of the run is read first. If the records came first, an attempt could take effect in between, and this one
@@ -139,6 +139,9 @@ impl Core {
             }
             if run.is_open() && !repair.back_to.is_empty() {
                 return refuse("only a run that has ended can go back: wait for that, or cancel it");
+            }
+            if run.is_open() && repair.edits.is_empty() && !self.has_failed_branch(&run).await? {
+                return refuse("the run is open, and has no failed branch whose call could be repeated");
             }
             let open_call = open_call?;
             if !repair.upgrades {
@@ -190,7 +193,8 @@ impl Core {
                         carryover::Request {
                             upgrades: repair.upgrades,
                             back_to: &repair.back_to,
-                            edits: None,
+                            repeats: &repair.repeats,
+                            ..carryover::Request::default()
                         },
                     )
                     .await
@@ -308,7 +312,9 @@ impl Core {
         let redrive = |record| carryover::Request {
             upgrades: repair.upgrades,
             back_to: &repair.back_to,
+            repeats: &repair.repeats,
             edits: Some(Edits { repair, of, record }),
+            keeps_expiry: false,
         };
         let plan = match carryover::plan_redrive(&self.runtime, run, redrive(None)).await {
             // Whatever has continued the run has deleted its stored values.

@@ -103,7 +103,7 @@ impl<W> Client<W> {
     /// # Errors
     /// The lock file cannot be used, the run does not exist, or the stores fail.
     pub async fn upgrade(&self, run: &RunId, mode: UpgradeMode) -> Result<RunUpgrade, UpgradeError> {
-        self.core.located().await?.upgrade(run, mode).await
+        self.core.signing_unless(mode == UpgradeMode::DryRun).await?.upgrade(run, mode).await
     }
 
     /// Like [`upgrade`](Self::upgrade), for up to [`MAX_UPGRADED`] open runs of other definitions. `progress` gets how many are
@@ -116,7 +116,7 @@ impl<W> Client<W> {
         mode: UpgradeMode,
         progress: impl Fn(usize, usize) + Send + Sync,
     ) -> Result<Vec<RunUpgrade>, UpgradeError> {
-        self.core.located().await?.upgrade_all(mode, &progress).await
+        self.core.signing_unless(mode == UpgradeMode::DryRun).await?.upgrade_all(mode, &progress).await
     }
 
     /// Like [`redrive`](Self::redrive), and also continues a run of another definition in the lock file on this one. A call that
@@ -125,7 +125,7 @@ impl<W> Client<W> {
     /// # Errors
     /// Also [`RedriveError::Refused`], if the run cannot be translated.
     pub async fn redrive_upgraded(&self, run: &RunId) -> Result<RunId, RedriveError> {
-        self.core.located().await?.redrive(run, Request { upgrades: true, ..Request::default() }).await
+        self.core.signing().await?.redrive(run, Request { upgrades: true, ..Request::default() }).await
     }
 
     /// Encodes a waiting run of another definition, for `testing::upgrade`. `None` if it is no such run.

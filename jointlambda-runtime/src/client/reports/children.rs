@@ -119,7 +119,7 @@ impl Core {
         })
     }
 
-    fn child_of(&self, instance: &InstanceReport) -> Option<(Core, RunId)> {
+    pub(in crate::client) fn child_of(&self, instance: &InstanceReport) -> Option<(Core, RunId)> {
         let key = instance.child.as_ref()?;
         let site =
             self.runtime.code.links.children.iter().find(|site| Some(site.name) == instance.workflow)?;

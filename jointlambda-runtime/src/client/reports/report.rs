@@ -12,8 +12,8 @@ use crate::{
     recovery::report::{
         self, FoundInstances, InstanceReport, InstanceState, Kept, UnseenCloud, ValuesOf, WaitsFor,
     },
-    recovery::unread::unread,
     time::Timestamp,
+    waits::unread::unread,
     wire::trace_id::TraceId,
 };
 

@@ -24,7 +24,7 @@ impl<W: Workflow> Client<W> {
         input: W::Input,
     ) -> Result<RunId, StartError> {
         let lent = Lent { transaction: Mutex::new(transaction), error: OnceLock::new(), driver: PhantomData };
-        match self.core.located().await?.start_within(Some(&lent), key, AnyInput::of(input)).await {
+        match self.core.signing().await?.start_within(Some(&lent), key, AnyInput::of(input)).await {
             Ok((run, _)) => Ok(run),
             Err(error) => Err(lent.error.get().cloned().map_or(error, StartError::Transaction)),
         }

@@ -1,5 +1,5 @@
-//! An adapter between a type and serde_json. It takes `7.0` where the type asks for an integer, as OpenAPI does, and bounds
-//! what is built.
+//! An adapter between a type and serde_json. It takes `7.0` where the type asks for an integer, as OpenAPI does, bounds
+//! what is built, and refuses unknown fields.
 
 use std::{
     any::type_name,
@@ -10,22 +10,35 @@ use std::{
 };
 
 use serde::de::{
-    self, Deserialize, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess,
-    Visitor,
+    self, Deserialize, DeserializeSeed, Deserializer, EnumAccess, IgnoredAny, MapAccess, SeqAccess,
+    VariantAccess, Visitor,
 };
 
-use super::numbers;
+use super::{
+    numbers,
+    unknown::{Counts, Unknown},
+};
 
 /// How many elements of each list a check keeps. A type that takes more than this takes any number of one type.
 const KEPT: usize = 32;
 /// The same for a map, which may be read as a struct later.
 const KEPT_ENTRIES: usize = 256;
 
+/// What holds for all readings of a text.
+#[derive(Clone, Copy)]
+pub(super) struct Rules {
+    pub(super) most_values: usize,
+    pub(super) unknown: Unknown,
+}
+
 /// One reading of a text.
 pub(super) struct Pass<'j> {
     json: &'j str,
     rounded: OnceCell<Vec<i64>>,
     values_left: Cell<usize>,
+    unknown: Unknown,
+    /// The fields of the innermost object so far.
+    counts: Cell<Counts>,
     /// Serde buffers a tagged or untagged enum before it knows the types of its fields. If this is set, `7.0` is an integer
     /// there, except at these positions among such numbers.
     kept_floats: Option<&'j [Range<usize>]>,
@@ -41,7 +54,7 @@ pub(super) struct Pass<'j> {
 impl<'j> Pass<'j> {
     pub(super) fn new(
         json: &'j str,
-        most_values: usize,
+        Rules { most_values, unknown }: Rules,
         kept_floats: Option<&'j [Range<usize>]>,
         is_check: bool,
     ) -> Self {
@@ -49,6 +62,8 @@ impl<'j> Pass<'j> {
             json,
             rounded: OnceCell::new(),
             values_left: Cell::new(most_values),
+            unknown,
+            counts: Cell::default(),
             kept_floats,
             buffered_floats: Cell::new(0),
             is_check,
@@ -107,6 +122,8 @@ enum Wants {
     Integer,
     /// Anything, to read it again as some type.
     Buffer,
+    /// A struct with these fields.
+    Struct(&'static [&'static str]),
     Other,
 }
 
@@ -173,9 +190,21 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reader<'_, D> {
         deserialize_newtype_struct(name: &'static str)
         deserialize_tuple(len: usize)
         deserialize_tuple_struct(name: &'static str, len: usize)
-        deserialize_struct(name: &'static str, fields: &'static [&'static str])
         deserialize_enum(name: &'static str, variants: &'static [&'static str])
     );
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, D::Error> {
+        self.inner.deserialize_struct(
+            name,
+            fields,
+            Reader::wanting(visitor, self.pass, Wants::Struct(fields)),
+        )
+    }
 }
 
 macro_rules! visit {
@@ -200,7 +229,8 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Reader<'_, V> {
     );
 
     fn visit_f64<E: de::Error>(self, float: f64) -> Result<V::Value, E> {
-        let integer = (self.wants != Wants::Other).then(|| self.pass.integer(float)).flatten();
+        let integer =
+            matches!(self.wants, Wants::Integer | Wants::Buffer).then(|| self.pass.integer(float)).flatten();
         match integer.filter(|_| self.wants == Wants::Integer || self.pass.converts_next_buffered()) {
             Some(integer @ 0..) => self.inner.visit_u64(integer.unsigned_abs()),
             Some(integer) => self.inner.visit_i64(integer),
@@ -221,7 +251,13 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Reader<'_, V> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
-        self.inner.visit_map(Reader::new(map, self.pass))
+        let around = self.pass.counts.take();
+        let value = self.inner.visit_map(Reader::new(map, self.pass));
+        let counts = self.pass.counts.replace(around);
+
+        let Wants::Struct(fields) = self.wants else { return value };
+        let value = value?;
+        self.pass.unknown.refusal(counts, fields).map_or(Ok(value), |why| Err(de::Error::custom(why)))
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<V::Value, A::Error> {
@@ -261,6 +297,14 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Reader<'_, A> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
+        let mut counts = self.pass.counts.get();
+        if type_name::<S::Value>() == type_name::<IgnoredAny>() {
+            counts.unknown += 1;
+        } else {
+            counts.known += 1;
+        }
+        self.pass.counts.set(counts);
+
         self.inner.next_value_seed(Reader::new(seed, self.pass))
     }
 
@@ -299,6 +343,6 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Reader<'_, A> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, A::Error> {
-        self.inner.struct_variant(fields, Reader::new(visitor, self.pass))
+        self.inner.struct_variant(fields, Reader::wanting(visitor, self.pass, Wants::Struct(fields)))
     }
 }

@@ -79,14 +79,14 @@ fn a_number_that_only_rounds_to_an_integer_is_none() {
 #[test]
 fn an_optional_parameter_may_be_left_out() {
     let both = Parameters { names: &["count", "note"], optional: &["note"] };
-    let read = |json| input::<(u8, Option<u8>)>(json, both).map(|read| read.value);
+    let read = |json| input::<(u8, Option<u8>)>(json, both, Unknown::RefusedAlone).map(|read| read.value);
     assert_eq!(
         [r#"{"count": 1}"#, "[1, null]", "\u{feff} {\"count\": 1.0}"].map(read),
         [const { Ok((1, None)) }; 3]
     );
     assert_eq!(read(r#"{"note": 1}"#), Err(Misfit::Missing("count".to_owned())));
     let alone = Parameters { names: &["note"], optional: &["note"] };
-    assert_eq!(input::<Option<u8>>("", alone).unwrap().value, None);
+    assert_eq!(input::<Option<u8>>("", alone, Unknown::RefusedAlone).unwrap().value, None);
 }
 
 #[test]

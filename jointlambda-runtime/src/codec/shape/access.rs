@@ -1,11 +1,13 @@
 //! The parts of a made-up value: elements, entries, fields, and the content of a variant.
 
+use std::any::type_name;
+
 use serde::de::{
     DeserializeSeed, EnumAccess, IntoDeserializer, MapAccess, SeqAccess, VariantAccess, Visitor,
     value::StrDeserializer,
 };
 
-use super::{Key, Refusal, ask::Ask, part, type_key};
+use super::{Key, Refusal, ask::Ask, part, survey, type_key};
 
 /// The elements of a sequence or tuple.
 pub(super) struct Elements<'a> {
@@ -24,7 +26,11 @@ impl<'de> SeqAccess<'de> for Elements<'_> {
         let at = part(self.ask.at, &self.at.to_string());
         self.at += 1;
         let ask = Ask { trace: &mut *self.ask.trace, at, ty: type_key::<S::Value>(), is_key: false };
-        seed.deserialize(ask).map(Some)
+
+        let before = survey::mark();
+        let element = seed.deserialize(ask);
+        survey::note_part(before, None, type_name::<S::Value>(), size_of::<S::Value>());
+        element.map(Some)
     }
 }
 
@@ -95,7 +101,12 @@ impl<'de> MapAccess<'de> for Fields<'_> {
             **pending = None;
         }
         let (slot, ty) = (part(self.ask.at, self.name), type_key::<S::Value>());
-        self.ask.trace.within(slot, |trace| seed.deserialize(Ask { trace, at: slot, ty, is_key: false }))
+
+        let before = survey::mark();
+        let field =
+            self.ask.trace.within(slot, |trace| seed.deserialize(Ask { trace, at: slot, ty, is_key: false }));
+        survey::note_part(before, Some(self.name), type_name::<S::Value>(), size_of::<S::Value>());
+        field
     }
 }
 

@@ -1,5 +1,7 @@
 //! A data format without data: it records what a type asks for, and makes up a value.
 
+use std::{alloc::Layout, any::type_name};
+
 use serde::{Deserializer, de::Visitor};
 
 use super::{
@@ -8,6 +10,7 @@ use super::{
     open::Offer,
     part,
     refusal::mark,
+    survey,
 };
 
 /// Texts that types accept which parse one: a number, a date, an id, an address, and so on.
@@ -60,6 +63,7 @@ impl Ask<'_> {
 
     /// Offers a value at a place that accepts any value.
     fn offer<'de, V: Visitor<'de>>(mut self, is_any: bool, visitor: V) -> Result<V::Value, Refusal> {
+        survey::note_open_place();
         let offer = self.trace.open(self.at, is_any);
         self.trace.take_down(format_args!("any {offer:?}"))?;
         match offer {
@@ -107,6 +111,18 @@ impl Ask<'_> {
             }
         }
         done
+    }
+}
+
+fn note_struct<'de, V: Visitor<'de>>(before: survey::Mark, fields: usize, is_made: bool) {
+    if is_made {
+        survey::note_struct(
+            before,
+            fields,
+            type_name::<V>(),
+            type_name::<V::Value>(),
+            Layout::new::<V::Value>(),
+        );
     }
 }
 
@@ -207,7 +223,7 @@ impl<'de> Deserializer<'de> for Ask<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Refusal> {
-        super::note_order::<V::Value>();
+        survey::note_collection(type_name::<V::Value>(), true);
         self.trace.take_down(format_args!("seq"))?;
         self.trace.enter(part(self.ty, "seq"), 0)?;
         let of = usize::from(!self.trace.is_to_end());
@@ -232,14 +248,16 @@ impl<'de> Deserializer<'de> for Ask<'_> {
     ) -> Result<V::Value, Refusal> {
         self.trace.take_down(format_args!("tuple struct {name:?} {len}"))?;
         self.trace.enter(part(self.ty, name), 0)?;
+        let before = survey::mark();
         let done = visitor.visit_seq(Elements { ask: self.part(name), at: 0, of: len });
+        note_struct::<V>(before, len, done.is_ok());
         self.trace.leave();
         done
     }
 
     /// A map, or a struct with a flattened field. The struct asks for the name of a field first.
     fn deserialize_map<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Refusal> {
-        super::note_order::<V::Value>();
+        survey::note_collection(type_name::<V::Value>(), false);
         self.trace.take_down(format_args!("map"))?;
         self.trace.enter(part(self.ty, "map"), 0)?;
         let keys_at = part(part(self.at, "map"), "key");
@@ -267,7 +285,9 @@ impl<'de> Deserializer<'de> for Ask<'_> {
         self.trace.take_down(format_args!("struct {name:?} {fields:?}"))?;
         let key = part(self.ty, name);
         self.trace.enter(key, 0)?;
+        let before = survey::mark();
         let done = Ask { trace: &mut *self.trace, at: key, ..self }.fields(fields, visitor);
+        note_struct::<V>(before, fields.len(), done.is_ok());
         self.trace.leave();
         done
     }

@@ -96,8 +96,9 @@ fn offer_of(expected: &str) -> Option<Offer> {
 }
 
 impl de::Error for Refusal {
-    /// The text is ignored: it may depend on the value, and change with the crate that wrote it.
-    fn custom<T: fmt::Display>(_: T) -> Self {
+    /// The text is no part of the shape: it may depend on the value, and change with the crate that wrote it.
+    fn custom<T: fmt::Display>(message: T) -> Self {
+        super::survey::note_error(&message);
         Refusal
     }
     fn invalid_type(unexpected: Unexpected<'_>, wanted: &dyn Expected) -> Self {

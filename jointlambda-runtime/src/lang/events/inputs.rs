@@ -8,15 +8,16 @@
 //! 3. for a notification of SNS, the events inside it;
 //! 4. for the body of a message, its text as a string.
 
-use std::collections::BTreeMap;
-
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{Event, Fields, sns, uploads};
 use crate::{
-    codec::from_json::{self, Misfit, Parameters, Read},
-    lang::{machine::Travel, untyped::AnyInput},
+    codec::from_json::{self, Misfit, Parameters, Read, Unknown},
+    lang::{machine::Travel, tags::shortened, untyped::AnyInput},
 };
+
+/// The tag that names the object of an upload.
+const OBJECT_TAG: &str = "object";
 
 /// Reads the input of a workflow from JSON.
 pub type ReadInput = fn(&str, Parameters) -> Result<Read<AnyInput>, Misfit>;
@@ -27,8 +28,10 @@ pub struct Start {
     pub key: String,
     /// Whether the sender has chosen the key.
     pub is_key_chosen: bool,
-    /// The name of the object, if the event is an upload.
-    pub object: Option<String>,
+    /// The key that releases up to 264f210 have given this event's run, if that is another. A run with that key counts as this one.
+    pub earlier_key: Option<String>,
+    /// The name and the value of the run's tag, if the event is an upload.
+    pub tag: Option<(&'static str, String)>,
     /// The input of the run.
     pub input: AnyInput,
     /// The paths of the first fields that the input's type does not have.
@@ -43,7 +46,8 @@ pub fn read_input<I: Travel>(json: &str, parameters: Parameters) -> Result<Read<
     // For a workflow without parameters, it only counts that something has happened.
     let json = if parameters.names.is_empty() { "null" } else { json };
 
-    let Read { value, ignored } = from_json::input(json, parameters)?;
+    // The events of a service have many parts that a workflow does not need. So only the whole event is judged, in `ignores_all`.
+    let Read { value, ignored } = from_json::input(json, parameters, Unknown::Ignored)?;
     Ok(Read { value: AnyInput::of::<I>(value).read_from(json), ignored })
 }
 
@@ -58,6 +62,12 @@ impl Event {
             return Ok(vec![reader.start(self)?]);
         };
 
+        // Any JSON fits a workflow without parameters, but such a workflow does not read the notification.
+        if parameters.names.is_empty() {
+            let start = |event| Ok(Start { earlier_key: Some(self.key.clone()), ..reader.start(event)? });
+            return inside?.iter().map(start).collect();
+        }
+
         match reader.json(&self.input, self) {
             // This workflow unwraps the notification itself. One with an envelope has left that to us.
             Ok(input) if !reader.takes_envelope => Ok(vec![self.start_with(input)]),
@@ -67,7 +77,8 @@ impl Event {
 
     fn start_with(&self, Read { value, ignored }: Read<AnyInput>) -> Start {
         let Event { key, is_key_chosen, object, .. } = self.clone();
-        Start { key, is_key_chosen, object, input: value, ignored }
+        let tag = object.map(|name| (OBJECT_TAG, tag_value(&name)));
+        Start { key, is_key_chosen, earlier_key: None, tag, input: value, ignored }
     }
 }
 
@@ -106,7 +117,7 @@ impl Reader {
     fn json(&self, json: &str, event: &Event) -> Result<Read<AnyInput>, String> {
         let input = self.try_json(json, event).map_err(|misfit| explain(&misfit, json))?;
 
-        if self.ignores_all(json, &input.value, event) {
+        if self.ignores_all(json, event) {
             let names = Vec::from_iter(Fields::of(json).0.into_keys().take(3));
             return Err(format!(
                 "the input's type has none of the event's fields, such as `{}`, so the run would get only default values",
@@ -128,31 +139,12 @@ impl Reader {
     }
 
     /// Whether the JSON is an object, and none of its fields has any effect on the input.
-    ///
-    /// serde does not report the fields that a type with `flatten` ignores. So this compares the input with that of an empty object,
-    /// and with that of an object whose fields have nonsense as their values.
-    fn ignores_all(&self, json: &str, input: &AnyInput, event: &Event) -> bool {
-        let fields = Fields::of(json).0.into_keys();
-        let nonsense = BTreeMap::from_iter(fields.map(|name| (name, json!([[{ "": 0 }]]))));
-        if self.parameters.names.is_empty()
-            || !json.trim_ascii_start().starts_with('{')
-            || nonsense.is_empty()
-        {
-            return false;
-        }
-
-        let read = |other: &str| self.try_json(other, event).ok();
-        let Some(of_nonsense) = read(&json!(nonsense).to_string()) else { return false };
-        let defaults = || read("{}").map(|input| input.value.digest().ok());
-
-        match defaults() {
-            None => false,
-            // A default such as a new id differs each time, so only serde's report can tell.
-            first if first != defaults() => {
-                of_nonsense.ignored.len() >= nonsense.len().min(from_json::MAX_IGNORED)
-            }
-            Some(defaults) => [input, &of_nonsense.value].iter().all(|input| input.digest().ok() == defaults),
-        }
+    fn ignores_all(&self, json: &str, event: &Event) -> bool {
+        let digest = |json: &str| {
+            let Read { value, ignored } = self.try_json(json, event).ok()?;
+            Some(Read { value: value.digest().ok(), ignored })
+        };
+        !self.parameters.names.is_empty() && from_json::ignores_all(json, &digest)
     }
 
     /// Reads the body of a message as a string. A type that takes any JSON does not get it, because that would hide broken JSON.
@@ -172,4 +164,10 @@ fn explain(misfit: &Misfit, json: &str) -> String {
 
     let (line, column) = from_json::line_and_column(json, *offset);
     format!("the input of the event {misfit} at line {line} column {column}")
+}
+
+/// An object's name as the value of its tag. A start refuses a tag that is too long.
+fn tag_value(name: &str) -> String {
+    let prefix = format!("{OBJECT_TAG}=");
+    shortened(&format!("{prefix}{name}"))[prefix.len()..].to_owned()
 }

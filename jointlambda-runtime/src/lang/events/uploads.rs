@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::{Event, Fields};
 use crate::id::Digest;
 
+/// What the run keys of uploads begin with.
+const S3: &str = "s3";
+const OSS: &str = "oss";
+
 /// A new object in a bucket of S3 or OSS: the input of a `#[workflow(events)]` that uploads start.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -90,6 +94,12 @@ pub(super) fn with_version(event: &Event) -> Option<String> {
     serde_json::to_string(&Upload::new(event.upload()?, version)).ok()
 }
 
+/// The name of the object, if an event that was kept with this key and input is an upload.
+pub(super) fn name_in_kept(key: &str, input: &str) -> Option<String> {
+    let is_upload = matches!(key.split_once('-'), Some((S3 | OSS, _)));
+    is_upload.then(|| serde_json::from_str(input).ok()).flatten().map(|object: Object| object.key)
+}
+
 /// The events in some JSON, if it comes from S3 or OSS. `key` is for those that cannot be read.
 pub(super) fn events_of(fields: &Fields<'_>, key: &str) -> Option<Vec<Event>> {
     // S3 sends this when notifications are turned on.
@@ -127,19 +137,19 @@ fn of_notification(record: &Fields<'_>) -> Result<Event, String> {
     let object = Object::described_by(&part)?;
 
     let object = Object { key: form_decoded(&object.key).ok_or("its `key` is not URL-encoded")?, ..object };
-    Ok(object.into_event("s3", &part.inside("object").require::<String>("sequencer")?))
+    Ok(object.into_event(S3, &part.inside("object").require::<String>("sequencer")?))
 }
 
 /// The key is the same as for the notification of that upload.
 fn of_eventbridge(event: &Fields<'_>) -> Result<Event, String> {
     let detail = event.inside("detail");
     let upload: String = detail.inside("object").require("sequencer").or_else(|_| event.require("id"))?;
-    Ok(Object::described_by(&detail)?.into_event("s3", &upload))
+    Ok(Object::described_by(&detail)?.into_event(S3, &upload))
 }
 
 fn of_oss(record: &Fields<'_>) -> Result<Event, String> {
     let upload: String = record.inside("responseElements").require("requestId")?;
-    Ok(Object::described_by(&created(record, "oss")?)?.into_event("oss", &upload))
+    Ok(Object::described_by(&created(record, "oss")?)?.into_event(OSS, &upload))
 }
 
 /// A part of a record, if that is about a new object. OSS also reports the parts of an upload as created.

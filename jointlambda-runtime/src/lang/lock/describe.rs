@@ -1,7 +1,7 @@
 //! Describes a compiled workflow as its lock file does.
 
 use jointlambda_lock::{
-    Around, Error, File, Function, Hash, Kind, Recorded, Review, Site, Variable, Version,
+    Around, Compiled, Error, File, Function, Hash, Kind, Passed, Recorded, Review, Site, Variable, Version,
 };
 
 use super::{Locked, STORED, StoredTypes, Type};
@@ -21,6 +21,7 @@ pub struct Described {
     /// The `#[upgrade]` functions.
     pub functions: Vec<Function>,
     own: Version,
+    pub(super) compiled: Compiled,
     is_fresh: Result<(), Error>,
     pub(super) code: &'static Code,
     pub(super) locked: &'static Locked,
@@ -46,6 +47,7 @@ impl Described {
             lock,
             functions: functions.collect(),
             own: Version::default(),
+            compiled: compiled(lock.source, locked),
             is_fresh: Ok(()),
             code,
             locked,
@@ -229,6 +231,22 @@ impl Described {
                 .collect(),
         }
     }
+}
+
+/// What a move needs to know about a definition, besides its entry in the lock file.
+fn compiled(source: &Definition, locked: &Locked) -> Compiled {
+    let passed = locked.passed.iter().map(|&(node, position, variable)| Passed {
+        site: node.into(),
+        position: position.into(),
+        variable,
+    });
+
+    let unstored = (0..source.nodes.len()).filter(|&at| {
+        let node = &source.nodes[at];
+        let NodeKind::Call { function, .. } = node.kind else { return false };
+        !node.line.is_empty() || locked.results[usize::from(function)]().is_none()
+    });
+    Compiled { passed: passed.collect(), unstored: unstored.collect() }
 }
 
 /// Records the loops, branches and conditions around each site.

@@ -45,6 +45,7 @@ struct Scope<'a> {
 
 impl<'a> Translator<'a> {
     pub(crate) fn new(described: &'a Described, route: Move<'a>) -> Self {
+        let route = route.knowing(&described.compiled);
         Translator { described, route, plans: BTreeMap::new(), opened: Vec::new() }
     }
 

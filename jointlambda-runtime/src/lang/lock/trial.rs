@@ -1,7 +1,7 @@
 //! Tries a move without a run. The lock file has samples of the old types, and they take the way of a run's values.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use jointlambda_lock::{Conversion, Details, Detour, Kind, Move, Plan, Recipe, Refusal, Trial};
+use jointlambda_lock::{Compiled, Conversion, Details, Detour, Kind, Move, Plan, Recipe, Refusal, Trial};
 
 use super::{Described, Type};
 use crate::codec::{convert, shape::Shapes};
@@ -78,6 +78,10 @@ impl Described {
 }
 
 impl Trial for Described {
+    fn compiled(&self) -> &Compiled {
+        &self.compiled
+    }
+
     fn try_run(&self, route: Move<'_>) -> Result<(), Refusal> {
         let old = route.old();
         let details = old.details.as_ref();

@@ -10,7 +10,10 @@ use std::{
 use serde::{Serialize, Serializer};
 
 use super::errors::{Stored, written};
-use crate::codec::travel::Travel;
+use crate::{
+    codec::{lossless::Checker, travel::Travel},
+    error::Fault,
+};
 
 /// The copies that the variables of one state borrow.
 #[derive(Default)]
@@ -60,6 +63,14 @@ pub trait Borrows<'a, M>: Sized {
     type Wire: Travel;
     /// What the borrows point to.
     type Owned: 'static;
+    /// The borrowed part that is compared with its restored copy.
+    type Leaf;
+
+    /// Checks that storage would not change that part.
+    ///
+    /// # Errors
+    /// It would.
+    fn check(&self, checker: Checker<'_>) -> Result<(), Fault>;
 
     /// Writes the stored form.
     ///
@@ -96,14 +107,30 @@ macro_rules! simple {
 }
 simple!(u8 u16 u32 u64 usize i8 i16 i32 i64 isize f32 f64 bool char String);
 
+/// The items of [`Borrows`] about its leaf.
+macro_rules! leaf {
+    () => { leaf!((): |_, _| Ok(())); };
+    ($leaf:ty: |$whole:pat_param, $checker:pat_param| $check:expr) => {
+        type Leaf = $leaf;
+
+        fn check(&self, $checker: Checker<'_>) -> Result<(), Fault> {
+            let $whole = self;
+            $check
+        }
+    };
+}
+
 /// Implements [`Borrows`]: the generics, the marker and the type; the stored form and the copy; how it is written,
-/// owned and lent.
+/// owned and lent; and the leaf with its check, unless it holds only texts.
 macro_rules! borrows {
     ($([$($generics:tt)*] $marker:ty, $ty:ty => $wire:ty, $owned:ty:
-        |$value:pat_param| $write:expr, |$stored:pat_param| $own:expr, |$copy:pat_param, $copies:pat_param| $lend:expr;)+) => {$(
+        |$value:pat_param| $write:expr, |$stored:pat_param| $own:expr, |$copy:pat_param, $copies:pat_param| $lend:expr
+        $(, $leaf:ty: |$whole:pat_param, $checker:pat_param| $check:expr)?;)+) => {$(
         impl<$($generics)*> Borrows<'a, $marker> for $ty {
             type Wire = $wire;
             type Owned = $owned;
+
+            leaf!($($leaf: |$whole, $checker| $check)?);
 
             fn write<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 let $value = self;
@@ -123,31 +150,40 @@ macro_rules! borrows {
 
 borrows! {
     ['a: 'b, 'b, T: Stored<M>, M] [M; 0], &'b T => T::Wire, T:
-        |value| written::<T, M>(value), |wire| T::read(wire), |copy, _| copy;
-    ['a: 'b, 'b, T: Travel] (), &'b [T] => Vec<T>, Vec<T>: |list| list, |wire| wire, |copy, _| copy;
+        |value| written::<T, M>(value), |wire| T::read(wire), |copy, _| copy,
+        T::Leaf: |value, checker| <T as Stored<M>>::check(value, checker);
+    ['a: 'b, 'b, T: Travel] (), &'b [T] => Vec<T>, Vec<T>: |list| list, |wire| wire, |copy, _| copy,
+        T: |list, checker| checker.each(*list);
     ['a: 'b, 'b] (), &'b str => String, String: |text| text, |wire| wire, |copy, _| copy;
     ['a: 'b, 'b] (), &'b Path => PathBuf, PathBuf: |path| path, |wire| wire, |copy, _| copy;
     ['a, T: Borrows<'a, M>, M] [M; 1], Option<T> => Option<T::Wire>, Option<T::Owned>:
-        |value| value.as_ref().map(lent), |wire| wire.map(T::own), |copy, all| copy.as_ref().map(|copy| T::lend(copy, all));
+        |value| value.as_ref().map(lent), |wire| wire.map(T::own), |copy, all| copy.as_ref().map(|copy| T::lend(copy, all)),
+        T::Leaf: |all, checker| all.iter().try_for_each(|part| T::check(part, checker));
     ['a, T: Borrows<'a, M>, M] [M; 1], Vec<T> => Vec<T::Wire>, Vec<T::Owned>:
         |list| list.iter().map(lent).collect::<Vec<_>>(),
         |wire| wire.into_iter().map(T::own).collect(),
-        |copy, all| copy.iter().map(|copy| T::lend(copy, all)).collect();
+        |copy, all| copy.iter().map(|copy| T::lend(copy, all)).collect(),
+        T::Leaf: |all, checker| all.iter().try_for_each(|part| T::check(part, checker));
     ['a, T: Borrows<'a, M>, M, const N: usize] [M; 1], [T; N] => Vec<T::Wire>, Vec<T::Owned>:
         |list| list.iter().map(lent).collect::<Vec<_>>(),
         |wire| wire.into_iter().map(T::own).collect(),
-        |copy, all| std::array::from_fn(|at| T::lend(&copy[at], all));
+        |copy, all| std::array::from_fn(|at| T::lend(&copy[at], all)),
+        T::Leaf: |all, checker| all.iter().try_for_each(|part| T::check(part, checker));
     ['a, T: Borrows<'a, A>, U: Borrows<'a, B>, A, B] (A, B), (T, U) => (T::Wire, U::Wire), (T::Owned, U::Owned):
         |(one, other)| (lent(one), lent(other)),
         |(one, other)| (T::own(one), U::own(other)),
-        |(one, other), all| (T::lend(one, all), U::lend(other, all));
+        |(one, other), all| (T::lend(one, all), U::lend(other, all)),
+        U::Leaf: |(one, other), checker| T::check(one, checker).and_then(|()| U::check(other, checker));
     ['a, T: Borrows<'a, M>, U: Simple, M] [M; 1], (T, U) => (T::Wire, U), (T::Owned, U):
-        |(one, other)| (lent(one), other), |(one, other)| (T::own(one), other), |(one, other), all| (T::lend(one, all), other.clone());
+        |(one, other)| (lent(one), other), |(one, other)| (T::own(one), other), |(one, other), all| (T::lend(one, all), other.clone()),
+        T::Leaf: |(one, _), checker| T::check(one, checker);
     ['a, T: Simple, U: Borrows<'a, M>, M] [M; 2], (T, U) => (T, U::Wire), (T, U::Owned):
-        |(one, other)| (one, lent(other)), |(one, other)| (one, U::own(other)), |(one, other), all| (one.clone(), U::lend(other, all));
+        |(one, other)| (one, lent(other)), |(one, other)| (one, U::own(other)), |(one, other), all| (one.clone(), U::lend(other, all)),
+        U::Leaf: |(_, other), checker| U::check(other, checker);
 
     ['a: 'b, 'b, T: Travel + Clone] (), Result<T, &'b str> => Result<T, String>, Result<T, String>:
-        |result| result, |wire| wire, |copy, _| copy.as_ref().map_err(String::as_str).cloned();
+        |result| result, |wire| wire, |copy, _| copy.as_ref().map_err(String::as_str).cloned(),
+        T: |result, checker| checker.each(result.iter());
     ['a: 'b, 'b] Texts, &'b &'b str => String, String:
         |text| text, |wire| wire, |copy, all| &all.texts.keep(vec![copy])[0];
     ['a: 'b, 'b] Texts, &'b Vec<&'b str> => Vec<String>, Vec<String>:

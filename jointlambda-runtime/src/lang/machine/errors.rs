@@ -6,15 +6,16 @@
 
 use std::marker::PhantomData;
 
+use bytes::Bytes;
 use serde::{Serialize, Serializer};
 
 use crate::{
-    codec::travel::Travel,
-    error::{Error, ErrorChain},
+    codec::{self, lossless::Checker, travel::Travel},
+    error::{Error, ErrorChain, Fault},
 };
 
 /// The boxed error that can be sent between threads.
-pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An error of a type that is not known.
 pub trait AnyError: Send + 'static {
@@ -60,6 +61,14 @@ pub struct Errors<A>(PhantomData<A>);
 pub trait Stored<M>: Sized + Send + 'static {
     /// The stored form.
     type Wire: Travel;
+    /// The part beside the errors, which is compared with its restored copy.
+    type Leaf;
+
+    /// Checks that storage would not change that part.
+    ///
+    /// # Errors
+    /// It would.
+    fn check(&self, checker: Checker<'_>) -> Result<(), Fault>;
 
     /// Writes the stored form.
     ///
@@ -69,6 +78,13 @@ pub trait Stored<M>: Sized + Send + 'static {
 
     /// The value of a stored form.
     fn read(wire: Self::Wire) -> Self;
+}
+
+/// Encodes the stored form of a value, unless storage would change the value.
+pub(crate) fn encode_stored<T: Stored<M>, M>(value: &T, what: &str) -> Result<Bytes, Fault> {
+    let bytes = codec::encode(&written::<T, M>(value), what)?;
+    value.check(Checker::with_encoding::<T>(what, &bytes))?;
+    Ok(bytes)
 }
 
 /// A value that serialises as its stored form.
@@ -84,12 +100,19 @@ impl<T: Stored<M>, M> Serialize for Written<'_, T, M> {
     }
 }
 
-/// Implements [`Stored`]: the generics, the marker and the type; the stored form; how it is written and read.
+/// Implements [`Stored`]: the generics, the marker and the type; the stored form and the leaf; how it is written, read and checked.
 macro_rules! stored {
-    ($([$($generics:tt)*] $marker:ty, $ty:ty => $wire:ty: |$value:pat_param| $write:expr, |$stored:pat_param| $read:expr;)+) => {$(
+    ($([$($generics:tt)*] $marker:ty, $ty:ty => $wire:ty, $leaf:ty:
+        |$value:pat_param| $write:expr, |$stored:pat_param| $read:expr, |$whole:pat_param, $checker:pat_param| $check:expr;)+) => {$(
         #[diagnostic::do_not_recommend]
         impl<$($generics)*> Stored<$marker> for $ty {
             type Wire = $wire;
+            type Leaf = $leaf;
+
+            fn check(&self, $checker: Checker<'_>) -> Result<(), Fault> {
+                let $whole = self;
+                $check
+            }
 
             fn write<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 let $value = self;
@@ -104,19 +127,25 @@ macro_rules! stored {
 }
 
 stored! {
-    [T: Travel] Serde, T => T: |value| value, |value| value;
-    [E: AnyError] Errors<()>, E => ErrorChain: |error| error.to_chain(), |chain| E::from_chain(chain);
-    [T: Stored<Errors<A>>, A] Errors<[A; 1]>, Option<T> => Option<T::Wire>:
-        |value| value.as_ref().map(written), |wire| wire.map(T::read);
-    [T: Stored<Errors<A>>, A] Errors<[A; 1]>, Vec<T> => Vec<T::Wire>:
-        |list| list.iter().map(written).collect::<Vec<_>>(), |wire| wire.into_iter().map(T::read).collect();
+    [T: Travel] Serde, T => T, T: |value| value, |value| value, |value, checker| checker.one(value);
+    [E: AnyError] Errors<()>, E => ErrorChain, (): |error| error.to_chain(), |chain| E::from_chain(chain), |_, _| Ok(());
+    [T: Stored<Errors<A>>, A] Errors<[A; 1]>, Option<T> => Option<T::Wire>, T::Leaf:
+        |value| value.as_ref().map(written), |wire| wire.map(T::read),
+        |value, checker| value.iter().try_for_each(|part| T::check(part, checker));
+    [T: Stored<Errors<A>>, A] Errors<[A; 1]>, Vec<T> => Vec<T::Wire>, T::Leaf:
+        |list| list.iter().map(written).collect::<Vec<_>>(), |wire| wire.into_iter().map(T::read).collect(),
+        |list, checker| list.iter().try_for_each(|part| T::check(part, checker));
     // Of two parts: the second holds an error, or only the first does.
-    [T: Stored<A>, E: Stored<Errors<B>>, A, B] Errors<(A, B)>, Result<T, E> => Result<T::Wire, E::Wire>:
-        |result| result.as_ref().map(written).map_err(written), |wire| wire.map(T::read).map_err(E::read);
-    [T: Stored<Errors<A>>, E: Travel, A] Errors<(A,)>, Result<T, E> => Result<T::Wire, E>:
-        |result| result.as_ref().map(written), |wire| wire.map(T::read);
-    [T: Stored<A>, U: Stored<Errors<B>>, A, B] Errors<(A, B)>, (T, U) => (T::Wire, U::Wire):
-        |(one, other)| (written(one), written(other)), |(one, other)| (T::read(one), U::read(other));
-    [T: Stored<Errors<A>>, U: Travel, A] Errors<(A,)>, (T, U) => (T::Wire, U):
-        |(one, other)| (written(one), other), |(one, other)| (T::read(one), other);
+    [T: Stored<A>, E: Stored<Errors<B>>, A, B] Errors<(A, B)>, Result<T, E> => Result<T::Wire, E::Wire>, T::Leaf:
+        |result| result.as_ref().map(written).map_err(written), |wire| wire.map(T::read).map_err(E::read),
+        |result, checker| result.as_ref().map_or_else(|error| E::check(error, checker), |part| T::check(part, checker));
+    [T: Stored<Errors<A>>, E: Travel, A] Errors<(A,)>, Result<T, E> => Result<T::Wire, E>, T::Leaf:
+        |result| result.as_ref().map(written), |wire| wire.map(T::read),
+        |result, checker| result.as_ref().map_or_else(|error| checker.one(error), |part| T::check(part, checker));
+    [T: Stored<A>, U: Stored<Errors<B>>, A, B] Errors<(A, B)>, (T, U) => (T::Wire, U::Wire), U::Leaf:
+        |(one, other)| (written(one), written(other)), |(one, other)| (T::read(one), U::read(other)),
+        |(one, other), checker| T::check(one, checker).and_then(|()| U::check(other, checker));
+    [T: Stored<Errors<A>>, U: Travel, A] Errors<(A,)>, (T, U) => (T::Wire, U), T::Leaf:
+        |(one, other)| (written(one), other), |(one, other)| (T::read(one), other),
+        |(one, other), checker| T::check(one, checker).and_then(|()| checker.one(other));
 }

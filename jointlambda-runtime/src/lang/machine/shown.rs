@@ -8,7 +8,7 @@ use super::{
     var::{Carried, Held, Var, Witness},
 };
 use crate::{
-    codec,
+    codec::{self, json::Tree},
     definition::{NodeIndex, VarIndex},
     error::Fault,
     wire::envelope::Vars,
@@ -49,7 +49,7 @@ pub fn lent<'a, T: Carried<'a, M>, M>(
 }
 
 fn to_json<W: Travel>(bytes: &[u8]) -> Result<serde_json::Value, Fault> {
-    let json = serde_json::to_value(codec::decode::<W>(bytes, "a shown variable")?);
+    let json = Tree::of(&codec::decode::<W>(bytes, "a shown variable")?).and_then(Tree::into_value);
     Ok(json.unwrap_or_else(|why| format!("cannot be shown as JSON: {why}").into()))
 }
 

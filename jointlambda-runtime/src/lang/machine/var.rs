@@ -3,15 +3,18 @@
 use std::{any::Any, marker::PhantomData, ops::Deref};
 
 use bytes::Bytes;
-use serde::Serialize;
 
 use super::{
     Travel,
     borrows::{Borrows, Copies, lent},
-    errors::{Errors, Serde, Stored, written},
+    errors::{Errors, Serde, Stored, encode_stored},
 };
 use crate::{
-    codec::{self, shape::Shapes},
+    codec::{
+        self,
+        lossless::{self, Checker},
+        shape::Shapes,
+    },
     definition::VarIndex,
     error::Fault,
     lang::private::each::{self, Each},
@@ -95,11 +98,13 @@ pub struct Borrowing<A>(PhantomData<A>);
 pub trait Carried<'a, M>: Sized {
     /// The stored form.
     type Wire: Travel;
+    /// The part that is compared with its restored copy.
+    type Leaf;
 
     /// Encodes the stored form.
     ///
     /// # Errors
-    /// A `Serialize` fails.
+    /// A `Serialize` fails, or storage would change the value.
     fn encode(&self, name: &str) -> Result<Bytes, Fault>;
 
     /// The value of a stored form.
@@ -125,9 +130,10 @@ pub trait Carried<'a, M>: Sized {
 macro_rules! owned {
     ($marker:ty) => {
         type Wire = <T as Stored<$marker>>::Wire;
+        type Leaf = <T as Stored<$marker>>::Leaf;
 
         fn encode(&self, name: &str) -> Result<Bytes, Fault> {
-            encode::<Self::Wire>(&written::<T, $marker>(self), name)
+            encode_stored::<T, $marker>(self, name)
         }
 
         fn read(wire: Self::Wire, _: &'a Copies<'a>) -> Self {
@@ -163,9 +169,11 @@ impl<'a, T: Stored<Errors<A>>, A> Carried<'a, Errors<A>> for T {
 #[diagnostic::do_not_recommend]
 impl<'a, T: Borrows<'a, A>, A> Carried<'a, Borrowing<A>> for T {
     type Wire = T::Wire;
+    type Leaf = T::Leaf;
 
     fn encode(&self, name: &str) -> Result<Bytes, Fault> {
-        encode::<Self::Wire>(&lent(self), name)
+        T::check(self, Checker::new(name))?;
+        codec::encode(&lent(self), name)
     }
 
     fn read(wire: Self::Wire, copies: &'a Copies<'a>) -> Self {
@@ -204,19 +212,10 @@ impl Held {
     }
 }
 
-/// Encodes a value whose stored form is a `W`. A debug build reads it back at once.
-fn encode<W: Travel>(value: &impl Serialize, name: &str) -> Result<Bytes, Fault> {
-    let bytes = codec::encode(value, name)?;
-    if cfg!(debug_assertions) {
-        codec::decode_travelled::<W>(&bytes, name)?;
-    }
-    Ok(bytes)
-}
-
 /// Decodes a variable.
 pub(crate) fn decode<W: Travel>(value: &Value, name: &str) -> Result<W, Fault> {
     let not_fetched = || Fault::Poison(format!("`{name}` was not fetched before the glue ran"));
-    codec::decode(value.bytes().ok_or_else(not_fetched)?, name)
+    lossless::decode(value.bytes().ok_or_else(not_fetched)?, name)
 }
 
 /// The value of a variable that the machine holds.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    codec,
+    codec::lossless,
     error::{ARGS, Fault},
     lang::machine::{Outcome, Started},
 };
@@ -27,7 +27,7 @@ where
     F: Future<Output = Vec<U>> + Send + 'static,
 {
     let items = calls.iter().map(|args| {
-        let (item,): (T,) = codec::decode_travelled(args, ARGS)?;
+        let (item,): (T,) = lossless::decode(args, ARGS)?;
         Ok::<T, Fault>(item)
     });
     let future = function(items.collect::<Result<_, _>>()?);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codec,
-    codec::shape::Shapes,
+    codec::{lossless::Checker, shape::Shapes},
     definition::VarIndex,
     error::{Failed, Fault},
     lang::machine::{
@@ -136,11 +136,14 @@ impl<T> Each<T> {
 
     fn to_travel(&self, name: &str) -> Result<Value, Fault>
     where
-        Self: Travel,
+        T: Travel,
     {
         match self.stored {
             Some(stored) => Ok(Value::Stored(stored)),
-            None => Ok(Value::Lasting(codec::encode_to_travel(self, name)?, None)),
+            None => {
+                Checker::new(name).each(&self.items)?;
+                Ok(Value::Lasting(codec::encode(self, name)?, None))
+            }
         }
     }
 

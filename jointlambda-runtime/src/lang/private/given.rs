@@ -180,9 +180,9 @@ impl<A: Serialize + DeserializeOwned> Encoded<'_, A> {
     /// Decodes the arguments.
     ///
     /// # Errors
-    /// If their `Deserialize` fails. In a debug build, also if it returns other values than were serialised.
+    /// If their `Deserialize` fails, or ignores a part of them.
     pub fn decoded(&self) -> Result<A, Fault> {
-        codec::decode_travelled(self.0, ARGS)
+        codec::lossless::decode(self.0, ARGS)
     }
 }
 

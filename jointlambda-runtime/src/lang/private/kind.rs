@@ -14,11 +14,14 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::each::Each;
-use crate::lang::machine::{
-    Var,
-    borrows::{Borrows, Texts},
-    errors::{Errors, Serde},
-    var::{Borrowing, Witness},
+use crate::{
+    codec::lossless::Compared,
+    lang::machine::{
+        Var,
+        borrows::{Borrows, Texts},
+        errors::{AnyError, Errors, Serde, Stored},
+        var::{Borrowing, Witness},
+    },
 };
 
 /// The result of a check of a variable's type `T`.
@@ -275,6 +278,35 @@ impl ErrorsKeepTheirTypes for Fine {}
 /// Checks the result of [`AnyKind::errors`].
 pub fn may_downcast<K: ErrorsKeepTheirTypes>(_: Kind<K, ()>) {}
 
+impl<T: Stored<Errors<A>>, A> Witness<'_, T, Errors<A>> {
+    /// Like [`errors`](Self::errors), but not for a type that cannot travel.
+    pub fn stored_errors(&self) -> Kind<Wrong, ()> {
+        Kind(PhantomData)
+    }
+}
+
+impl<T: AnyError> Witness<'_, T, Errors<()>> {
+    /// The type itself is an error that loses its type.
+    pub fn stored_error(&self) -> Kind<Wrong, ()> {
+        Kind(PhantomData)
+    }
+}
+
+/// Whether the macro sees all code that gets an error which has lost its type.
+#[diagnostic::on_unimplemented(
+    message = "this code may ask for the type of an error that was stored: an `anyhow::Error` or a boxed error keeps only its messages",
+    label = "this is declared outside of the workflow's module, or downcasts",
+    note = "return your own `enum` with `#[derive(Serialize, Deserialize)]` from the function, and `match` on that",
+    note = "if the messages are enough, pass `error.to_string()` or `ErrorChain::new(error)`"
+)]
+pub trait ErrorsStayInSight {}
+
+#[diagnostic::do_not_recommend]
+impl ErrorsStayInSight for Fine {}
+
+/// Checks the result of [`AnyKind::stored_errors`].
+pub fn may_pass_on<K: ErrorsStayInSight>(_: Kind<K, ()>) {}
+
 /// What all other types get.
 pub trait AnyKind<T> {
     /// The marker is known.
@@ -292,6 +324,26 @@ pub trait AnyKind<T> {
     /// Whether the type holds an error that loses its type.
     fn errors(&self) -> Kind<Fine, ()> {
         Kind(PhantomData)
+    }
+
+    /// Whether the type can travel, and holds such an error.
+    fn stored_errors(&self) -> Kind<Fine, ()> {
+        Kind(PhantomData)
+    }
+
+    /// Whether the type itself is such an error.
+    fn stored_error(&self) -> Kind<Fine, ()> {
+        Kind(PhantomData)
+    }
+
+    /// A type that cannot travel has nothing to compare.
+    fn leaf(&self) -> Compared<()> {
+        Compared::ALONE
+    }
+
+    /// The same, for the list of a loop.
+    fn leaf_of_list(&self) -> Compared<()> {
+        Compared::ALONE
     }
 
     /// Whether the type can be changed while it is shared.

@@ -1,14 +1,14 @@
-//! `retry(after = …)`: an error names the pause before the next attempt.
+//! `after` and `unless` of `retry(…)`: an error names the pause before the next attempt, or rules that attempt out.
 
 use std::time::Duration;
 
 use crate::lang::machine::{Outcome, Started, held};
 
-/// What a function with `retry(after = …)` returns.
+/// What a function with `after` or `unless` returns.
 #[diagnostic::on_unimplemented(
-    message = "`after` is given the error of the function, which returns `{Self}`",
+    message = "`after` and `unless` are given the error of the function, which returns `{Self}`",
     label = "this is no `Result`",
-    note = "return a `Result`, or remove `after`"
+    note = "return a `Result`, or remove that key"
 )]
 pub trait Fallible: 'static {
     /// The type of its `Err`.
@@ -35,5 +35,17 @@ pub fn with_pause<R: Fallible<Error = E>, E: 'static>(
     Ok(Box::pin(async move {
         let outcome = function.await;
         Outcome { pause: held::<R>(&*outcome.value).error().and_then(after), ..outcome }
+    }))
+}
+
+/// Marks the outcome of a function that returns `R` as final, if `unless` says so of its error.
+pub fn with_unless<R: Fallible<Error = E>, E: 'static>(
+    started: Started<Outcome>,
+    unless: fn(&E) -> bool,
+) -> Started<Outcome> {
+    let function = started?;
+    Ok(Box::pin(async move {
+        let outcome = function.await;
+        Outcome { is_final: held::<R>(&*outcome.value).error().is_some_and(unless), ..outcome }
     }))
 }

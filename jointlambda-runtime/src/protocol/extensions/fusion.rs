@@ -85,6 +85,7 @@ pub(super) async fn run_next_calls(
         });
         execution.read_time = ReadTime::after_step(runtime, execution.features.began.elapsed());
         execution.features.began = Instant::now();
+        execution.features.is_fused = true;
         execution.delivery.remaining = process.remaining();
 
         let result = execution.run_and_commit(step, &call).await;

@@ -5,14 +5,18 @@
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::Storage;
-use tokio::time::Instant;
 
 use crate::{
     error::Fault,
     id::ObjectsOf,
-    runtime::{Runtime, actor::Actor, clocks::EVENTS_LEFT_FOR},
+    runtime::{
+        Runtime,
+        actor::{Actor, Moment},
+        clocks::EVENTS_LEFT_FOR,
+    },
     store::{payload::Values, runs::RunState},
     time::Timestamp,
+    wire::envelope::CloudSet,
 };
 
 /// For how long after the end of a run the branches that have lost a race may still begin their calls, in milliseconds.
@@ -49,8 +53,8 @@ fn purge_if_removed<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a,
         // A frozen worker may have written rows after the removal, and even the row of a child.
         let is_gone =
             matches!(state, RunState::Gone) || rows.was_removed_after(&actor.run, started_at).await?;
-        if is_gone && rows.removes_early() {
-            rows.purge(&actor.run, started_at).await?;
+        if is_gone {
+            erase_late_values(runtime, actor, runtime.definition.stores()).await?;
         }
         Ok(is_gone)
     })
@@ -59,15 +63,15 @@ fn purge_if_removed<'a>(runtime: &'a Runtime, actor: &'a Actor) -> BoxFuture<'a,
 /// Reads whether the run was cancelled or removed while the actor's process was frozen or cut off. Only where workers report
 /// can another version end a run without fencing its calls: see `recovery/stranded.rs`.
 pub(crate) async fn has_missed_cancellation(runtime: &Runtime, actor: &Actor) -> Result<bool, Fault> {
-    if !matches!(runtime.here().provider.row().storage, Storage::Database) || !actor.is_stale() {
+    if !matches!(runtime.here().provider.row().storage, Storage::Database) || !actor.is_stale(runtime.now()) {
         return Ok(false);
     }
 
-    let asked_at = Instant::now();
+    let asked_at = Moment::now(runtime.now());
     let state = Box::pin(runtime.home_rows().state_of(actor)).await?;
     let is_gone = matches!(state, RunState::Gone);
     if is_gone {
-        Box::pin(erase_late_values(runtime, actor)).await?;
+        erase_late_values(runtime, actor, CloudSet::NONE).await?;
     }
 
     let is_cancelled = state.is_cancelled() || is_gone;
@@ -75,10 +79,17 @@ pub(crate) async fn has_missed_cancellation(runtime: &Runtime, actor: &Actor) ->
     Ok(is_cancelled)
 }
 
-/// Deletes what an actor has stored for a run that was purged or removed meanwhile. Nobody else would look for these values.
-async fn erase_late_values(runtime: &Runtime, actor: &Actor) -> Result<(), Fault> {
-    Values::of(runtime).delete(&actor.of, ObjectsOf::Run, actor.stored()).await?;
+/// Deletes what was stored for a run after its purge or removal. Nobody else would look for these values. `objects` are the clouds
+/// on which others than this actor may have stored some.
+pub(super) fn erase_late_values<'a>(
+    runtime: &'a Runtime,
+    actor: &'a Actor,
+    objects: CloudSet,
+) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        Values::of(runtime).delete(&actor.of, ObjectsOf::Run, objects | actor.stored()).await?;
 
-    let rows = runtime.home_rows();
-    if rows.removes_early() { rows.purge(&actor.run, actor.term.started_at).await } else { Ok(()) }
+        let rows = runtime.home_rows();
+        if rows.removes_early() { rows.purge(&actor.run, actor.term.started_at).await } else { Ok(()) }
+    })
 }

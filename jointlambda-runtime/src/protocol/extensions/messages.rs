@@ -7,11 +7,20 @@ use crate::{
     protocol::start::Extras,
     runtime::{Runtime, actor::Actor},
     store::topics,
+    waits::unread,
     wire::record::TopicRecord,
 };
 
-/// Stores the message that a start brings along, so that the message is there before the run's first step.
-pub(super) async fn store_first(runtime: &Runtime, actor: &Actor, extras: &Extras<'_>) -> Result<(), Fault> {
+/// Stores the messages that are there before the run's first step: those that the run before it in a series has not read, and
+/// then the one that the start brings along.
+pub(super) async fn store_first(
+    runtime: &Runtime,
+    actor: &Actor,
+    key: &str,
+    extras: &Extras<'_>,
+) -> Result<(), Fault> {
+    unread::inherit(runtime, actor, key).await?;
+
     if let Some((topic, entry, content)) = extras.message {
         let log = topics::messages(runtime, actor, topic);
         Box::pin(log.append(entry, content, runtime.definition.max_turns)).await?;

@@ -34,6 +34,7 @@ pub(crate) mod relay;
 pub(crate) mod retry;
 pub(crate) mod stalls;
 mod transaction;
+pub(crate) mod value_checks;
 pub(crate) mod waits;
 mod warm;
 mod within;
@@ -84,7 +85,7 @@ use crate::{
     },
     time::Timestamp,
     wire::{
-        envelope::{Call, Continuation, Ended, Ending, Frame, Term},
+        envelope::{Call, CloudSet, Continuation, Ended, Ending, Frame, Term},
         note::Note,
         record::{Relations, RunRecord},
     },
@@ -94,6 +95,8 @@ use crate::{
 
 /// A client is about to start a run. An error refuses that.
 pub(super) async fn before_start(runtime: &Runtime, run: &RunId, term: &Term) -> Result<(), Fault> {
+    value_checks::refuse_start(runtime, run).await?;
+
     // While a workflow moves to other tables, a key must not start a run in both.
     if runtime.fence_old_tables(run, term.started_at).await?
         && runtime.find_in_old_tables(run).await?.is_some()
@@ -120,9 +123,10 @@ pub(super) fn after_first_glue(runtime: &Runtime, actor: &Actor, first: &Continu
 pub(super) async fn before_creation(
     runtime: &Runtime,
     actor: &Actor,
+    key: &str,
     extras: &Extras<'_>,
 ) -> Result<(), Fault> {
-    messages::store_first(runtime, actor, extras).await
+    messages::store_first(runtime, actor, key, extras).await
 }
 
 /// What the row of a new run records about other runs and versions.
@@ -147,14 +151,24 @@ pub(super) async fn create_run_row(
 
     let may_hold = runtime.code.links.holds_series && Member::of(spec.key).is_some();
     let cleanup = runtime.cleanup_of_new_run(spec.note.cleanup.as_deref()).filter(|_| spec.has_cleanup);
-    let note = Note { cleanup, may_hold, ..spec.note.clone() };
+    let default_deadline_ms = runtime
+        .definition
+        .lock
+        .map(|_| spec.note.default_deadline_ms.unwrap_or(runtime.default_deadline_ms()));
+    let note = Note { cleanup, may_hold, default_deadline_ms, ..spec.note.clone() };
 
     // These indexes are written before the row, so that no list can miss a run that exists.
     rows.index_successor(actor, note.first_started_at).await?;
     rows.store_tags(actor).await?;
 
     let input = spec.encoded.cloned().unwrap_or_default();
-    rows.create_run(&actor.run, (record, &input, note), &events, spec.transaction).await
+    let (existing, sent) =
+        rows.create_run(&actor.run, (record, &input, note), &events, spec.transaction).await?;
+
+    if let Some(winner) = &existing {
+        rows.note_lost_start(actor, winner).await?;
+    }
+    Ok((existing, sent))
 }
 
 /// The row of a run is new. `Break` means that its creator does not dispatch the first continuation.
@@ -167,6 +181,9 @@ pub(super) async fn after_creation(
     runtime.record(
         spec.transaction.map_or(Measured::RunStarted, |_| Measured::RunUncommitted(runtime.deployment)),
     );
+    if let Some(own_runs) = &runtime.options.own_runs {
+        own_runs.add(actor);
+    }
 
     match sent {
         Sent::No if !runtime.is_guest && !runtime.is_passive => return Continue(()),
@@ -192,11 +209,19 @@ pub(crate) struct CallState<'r> {
     retries_stores_until: Option<Instant>,
     /// When the execution began its current call.
     began: Instant,
+    /// Whether the execution has itself committed the step before that call.
+    is_fused: bool,
 }
 
 impl<'r> CallState<'r> {
     pub(crate) fn new(permit: Option<&'r Permit<'r>>) -> Self {
-        CallState { permit, process: None, retries_stores_until: None, began: Instant::now() }
+        CallState {
+            permit,
+            process: None,
+            retries_stores_until: None,
+            began: Instant::now(),
+            is_fused: false,
+        }
     }
 }
 
@@ -249,7 +274,24 @@ pub(super) async fn around_function(
 ) -> Result<CallResult, Fault> {
     // `within` is outermost, so that its limit also ends the reads of `interrupt`.
     let run = interrupt::unless_interrupted(runtime, step, run);
-    within::in_time(runtime, step, run).await.unwrap_or(Ok(CallResult::TooLate))
+    let result = within::in_time(runtime, step, run).await.unwrap_or(Ok(CallResult::TooLate));
+    after_values_of(runtime, step, result).await
+}
+
+/// A step has read and encoded the user's values. Returns the result that counts.
+pub(super) async fn after_values_of<T>(
+    runtime: &Runtime,
+    step: &Step,
+    result: Result<T, Fault>,
+) -> Result<T, Fault> {
+    let fault = match result {
+        Err(fault) if fault.is_of_a_value_check() => fault,
+        result => return result,
+    };
+
+    let node = runtime.node(step.node)?;
+    let name = runtime.definition.function_of(node).map_or(node.name, |function| function.name);
+    Err(value_checks::judge(runtime, &step.actor, name, fault).await)
 }
 
 /// What the features bring to the commit of a call. This takes the open transaction out of the function's result.
@@ -346,6 +388,7 @@ pub(super) struct Unfinished(retry::attempts::NextAttempt);
 /// The function of a step is about to run for the first time in this execution. `Break` is the result instead.
 pub(super) async fn before_step(run: FunctionRun<'_>) -> Result<ControlFlow<CallResult>, Fault> {
     let runtime = run.execution.runtime;
+    value_checks::check_variables(run)?;
 
     let is_paused = retry::moved::may_have_attempts(runtime, run.call)
         && retry::moved::resume_pause(runtime, run.step, run.call).await?;
@@ -683,6 +726,8 @@ pub(super) fn other_delivery<'a>(
 ) -> Option<BoxFuture<'a, Result<(), Fault>>> {
     match outgoing.mode {
         SendMode::Alone | SendMode::Again => None,
+        // A batch would mix the call with those of other runs.
+        SendMode::Gather { .. } if sender.runtime.options.own_runs.is_some() => None,
         SendMode::Gather { since, again } => Some(batch::gather::gather(sender, outgoing, since, again)),
     }
 }
@@ -859,6 +904,11 @@ pub(super) async fn on_end(
         related_runs::follow_end(runtime, actor, ending, by).await?;
     }
     Ok(())
+}
+
+/// An execution has found that its run no longer exists. It may have stored objects on the clouds `objects`.
+pub(super) async fn on_gone(runtime: &Runtime, actor: &Actor, objects: CloudSet) -> Result<(), Fault> {
+    late::erase_late_values(runtime, actor, objects).await
 }
 
 /// A cancellation has ended a run. [`after_end`] follows, even if this fails.

@@ -45,7 +45,11 @@ pub(crate) async fn derive_outcome(runtime: &Runtime, due: &DueFanIn) -> Result<
         return Ok(None);
     }
 
-    let (next, _) = fan_in::run_glue(runtime, due).await?;
+    let (next, _) = match fan_in::run_glue(runtime, due).await {
+        // The run waits at this fan-in, and can still be cancelled there.
+        Err(fault) if fault.is_of_a_value_check() => return Ok(None),
+        glued => glued?,
+    };
     Ok(is_same_for_all(runtime, node, &next).then(|| outcome_with(due, next)))
 }
 

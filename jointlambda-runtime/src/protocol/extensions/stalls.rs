@@ -44,7 +44,8 @@ pub(super) fn record_invocation<'a>(
     })
 }
 
-/// Records that an event of a function has failed, if that is because of a store, or because the process could not start.
+/// Records that an event of a function has failed, if that is because of a store or a check of values, or because the process could not
+/// start.
 pub(crate) fn record_delivery<'a>(
     runtime: &'a Runtime,
     actor: &'a Actor,
@@ -53,7 +54,7 @@ pub(crate) fn record_delivery<'a>(
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let is_of_store = matches!(fault, Fault::Store(_)) && !fault.is_of_the_code() && !fault.is_damage();
-        let is_stall = is_of_store || matches!(fault, Fault::Startup { .. });
+        let is_stall = is_of_store || fault.is_of_a_value_check() || matches!(fault, Fault::Startup { .. });
         if !is_stall || !is_news(runtime, &actor.of, &actor.term, function) {
             return;
         }

@@ -8,6 +8,7 @@ use std::{
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::DeadlineError;
 use crate::{
     backend::{Sql, TransactionError},
     codec::request::Convert,
@@ -66,6 +67,26 @@ pub enum StartError {
         /// The key.
         key: String,
     },
+    /// The lock file of the workflow, or of a descendant, lacks this version. No later version could continue the run.
+    #[error(
+        "{path} does not record this version of `{workflow}`, so a release would strand the run: run `lock`, commit the file, and build again"
+    )]
+    #[non_exhaustive]
+    Unrecorded {
+        /// The workflow whose lock file it is.
+        workflow: &'static str,
+        /// Where the file was when the workflow was compiled.
+        path: &'static str,
+    },
+    /// The functions of this version were pruned, or the workers of another version have replaced its own. The key is still free.
+    #[error(
+        "this version of `{workflow}` is not deployed, and nothing would continue the run: use a build of the deployed version, or deploy this one first"
+    )]
+    #[non_exhaustive]
+    Retired {
+        /// The workflow.
+        workflow: &'static str,
+    },
     /// There are too many tags, or one is too long or has no name.
     #[error("a run has up to {MAX_TAGS} tags, each a `name=value` of up to {MAX_TAG_BYTES} bytes")]
     BadTags,
@@ -88,6 +109,9 @@ pub enum StartError {
         /// The table's time.
         theirs: String,
     },
+    /// The run could not last until its end.
+    #[error(transparent)]
+    Deadline(#[from] DeadlineError),
     /// PostgreSQL has refused a statement of [`start_in`](crate::Client::start_in).
     #[error(transparent)]
     Transaction(TransactionError),

@@ -74,7 +74,7 @@ impl<'a> RunSpec<'a> {
     ) -> Self {
         RunSpec {
             encoded: Some(&request.encoded),
-            note: Note { request: request.json, ..Note::default() },
+            note: Note { request: request.json, has_value_checks: true, ..Note::default() },
             transaction: extras.transaction,
             ..RunSpec::new(runtime, term, key, request.digest)
         }
@@ -95,6 +95,7 @@ impl<'a> RunSpec<'a> {
                 first_started_at,
                 cleanup: run.note.cleanup.clone(),
                 aborted: run.note.aborted.clone(),
+                has_value_checks: run.note.has_value_checks,
                 ..Note::default()
             },
             transaction: None,

@@ -8,6 +8,7 @@ use crate::{
     error::Fault,
     protocol::{
         cursor::{At, FanOut, Position, Visit, Visitor},
+        extensions::at_most_once::{self, BegunRow},
         fan_in,
         outcome::{self, Committed},
     },
@@ -15,7 +16,7 @@ use crate::{
     store::{runs::Run, step::Step},
     wire::{
         envelope::{Call, CloudSet, Continuation, Ended, Ending, path},
-        wait::WaitFor,
+        wait::{WaitFor, Waiting},
     },
 };
 
@@ -30,6 +31,13 @@ pub(crate) struct Reached {
     pub(crate) has_failed: bool,
     /// Whether it is a wait without an outcome.
     pub(crate) is_unanswered: bool,
+    pub(crate) doubt: Option<Doubt>,
+}
+
+/// Where to find out whether a step has begun an `at_most_once` call whose outcome is unknown.
+pub(crate) enum Doubt {
+    Call(BegunRow),
+    Child(Box<Waiting>),
 }
 
 /// The steps, in their order.
@@ -51,7 +59,7 @@ impl Visitor for Survey<'_> {
     type Fault = Fault;
 
     async fn call(&self, at: At, call: Call, visit: &mut Visited) -> Result<(), Fault> {
-        let step = Step::new(self.0.actor, at.frames, call.node, call.turns, at.objects);
+        let step = Step::new(self.0.actor, at.frames, call.node, call.turns.clone(), at.objects);
         let settled = outcome::read(self.0.runtime, &step).await?;
         let has_failed = match &settled {
             Some(Committed::Next(next)) => next.stamp.is_err,
@@ -59,7 +67,9 @@ impl Visitor for Survey<'_> {
             Some(Committed::Gone) | None => false,
         };
 
-        visit.found.push(Reached { has_failed, ..reached(&step, visit) });
+        let doubt = at_most_once::row_unless_returned(self.0.runtime, &step, &call, settled.as_ref())?
+            .map(Doubt::Call);
+        visit.found.push(Reached { has_failed, doubt, ..reached(&step, visit) });
         self.follow(step, settled, visit);
         Ok(())
     }
@@ -81,7 +91,9 @@ impl Visitor for Survey<'_> {
             let is_failure = |outcome: &Ending| is_failure(outcome) || matches!(outcome.ended, Ended::Err(_));
             let has_failed = can_fail && arrived.iter().flatten().any(is_failure);
             let is_unanswered = wait_for.is_some() && arrived.iter().all(Option::is_none);
-            visit.found.push(Reached { wait_for, has_failed, is_unanswered, ..reached(&step, visit) });
+            let doubt = matches!(wait_for, Some(WaitFor::Child(_)))
+                .then(|| Doubt::Child(Waiting::of(runtime, actor, &at, &fan_out.frame).into()));
+            visit.found.push(Reached { wait_for, has_failed, is_unanswered, doubt, ..reached(&step, visit) });
         }
 
         for (index, (at, continuation)) in (0..).zip(fan_out.branches(&at)) {
@@ -118,6 +130,7 @@ fn reached(step: &Step, visit: &Visited) -> Reached {
         wait_for: None,
         has_failed: false,
         is_unanswered: false,
+        doubt: None,
     }
 }
 

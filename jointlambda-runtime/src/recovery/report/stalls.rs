@@ -14,6 +14,7 @@ use crate::{
     id::Incarnation,
     runtime::Runtime,
     store::stalls::StallEntry,
+    time::Timestamp,
 };
 
 /// A step that is younger than this needs no explanation. Times of different processes may also be this far apart.
@@ -29,8 +30,11 @@ pub(super) fn explain<'a>(
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let now = runtime.now();
-        let is_unexplained =
-            |step: &&InstanceReport| is_open(step) && step.stalls.is_empty() && step.since + YOUNG_MS <= now;
+        let is_unexplained = |step: &&InstanceReport| {
+            (is_open(step) || may_run_glue(step, now))
+                && step.stalls.is_empty()
+                && step.since + YOUNG_MS <= now
+        };
         if !steps.iter().any(|step| is_unexplained(&step)) {
             return;
         }
@@ -66,12 +70,19 @@ pub(crate) async fn read(
 
 fn attach(runtime: &Runtime, steps: &mut [InstanceReport], entries: &[StallEntry]) {
     let Some(newest) = entries.last() else { return };
+    let now = runtime.now();
     let is_since = |entry: &StallEntry, at| entry.at + YOUNG_MS >= at;
 
     // An entry explains the open calls of its function, unless it is older than they are.
     for step in steps.iter_mut().filter(|step| is_open(step) && step.stalls.is_empty()) {
         let Some(function) = function_of(runtime, step) else { continue };
         let entry = entries.iter().rfind(|entry| entry.function == function.name);
+        step.stalls = entry.filter(|entry| is_since(entry, step.since)).map(stalls_of).unwrap_or_default();
+    }
+
+    // The code after a wait leaves its entry under the name of the wait.
+    for step in steps.iter_mut().filter(|step| may_run_glue(step, now) && step.stalls.is_empty()) {
+        let entry = entries.iter().rfind(|entry| entry.function == step.node);
         step.stalls = entry.filter(|entry| is_since(entry, step.since)).map(stalls_of).unwrap_or_default();
     }
 
@@ -104,6 +115,12 @@ fn is_open(step: &InstanceReport) -> bool {
         InstanceState::Unseen => true,
         _ => false,
     }
+}
+
+/// Whether a step is a wait that is over, or that runs the first code of a child.
+fn may_run_glue(step: &InstanceReport, now: Timestamp) -> bool {
+    let InstanceState::Waiting { arrived, until, .. } = step.state else { return false };
+    !step.is_fan_in && (arrived > 0 || until.is_some_and(|until| until <= now) || step.workflow.is_some())
 }
 
 fn function_of(runtime: &Runtime, step: &InstanceReport) -> Option<&'static FunctionDef> {

@@ -32,11 +32,6 @@ impl Runtime {
         Ok(self.workers_of(deployment).await? == Owner::Nobody)
     }
 
-    /// Whether this deployment moves the runs of earlier definitions without being asked.
-    pub(crate) fn takes_over_runs(&self) -> bool {
-        self.definition.lock.is_some() && !self.options.upgrades_manually
-    }
-
     async fn workers_of(&self, deployment: DeploymentId) -> Result<Owner, Fault> {
         // Only one process at a time has embedded clouds open.
         if self.ended_before > 0 && deployment != self.deployment {

@@ -65,8 +65,7 @@ impl Rows<'_> {
             (_, true) => started_at,
             _ => runtime.next_check(term, started_at),
         };
-        let note =
-            Note { parent_deadline: term.parent_deadline, context: term.context.clone(), is_unsent, ..note };
+        let note = Note { is_unsent, ..note.with(term) };
         let reserved = END_BYTES + note.after(Bytes::new()).len();
         let body = runtime.with_excerpt(runtime.definition.home, codec::pack_row(record), input, reserved);
         let row = NewRow {

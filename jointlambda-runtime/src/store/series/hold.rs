@@ -1,4 +1,4 @@
-//! With `series = "hold"`, the newest run of a series holds it if it has ended without a value.
+//! The newest run of a series holds it if it has ended without a value, unless the workflow has `series = "restart"`.
 //!
 //! Its row says so. That row expires, perhaps before any sweep has failed the run. So a lasting cell says that the series has
 //! a state: from its first run until one returns without a successor, or until a reset.

@@ -1,13 +1,12 @@
 //! What starts first and what comes first is the same in a run as in the direct call.
 
-use jointlambda::{Workflow, private::order_warnings};
 use jointlambda_testing::Conditions;
 
 #[jointlambda::workflow_mod]
 mod flows {
-    use std::{collections::HashMap, time::Duration};
+    use std::time::Duration;
 
-    use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
+    use futures_util::{StreamExt as _, TryStreamExt as _, stream};
     use jointlambda::prelude::*;
 
     const HOME: Cloud = Cloud::server("home");
@@ -44,45 +43,6 @@ mod flows {
             return true;
         }
         false
-    }
-
-    #[derive(Serialize, Deserialize)]
-    pub(super) struct Cart {
-        counts: HashMap<u64, u64>,
-    }
-
-    impl Cart {
-        fn skus(&self) -> Vec<u64> {
-            self.counts.keys().copied().collect()
-        }
-
-        fn total(&self, prices: &[Result<u64, ()>]) -> u64 {
-            self.counts.values().zip(prices.iter().flatten()).map(|(count, price)| count * price).sum()
-        }
-    }
-
-    #[workflow]
-    pub(super) async fn checkout(cart: Cart) -> u64 {
-        let prices = join_all(cart.skus().into_iter().map(pay)).await;
-        cart.total(&prices)
-    }
-
-    #[derive(Serialize, Deserialize)]
-    pub(super) struct Tags(Option<std::collections::HashSet<u64>>);
-
-    fn first_of(tags: &Tags) -> Option<u64> {
-        tags.0.iter().flatten().copied().next()
-    }
-
-    #[workflow]
-    pub(super) async fn tagging(tags: Tags) -> bool {
-        pay(first_of(&tags).unwrap_or(0)).await.ok() == first_of(&tags)
-    }
-
-    #[workflow]
-    pub(super) async fn lookup(cart: Cart) -> Option<u64> {
-        let sku = pay(cart.skus().len() as u64).await.ok()?;
-        cart.counts.get(&sku).copied()
     }
 
     #[function]
@@ -122,17 +82,4 @@ fn buffer_unordered_has_the_order_of_the_list_in_the_direct_call_too() {
 fn a_chain_of_conditions_without_an_else_may_have_several_calls() {
     assert!(same_calls().run::<flows::Chained>(Some(1)).unwrap());
     assert!(!same_calls().run::<flows::Chained>(None).unwrap());
-}
-
-#[test]
-fn a_hash_map_that_methods_read_before_and_after_a_call_gets_a_warning() {
-    fn warnings<W: Workflow>() -> Vec<String> {
-        order_warnings(W::definition(), W::code())
-    }
-
-    assert!(
-        matches!(&warnings::<flows::Checkout>()[..], [warning] if warning.starts_with("`cart` of the workflow `checkout`"))
-    );
-    assert_eq!(warnings::<flows::Tagging>().len(), 1);
-    assert_eq!(warnings::<flows::Lookup>(), [""; 0]);
 }

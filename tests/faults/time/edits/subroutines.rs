@@ -140,18 +140,62 @@ fn a_subroutine_changes_no_verdict_on_an_edit() {
     }
 }
 
+/// The file as the release 419de30 has written it.
+fn without_routes(mut file: File) -> File {
+    for site in file.versions.iter_mut().flat_map(|version| &mut version.sites) {
+        (site.via, site.inlined) = Default::default();
+    }
+
+    // `record` computes the checksums.
+    let own = file.versions[file.position(file.current).unwrap()].clone();
+    file.record("expense", &own, &[], false).unwrap();
+    file
+}
+
+#[test]
+fn a_file_without_routes_refuses_an_edit_until_the_old_source_is_recorded_again() {
+    for (form, old) in first::forms().into_iter().enumerate().skip(1) {
+        // The edit may also inline the subroutine.
+        for new in [shifted::forms()[form], shifted::forms()[0]] {
+            let mut file = without_routes(recorded(old));
+            let refusal = new.described().unwrap().record(&mut file, false).unwrap_err().to_string();
+            assert!(refusal.contains(&format!("restore the source of {}", file.current)), "{refusal}");
+
+            let check = new.with_lock(&file.to_string()).described().unwrap().check();
+            assert_eq!(check.unwrap_err().to_string(), refusal);
+
+            old.described().unwrap().record(&mut file, false).unwrap();
+            assert_eq!(file, recorded(old));
+        }
+        assert!(!accepts(old, shifted::forms()[form]), "in form {form}");
+    }
+}
+
+#[test]
+fn a_file_without_routes_takes_an_edit_of_steps_that_are_written_out() {
+    let mut file = without_routes(recorded(first::forms()[0]));
+    let edited = last_replaced::forms()[0].described().unwrap();
+
+    edited.record(&mut file, false).unwrap();
+    assert!(edited.review(&file).iter().all(|review| review.error().is_none()));
+}
+
+#[test]
+fn a_subroutine_can_be_extracted_once_the_old_source_is_recorded_again() {
+    let [old, new] = [0, 1].map(|form| first::forms()[form].described().unwrap());
+    let mut file = without_routes(recorded(first::forms()[0]));
+
+    old.record(&mut file, false).unwrap();
+    new.record(&mut file, false).unwrap();
+    assert!(new.review(&file).iter().all(|review| review.error().is_none()));
+}
+
 #[test]
 fn a_file_of_an_earlier_release_stays_fresh_and_lock_completes_it() {
     let workflow = first::forms()[1];
     let complete = recorded(workflow);
 
-    let mut earlier = complete.clone();
-    for site in &mut earlier.versions[0].sites {
-        (site.via, site.inlined) = Default::default();
-    }
-    // `record` computes the checksum.
-    let own = earlier.versions[0].clone();
-    earlier.record("expense", &own, &[], false).unwrap();
+    let mut earlier = without_routes(complete.clone());
     workflow.with_lock(&earlier.to_string()).described().unwrap().check().unwrap();
 
     assert_eq!(workflow.described().unwrap().record(&mut earlier, false).unwrap(), Recorded::Known);

@@ -68,7 +68,7 @@ fn a_new_package_of_a_tool_from_git_builds_with_an_empty_cache_and_follows_the_t
     empty_cargo_home(&kept.join("home"));
     shell.follow(UNEDITED);
     let days = object_days(&folder.path().join("tea-shop/deploy/aws/main.tf.json"));
-    assert!(days > Some(30), "objects must outlast the workflow's deadline: {days:?}");
+    assert_eq!(days, Some(19), "objects must outlast the default deadline and the retention");
 
     follow_tutorial(&mut shell, folder.path());
 

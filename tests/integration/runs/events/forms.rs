@@ -163,6 +163,47 @@ async fn a_message_that_sns_has_put_into_a_queue_twice_is_one_run() {
 }
 
 #[test]
+fn a_workflow_without_parameters_gets_what_is_inside_a_notification() {
+    let upload = notification("a", "01");
+    let cases = [
+        ("go".to_owned(), vec!["sns-71".to_owned()]),
+        (upload.to_string(), keys_for::<Store>(&upload).unwrap()),
+        (json!({ "key": "mine", "input": null }).to_string(), vec!["mine".to_owned()]),
+        (json!({ "Event": "s3:TestEvent" }).to_string(), Vec::new()),
+    ];
+
+    for (message, keys) in cases {
+        for delivery in through_sns(&message) {
+            assert_eq!(keys_for::<Nudge>(&delivery).unwrap(), keys);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_notification_finds_the_run_that_an_earlier_release_has_named_after_its_delivery() {
+    let deployment = Deployment::<Nudge>::new(&Schedule::default());
+    deployment.harness.client.start("sqs-1", ()).await.unwrap();
+    let body = of_sns("go").to_string();
+
+    deployment.receive(&batch(&[("1", &body)]), "request").await.unwrap();
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sqs-1"]);
+
+    deployment.receive(&batch(&[("2", &body), ("3", &body)]), "request").await.unwrap();
+    assert_eq!(Vec::from_iter(deployment.keys().await), ["sns-71", "sqs-1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kept_upload_gets_its_tag() {
+    let deployment = Deployment::<Store>::new(&Schedule::default());
+    let kept =
+        decode(created("a", "01").to_string().as_bytes(), "request").remove(0).events[0].kept("a test");
+    deployment.receive(&serde_json::from_str(&kept).unwrap(), "request").await.unwrap();
+
+    let found = deployment.harness.client.find(&Default::default(), 1).await.unwrap();
+    assert_eq!(Vec::from_iter(&found.runs[0].tags), ["object=a"]);
+}
+
+#[test]
 fn a_workflow_that_takes_the_envelope_of_sns_keeps_it_and_its_keys() {
     let [queued, invoked] = through_sns(REQUEST);
 
@@ -170,8 +211,7 @@ fn a_workflow_that_takes_the_envelope_of_sns_keeps_it_and_its_keys() {
     assert_eq!(input_of::<Anything>(&queued), of_sns(REQUEST));
     assert_eq!(input_of::<Anything>(&invoked), invoked);
 
-    for keys in [keys_for::<UnwrapItself>(&queued), keys_for::<Anything>(&queued), keys_for::<Nudge>(&queued)]
-    {
+    for keys in [keys_for::<UnwrapItself>(&queued), keys_for::<Anything>(&queued)] {
         assert_eq!(keys.unwrap(), ["sqs-1"]);
     }
     assert_eq!(keys_for::<Anything>(&invoked).unwrap(), ["invocation-request"]);

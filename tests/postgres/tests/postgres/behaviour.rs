@@ -23,10 +23,12 @@ async fn agree(runs: Runs<'static>) {
     // Different shapes have workflows of one name.
     static KEYS: AtomicU32 = AtomicU32::new(0);
     let (address, definition) = (SERVER.with(Postgres::address), runs.workflow.definition);
-    let workers = Workers::start_any(runs.workflow.into(), settings(&address)).await.expect("they start");
+    let workers =
+        Workers::start_any(runs.workflow.into(), signing_settings(&address)).await.expect("they start");
     let clouds = on_database(definition, &address).expect("it is an address");
     let backend = backend(&clouds[0], Names::of_deployment(definition, &clouds)).expect("it is an address");
-    let client = Client::of(runs.workflow, vec![backend; clouds.len()], Options::default());
+    let client =
+        Client::of(runs.workflow, vec![backend; clouds.len()], Options::default().keys(signing_keys()));
     for number in 0..runs.count {
         let key = KEYS.fetch_add(1, Relaxed).to_string();
         let run = client.start_any(&key, (runs.input)(number)).await.expect("it starts");

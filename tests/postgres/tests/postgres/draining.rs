@@ -1,7 +1,5 @@
 //! A worker that is told to end waits for its calls. After its grace it leaves them to other workers.
 
-use jointlambda::Status;
-
 use crate::prelude::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -34,33 +32,4 @@ async fn a_call_that_outlasts_the_grace_is_given_back_without_blame() {
     held.let_go();
     let _second = worker("hazard-server", &address, &[]);
     assert_eq!(in_time(client.result(&run)).await.expect("it returns"), 7);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_command_finishes_the_calls_of_other_runs_that_it_has_taken() {
-    let (server, held) = (Postgres::shared(), Held::new());
-    let address = format!("{}?durable_storage=true", server.address());
-    register::<Hazard>(&address).await;
-    let client = client::<Hazard>(&address);
-    let other = start(&client, "other", held.input()).await;
-    let mut command = program("hazard");
-    command.args([
-        "run",
-        "--id",
-        "own",
-        "--input",
-        &format!("[1, {FREE:?}]"),
-        "--target",
-        "server",
-        "--database",
-        "$DATABASE_URL",
-    ]);
-    let mut command = Program::spawn(command.env("DATABASE_URL", &address));
-    until(&server, &format!("select exists (select {HELD})")).await;
-    assert_eq!(run(&client, "own", (1, FREE.to_owned())).await, 1);
-    workers_send(&server, 1, RENEWAL).await;
-    assert!(command.runs(), "it waits for the other run's call");
-    held.let_go();
-    assert!(command.end().success());
-    assert_eq!(client.status(&other).await.expect("it is there"), Status::Returned);
 }

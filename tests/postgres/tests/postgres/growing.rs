@@ -150,7 +150,7 @@ async fn grows(old: Postgres, shards: [Postgres; 2]) {
 
     assert_eq!((runs_in(&old), runs_in(&shards[0]) + runs_in(&shards[1])), (3, 11));
 
-    let client = jointlambda::client::<Till>(&settings).unwrap();
+    let client = crate::secrets::service::<Till>(&settings, &secret());
     let repair = Repair::because("a test");
     let fork = client.fork(&client.run_id("new-0"), "pay", "ended", &repair, RepairMode::Apply).await;
     assert!(fork.is_err_and(|error| error.to_string().contains("names another run")));

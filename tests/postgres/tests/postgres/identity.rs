@@ -3,7 +3,7 @@
 use jointlambda::{Client, RunError, Status, runs::Which};
 use jointlambda_postgres_tests::workflows::versions::asks;
 
-use crate::prelude::*;
+use crate::{prelude::*, secrets::service};
 
 fn staged(server: &Postgres, stage: &str) -> String {
     format!("[clouds.HOME]\ndatabase = \"{}\"\nstage = \"{stage}\"", server.address())
@@ -48,15 +48,20 @@ async fn a_stage_of_the_release_54cf1f5_keeps_its_runs_and_tickets() {
     let server = Postgres::start(Disk::IsQuick);
     server.ask(include_str!("../../../compat/54cf1f5/stores/staged.sql"));
     let (prod, dev) = (staged(&server, "prod"), staged(&server, "dev"));
-    let client = jointlambda::client::<asks::Hazard>(&prod).expect("they are settings");
+
+    // That release had no secret when it made the ticket.
+    let secrets = format!("{SECRET},none");
+    let settings =
+        |file: &str| of_tests(Settings::toml(file)).keys(secrets.parse().expect("they are secrets"));
+    let client = service::<asks::Hazard>(&prod, &secrets);
     assert_eq!(keys(&client, Which::Open).await, ["order 17"]);
     for file in [&dev, &prod, &prod] {
-        serve::<asks::Hazard>(of_tests(Settings::toml(file))).await.stop().await;
+        serve::<asks::Hazard>(settings(file)).await.stop().await;
     }
     let of_dev = jointlambda::client::<asks::Hazard>(&dev).expect("they are settings");
     assert_eq!(keys(&of_dev, Which::All).await, [""; 0]);
 
-    let workers = serve::<asks::Hazard>(of_tests(Settings::toml(&prod))).await;
+    let workers = serve::<asks::Hazard>(settings(&prod)).await;
     let ticket =
         include_str!("../../../compat/54cf1f5/stores/staged-ticket").parse().expect("it is a ticket");
     client.signal(&ticket, 21_u64).await.expect("the run waits for it");
@@ -68,8 +73,8 @@ async fn a_stage_of_the_release_54cf1f5_keeps_its_runs_and_tickets() {
 async fn a_database_that_is_restored_under_another_name_continues_its_runs() {
     let (server, asked, queued) = (Postgres::shared(), Held::new(), Held::new());
     let ticket = |held: &Held| std::fs::read_to_string(held.file()).ok()?.parse().ok();
-    let workers = serve::<asks::Hazard>(settings(&server.address())).await;
-    let original = client::<asks::Hazard>(&server.address());
+    let workers = serve::<asks::Hazard>(signing_settings(&server.address())).await;
+    let original = signing_client::<asks::Hazard>(&server.address());
     original.start("asked", asked.file()).await.expect("it starts");
     eventually("its ticket", async || ticket(&asked).is_some()).await;
     workers.stop().await;
@@ -77,9 +82,9 @@ async fn a_database_that_is_restored_under_another_name_continues_its_runs() {
 
     let restored = server.restored();
     let copy = restored.address();
-    let workers = serve::<asks::Hazard>(settings(&copy)).await;
+    let workers = serve::<asks::Hazard>(signing_settings(&copy)).await;
     let file = format!("[clouds.HOME]\ndatabase = \"{copy}\"");
-    let client = jointlambda::client::<asks::Hazard>(&file).expect("they are settings");
+    let client = service::<asks::Hazard>(&file, SECRET);
     let open = client.scan(Which::Open, 10, |_| true).await.expect("the stores answer").runs;
     assert!(
         open.len() == 2 && open.iter().all(|run| !run.is_of_another_version && !run.has_no_worker),

@@ -35,7 +35,8 @@ async fn the_indexes_find_what_reading_all_runs_finds() {
     let server = Postgres::shared();
     let pooler = PgBouncer::before(&server, "pool_mode = transaction");
     let address = format!("{}?schema=a {}?schema=b", server.address(), pooler.address());
-    let (workers, orders) = (serve::<Order>(settings(&address)).await, client::<Order>(&address));
+    let (workers, orders) =
+        (serve::<Order>(signing_settings(&address)).await, signing_client::<Order>(&address));
     let others = serve::<Odd>(settings(&address)).await;
     _ = run(&client::<Odd>(&address).tagged("customer", 0), "1 of another workflow", "text".to_owned()).await;
     // Keys of each length that MessagePack tells apart.
@@ -93,7 +94,7 @@ async fn the_indexes_find_what_reading_all_runs_finds() {
         assert_eq!(keys(&orders, filter).await, indexed);
     }
     tokio::join!(workers.stop(), others.stop());
-    register::<Order>(&address).await;
+    serve::<Order>(signing_settings(&address)).await.stop().await;
     assert!(orders.has_catalog().await, "workers add the indexes");
 
     let late = orders.inspect(&start(400).await.unwrap(), ValuesOf::Nothing).await.unwrap();

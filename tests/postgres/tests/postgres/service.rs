@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use crate::{prelude::*, started::request};
 
-const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 /// How many customers a mailing has.
 const CUSTOMERS: u64 = 30;
 
@@ -116,7 +115,8 @@ async fn curl_drives_the_service_across_a_release_and_the_report_counts_each_ord
         stdout + &stderr
     };
     let shop = |words: &[&str]| said(shop("shop").args(words));
-    let token = shop(&["token", "--allow", "start,result,cancel"]);
+    assert!(shop(&["token", "--allow", "start"]).contains("or pass `--all`"));
+    let token = shop(&["token", "--all", "--allow", "start,result,cancel"]);
     let curl = |service: &Service, method: &str, path: &str, body: &str| {
         let mut curl = Command::new("curl");
         curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token.trim(), "-X", method, "-d", body]);

@@ -50,8 +50,8 @@ async fn after_a_release_the_tools_name_the_runs_that_no_worker_serves() {
             .map(|run| (run.key, run.is_of_another_version, run.has_no_worker))
             .collect::<Vec<_>>()
     };
-    let old = serve::<asks::Hazard>(settings(&address)).await;
-    waiting(&server, &client(&address), "order 17", &held).await;
+    let old = serve::<asks::Hazard>(signing_settings(&address)).await;
+    waiting(&server, &signing_client(&address), "order 17", &held).await;
     register::<Sums>(&address).await;
     client::<Sums>(&address).start("of another workflow", (1, 3)).await.expect("it starts");
     let new = serve::<Hazard>(settings(&address)).await;
@@ -65,8 +65,10 @@ async fn after_a_release_the_tools_name_the_runs_that_no_worker_serves() {
     assert!(!is_well && said.contains("has no worker: order 17"), "{said}");
     assert!(command(&["list", "--json"]).1.contains(r#""has_no_worker":true"#));
     let ticket = fs::read_to_string(held.file()).expect("the run has written it");
-    let (is_taken, said) = operate("asks", &address, &["signal", &ticket, "--value", "7"]);
-    assert!(is_taken && said.contains("warning: no worker"), "{said}");
+    let mut signal = program("asks");
+    signal.args(["signal", &ticket, "--value", "7", "--target", "server", "--database", &address]);
+    let (_, said, code) = output(signal.env("JOINTLAMBDA_KEYS", SECRET));
+    assert!(code == Some(0) && said.contains("warning: no worker"), "{said}");
     new.stop().await;
 }
 
@@ -81,8 +83,8 @@ async fn waiting(server: &Postgres, client: &Client<asks::Hazard>, key: &str, he
 async fn a_new_version_shows_and_cancels_the_runs_of_an_old_one() {
     let (server, held) = (Postgres::shared(), Held::new());
     let address = server.address();
-    let (old, new) = (client::<asks::Hazard>(&address), client::<Hazard>(&address));
-    let workers = serve::<asks::Hazard>(settings(&address)).await;
+    let (old, new) = (signing_client::<asks::Hazard>(&address), client::<Hazard>(&address));
+    let workers = serve::<asks::Hazard>(signing_settings(&address)).await;
     let served = waiting(&server, &old, "served", &held).await;
     let report = new.inspect(&served, ValuesOf::Nothing).await.expect("the stores answer");
     assert_eq!(
@@ -99,7 +101,7 @@ async fn a_new_version_shows_and_cancels_the_runs_of_an_old_one() {
     assert_eq!(new.scan(Which::Open, 10, |_| true).await.expect("the stores answer").runs, []);
 
     // Its own version can take that back.
-    let workers = serve::<asks::Hazard>(settings(&address)).await;
+    let workers = serve::<asks::Hazard>(signing_settings(&address)).await;
     old.redrive(&stranded).await.expect("it was cancelled");
     eventually("its first call to run", async || fs::exists(never_written.file()).is_ok_and(|is| is)).await;
     workers.stop().await;

@@ -6,7 +6,7 @@ use jointlambda_plan::{Figure, Inputs, Latency, Took};
 use jointlambda_providers::Cloud;
 use jointlambda_runtime::definition::{
     CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
-    RetryDef, StateAt, StateIndex,
+    RetryDef, StateAt, StateIndex, Waits,
 };
 
 /// The size of a random workflow.
@@ -83,6 +83,7 @@ pub(crate) fn workflow(rng: &mut Rng, size: Size) -> Definition {
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        waits: Waits::NONE,
         state: StateAt::Placed,
         lock: None,
     }

@@ -6,7 +6,7 @@ use jointlambda_plan::{
 use jointlambda_providers::Cloud;
 use jointlambda_runtime::definition::{
     CloudDef, CloudIndex, Definition, FunctionDef, FunctionIndex, NodeDef, NodeIndex, NodeKind, Outline,
-    RetryDef, StateAt, StateIndex,
+    RetryDef, StateAt, StateIndex, Waits,
 };
 
 const BOTH: &[CloudIndex] = &[CloudIndex(0), CloudIndex(1)];
@@ -75,6 +75,7 @@ const fn workflow(
         public_callbacks: false,
         deadline_ms: None,
         longest_wait_ms: 0,
+        waits: Waits::NONE,
         state: StateAt::Placed,
         lock: None,
     }

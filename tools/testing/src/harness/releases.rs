@@ -50,9 +50,7 @@ impl Release {
 
     /// A parent finds its children by their types, and those do not have the lock files of this release.
     pub fn options(&self, own: Options) -> Options {
-        self.family.iter().fold(own, |options, child| {
-            options.child(child.definition, Options::default().deadline_of(child.definition))
-        })
+        self.family.iter().fold(own, |options, child| options.child(child.definition, None))
     }
 }
 

@@ -39,6 +39,8 @@ struct Seen {
     members: BTreeMap<String, RowKey>,
     /// The first content of each row, and its expiry.
     rows: BTreeMap<RowKey, (Bytes, Timestamp)>,
+    /// The stored values, which the members of batches name. A quorum may tell none of their writers that the row is new.
+    values: BTreeMap<RowKey, Bytes>,
     /// Incarnations of cancelled runs, and the expiry of their run rows.
     cancelled: BTreeMap<String, Timestamp>,
     violations: Vec<String>,
@@ -131,9 +133,8 @@ impl Watch {
         arrived: &backend::Arrived,
     ) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let wire = testing::member_of_batch(&arrival.value).and_then(|found| {
-            found.map_or_else(|key| seen.rows.get(&key).map(|(body, _)| body.clone()), Some)
-        });
+        let wire = testing::member_of_batch(&arrival.value)
+            .and_then(|found| found.map_or_else(|key| seen.values.get(&key).cloned(), Some));
         if wire.as_ref().is_some_and(|wire| is_past(wire, now)) {
             return;
         }
@@ -157,6 +158,9 @@ impl Watch {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if key.is_stall() {
             seen.of_faults.insert(key.clone());
+        }
+        if key.is_value() {
+            seen.values.insert(key.clone(), row.body.clone());
         }
 
         let (body, kept) = (&row.body, (row.body.clone(), row.expires_at));

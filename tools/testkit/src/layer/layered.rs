@@ -265,6 +265,10 @@ impl<L: Layer> Objects for Layered<L> {
         request!(self, Put, put(key, bytes, Some(expires_at)))
     }
 
+    async fn lifetime(&self) -> Result<Option<Duration>> {
+        self.layer.lifetime(&self.beneath).await
+    }
+
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>> {
         request!(self, GetObject, get(key, length))
     }

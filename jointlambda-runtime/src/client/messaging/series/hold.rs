@@ -35,8 +35,8 @@ pub enum ResetError {
 }
 
 impl<W> Series<W> {
-    /// Ends the hold of a run that has ended without a value, and gives up its state and its unread messages. After
-    /// [`or_start`](Self::or_start), this starts the next run with that input before any sender can.
+    /// Ends the hold of a run that has ended without a value, and gives up its state. The next run gets its unread messages.
+    /// After [`or_start`](Self::or_start), this starts the next run with that input before any sender can.
     ///
     /// # Errors
     /// See [`ResetError`].
@@ -77,13 +77,16 @@ impl Runtime {
 impl AnySeries {
     fn reset(&self) -> BoxFuture<'_, Result<(), ResetError>> {
         Box::pin(async move {
-            let core = self.core.located().await?;
+            let core = self.core.signing().await?;
             let runtime = &core.runtime;
             let series = SeriesRows { runtime, key: &self.key };
 
             start::check_tags(&core.tags)?;
             let context = start::context_of(runtime, &core.context)?;
             let input = self.input.as_ref().map(|input| start::Request::of(input()?)).transpose()?;
+            if input.is_some() {
+                start::check_version(runtime).await?;
+            }
 
             let next = core.give_up_holder(series).await?;
             if let Some((request, input)) = input {

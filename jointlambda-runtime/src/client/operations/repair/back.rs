@@ -57,10 +57,6 @@ impl Core {
             edited.warnings.push(why);
         }
 
-        if rewound.keeps_ids {
-            let warning = "without a lock file the repeated calls keep their ids, so a service that knows an id may ignore its call";
-            edited.warnings.push(warning.to_owned());
-        }
         edited.repeats = rewound.repeats;
         Ok(())
     }

@@ -22,10 +22,7 @@ use crate::{
     id::{Digest, Incarnation, RowKey},
     protocol::failover::{Outgoing, SendMode, Sender},
     runtime::{Runtime, actor::Actor},
-    store::{
-        payload::{Values, fits_batch},
-        step::Step,
-    },
+    store::{payload::Values, step::Step},
     time::Timestamp,
     wire::{
         envelope::{Batch, Call, CloudSet, Envelope, EventId, StoredIn, Task, Value},
@@ -45,7 +42,7 @@ pub(crate) struct Slot {
     /// The clouds that hold objects of the run, as far as the execution that filled the slot knew. Executions may know
     /// of different clouds, so this does not identify the member.
     pub(crate) objects: CloudSet,
-    /// The incarnation that owns the envelope's value, if the value is stored elsewhere.
+    /// The incarnation that owns the envelope's value. Earlier releases kept a small envelope in the slot, and left this empty.
     pub(crate) of: Option<Incarnation>,
     /// The envelope of the member's call.
     pub(crate) envelope: Value,
@@ -86,7 +83,7 @@ pub(crate) fn gather<'r>(
         let function = FunctionIndex::from(index.ok_or_else(unknown)?);
         let (def, gathers) = runtime.batch_function(function)?;
         let table = runtime.rows_of(def)?;
-        let (slot, member) = store_slot(sender, outgoing, def, gathers).await?;
+        let (slot, member) = store_slot(sender, outgoing, def).await?;
         let value = codec::pack_row(&member);
         let Task::Call(Call { gathers: first, .. }) = outgoing.envelope.task else {
             return Err(Fault::Poison("only calls gather in batches".to_owned()));
@@ -186,13 +183,12 @@ async fn invoke_for(sender: Sender<'_>, outgoing: &Outgoing, batch: Batch) -> Re
     sender.invoke(&Outgoing { function: outgoing.function, envelope, mode: SendMode::Alone }).await
 }
 
-/// Returns the slot of a member, and its content, which are the same for every execution that dispatches the call. An
-/// envelope that is too large for the slot is stored first.
+/// Returns the slot of a member, and its content, which are the same for every execution that dispatches the call.
+/// No purge changes a batch row, so the envelope goes into a row of its run, and the slot only names that row.
 async fn store_slot(
     sender: Sender<'_>,
     outgoing: &Outgoing,
     def: &FunctionDef,
-    gathers: &BatchDef,
 ) -> Result<(u32, Slot), Fault> {
     let objects = outgoing.envelope.objects;
     let envelope = Envelope { event: EventId::NONE, objects: CloudSet::NONE, ..outgoing.envelope.clone() };
@@ -203,14 +199,10 @@ async fn store_slot(
     let name = Step::of_call(&actor, &envelope, call).row();
     let wire = envelope.encode();
     let proof = sender.runtime.options.keys.proof(&as_member(def.name), &wire);
-    let bytes = wire.len() + proof.len();
     let store = sender.runtime.definition.store_of(def);
-    let slot = if fits_batch(sender.runtime.prices(store), bytes, gathers.size as usize) {
-        Slot { objects, of: None, envelope: Value::Inline(wire), proof }
-    } else {
-        let envelope = Values::of(sender.runtime).store(&actor, wire, store, StoredIn::Row).await?;
-        Slot { objects, of: Some(actor.of), envelope, proof }
-    };
+    let envelope = Values::of(sender.runtime).store(&actor, wire, store, StoredIn::Row).await?;
+
+    let slot = Slot { objects, of: Some(actor.of), envelope, proof };
     Ok((Digest::of(name.as_str().as_bytes()).short(), slot))
 }
 

@@ -35,7 +35,10 @@ use crate::{
         glue::{self, Loaded},
         outcome,
     },
-    runtime::{Runtime, actor::Actor},
+    runtime::{
+        Runtime,
+        actor::{Actor, Moment},
+    },
     store::{
         payload::Values,
         step::{Ran, Step},
@@ -264,6 +267,7 @@ impl<'r> Batches<'r> {
         let (event, ends) = (actor.event, actor.ends);
         let mut actor = Actor::of_event(&envelope, actor.attempt);
         (actor.event, actor.ends) = (event, ends);
+        actor.confirm(Some(Moment::now(runtime.now())));
         Ok(Member { step: Step::of_call(&actor, &envelope, call), node, call: call.clone() })
     }
 
@@ -312,7 +316,9 @@ impl<'r> Batches<'r> {
         match commit.map(Commit::into_outcome) {
             Ok(Some(committed)) => Ok(dispatch::dispatch(self.runtime, step, committed).await?),
             Ok(None) => Ok(()),
-            Err(fault) if fault.is_of_the_code() => self.sender.send_alone(&step, &call).await,
+            Err(fault) if fault.is_of_the_code() || fault.is_of_a_value_check() => {
+                self.sender.send_alone(&step, &call).await
+            }
             Err(fault) => Err(fault),
         }
     }

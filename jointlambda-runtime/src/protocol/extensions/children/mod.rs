@@ -58,6 +58,7 @@ pub(crate) async fn create_as_guest(
         },
         #[cfg(not(feature = "testing"))]
         Ok(input) => start::first_continuation(guest, actor, input)?,
+        Err(fault) if fault.is_of_a_value_check() => return Err(fault),
         Err(fault) => Continuation::Failed(Failure::at_the_start(&fault)),
     };
 

@@ -12,6 +12,11 @@ use crate::{
 
 /// Whether a queue is known to have an event of a run for a function, and the call should wait for it.
 pub(crate) async fn is_queued(runtime: &Runtime, function: &FunctionDef, run: &RunId) -> bool {
+    // A process that runs only its own runs takes no batch, and there may be no other workers.
+    if function.batch.is_some() && runtime.options.own_runs.is_some() {
+        return false;
+    }
+
     for index in function.placements() {
         let Ok(cloud) = runtime.cloud(index) else { continue };
         if matches!(cloud.functions.is_queued(function.name, run).await, Ok(true))

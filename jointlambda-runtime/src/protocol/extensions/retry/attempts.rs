@@ -59,8 +59,10 @@ pub(in crate::protocol) async fn read_earlier(run: FunctionRun<'_>) -> Result<At
     let runtime = run.execution.runtime;
     let (_, first_call) = pure::line_of(run);
 
-    let is_repeated = run.execution.read_time == ReadTime::AfterResend || run.execution.delivery.attempt > 1;
-    if is_repeated || moved::may_have_attempts(runtime, first_call) {
+    // No cloud says which delivery this is, and a repeated dispatch makes a new event. So a call is known to be new only directly
+    // after the commit of the step before it.
+    let is_new = run.execution.features.is_fused || run.execution.read_time == ReadTime::Never;
+    if run.function.is_tried_again() && !is_new || moved::may_have_attempts(runtime, first_call) {
         return earlier_attempts(runtime, run.step).await;
     }
     Ok(Attempts::default())

@@ -87,5 +87,9 @@ async fn a_command_outlives_its_keys() {
     let (code, stdout, stderr) = output(&mut command);
     assert!(code == Some(0) && stdout.contains("\"bytes\": 1000000"), "{stdout}{stderr}");
     let asked = fs::read_to_string(home.join("asked")).expect("keys were asked for");
-    assert_eq!(asked.lines().count(), 2, "all requests share the new keys");
+    assert_eq!(
+        asked.lines().count(),
+        3,
+        "all requests share the new keys, except the comparison of the secret"
+    );
 }

@@ -16,10 +16,11 @@ const SETTINGS: &str =
 const ONCE: &str = "sqs:GetQueueUrl";
 /// A wait that goes through the queue on any machine. A function sleeps itself if two seconds or less are left after its commit.
 const LONG_WAIT_S: u64 = 600;
-/// Permissions that the emulator does not check, with the reason. Lambda uses them on behalf of a function.
-const UNCHECKED: [(&str, &str); 5] = [
+/// Permissions whose absence does not show here, with the reason. Lambda uses most of them on behalf of a function.
+const UNCHECKED: [(&str, &str); 6] = [
     ("logs:CreateLogStream", "the emulator writes functions' logs in its own name"),
     ("logs:PutLogEvents", "the emulator writes functions' logs in its own name"),
+    ("s3:GetLifecycleConfiguration", "only a start needs it, and these functions start no runs"),
     ("sqs:DeleteMessage", "the emulator reads queues in its own name"),
     ("sqs:GetQueueAttributes", "the emulator reads queues in its own name"),
     ("sqs:ReceiveMessage", "the emulator reads queues in its own name"),

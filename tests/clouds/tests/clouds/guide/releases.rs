@@ -140,6 +140,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     // Each table has its own state of the schedule.
     both.project.build(&["--prune"]).fails_with("still starts the scheduled runs of `report`");
     both.project.command_with::<Second>(&old_settings, "schedule pause report").ok();
+    let settings_of_old_client = both.project.read(&old_settings);
     both.project.build(&["--prune"]).ok();
     both.apply().await;
     assert_eq!(both.deployments().len(), 1);
@@ -148,6 +149,10 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
         functions.iter().all(|name| !name.contains(&of_second) && !name.contains(&of_first[0])),
         "{functions:?}"
     );
+    fs::write(both.project.path("old-client.toml"), settings_of_old_client).unwrap();
+    both.project
+        .command_with::<Second>("old-client.toml", "run order --id late --input \"late\"")
+        .fails_with("this version of `order` is not deployed");
     both.finish::<Second>("quorum", "jointlambda.toml", 112).await;
     // A key of the earlier table starts no second run.
     both.project

@@ -125,7 +125,7 @@ async fn the_secret_may_be_in_a_secret_store() {
 /// Replaces the secret in the three steps that the guide names. Between two steps, it starts one run that waits for an
 /// answer, and one that sleeps until a sweep.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_secret_is_replaced_while_runs_of_a_week_wait() {
+async fn a_secret_is_replaced_while_runs_of_a_year_wait() {
     let [old, new] = old_and_new();
     let account = deployed(&old).await;
     let end = async |secrets: &str, open: Vec<(RunId, Option<Ticket>)>| {
@@ -153,7 +153,7 @@ async fn a_secret_is_replaced_while_runs_of_a_week_wait() {
         let client = account.client::<Approval>(secrets);
         let (asks, ticket) = begin(&account, &client, &format!("asks after {step} changes"), 0).await;
         let report = client.report(&asks).await.expect("it is there");
-        assert_eq!(report.deadline - report.started_at, 7 * 24 * 3_600_000);
+        assert_eq!(report.deadline - report.started_at, 365 * 24 * 3_600_000);
         first_ticket.get_or_insert_with(|| ticket.clone());
         let (sleeps, answered) = begin(&account, &client, &format!("sleeps after {step} changes"), 3).await;
         client.signal(&answered, ANSWER).await.expect("it is taken");

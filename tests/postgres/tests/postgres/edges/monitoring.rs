@@ -64,7 +64,12 @@ async fn doctor_and_the_metrics_show_a_secret_that_the_workers_lack() {
     assert!(is_well && said.contains("invocations are signed"), "{said}");
     let (is_well, said) = shop.operate("other", &["doctor"]);
     assert!(!is_well && said.contains("different secrets"), "{said}");
-    assert!(shop.operate("other", &["run", "--detach", "--input", &item("tea")]).0);
+    assert!(!shop.operate("other", &["run", "--detach", "--input", &item("tea")]).0);
+
+    // This client compares no secret, like one of an earlier release.
+    let earlier = client::<jointlambda_postgres_tests::orders::Order>(&shop.server.address());
+    let items = serde_json::from_str(r#"[{"name": "tea"}]"#).unwrap();
+    earlier.start("unsigned", (items, None)).await.unwrap();
     let counted = "events_dropped_total{workflow=\"order\",reason=\"unsigned\"} 1";
     eventually("the dropped event", async || get(shop.metrics, "/metrics").contains(counted)).await;
 }

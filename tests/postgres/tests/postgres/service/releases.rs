@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use shop::Order;
 use tempfile::TempDir;
 
-use super::{SECRET, Service, shop as command};
+use super::{Service, shop as command};
 use crate::prelude::*;
 
 struct Shop {
@@ -27,7 +27,7 @@ impl Shop {
     fn new() -> Self {
         let server = Postgres::shared();
         // Workers drop events that are not signed with their keys, and only a sweep would continue the runs.
-        let options = Options::default().keys(SECRET.parse().expect("it is a secret"));
+        let options = Options::default().keys(signing_keys());
         let orders = Client::new(vec![connected::<Order>(&server.address()).backend], options);
         Shop { orders, server, outbox: tempfile::tempdir().expect("there is room") }
     }

@@ -63,7 +63,7 @@ pub(super) fn policy_naming(described: &Described, settings: &Settings, naming: 
     let mut statements = vec![
         allow(&ROWS, tables),
         allow(&OBJECTS, objects),
-        allow(&["oss:ListObjects"], buckets),
+        allow(&["oss:GetBucketLifecycle", "oss:ListObjects"], buckets),
         allow(&["fc:InvokeFunction"], functions),
     ];
     for (cloud, region) in described.clouds() {
@@ -92,7 +92,7 @@ fn of_other_clouds(Reached { region, table, deployment, .. }: &Reached<'_>) -> V
         let buckets = [bucket.to_owned(), format!("{bucket}/*")].into_iter().chain(generations(bucket, "-q"));
         let functions = format!("acs:fc:{region}:*:functions/{}", pattern(&part.described.all_versions));
         all.push((
-            &[OBJECTS[0], OBJECTS[1], "oss:ListObjects", OBJECTS[2]],
+            &[OBJECTS[0], "oss:GetBucketLifecycle", OBJECTS[1], "oss:ListObjects", OBJECTS[2]],
             buckets.map(|bucket| format!("acs:oss:*:*:{bucket}")).collect(),
         ));
         all.push((&["fc:InvokeFunction"], vec![functions]));

@@ -41,6 +41,8 @@ const WAKES: [&str; 5] = [
 const RECEIPTS: [&str; 3] = ["sqs:DeleteMessage", "sqs:GetQueueAttributes", "sqs:ReceiveMessage"];
 
 const ROWS: [&str; 3] = ["dynamodb:BatchGetItem", "dynamodb:GetItem", "dynamodb:UpdateItem"];
+/// A start checks that the bucket keeps objects until the deadline.
+const LIFECYCLE: &str = "s3:GetLifecycleConfiguration";
 const LOGS: [&str; 2] = ["logs:CreateLogStream", "logs:PutLogEvents"];
 const OBJECTS: [&str; 3] = ["s3:DeleteObject", "s3:GetObject", "s3:PutObject"];
 
@@ -133,8 +135,8 @@ pub(super) fn statements_naming(
             format!("${{formatlist(\"%s/index/{INDEX}\", var.table_arns)}}").into(),
         ),
         allow("Objects", &OBJECTS, "${formatlist(\"%s/*\", var.bucket_arns)}".into()),
-        // Without this permission, S3 reports a missing object as access denied.
-        allow("ObjectNames", &["s3:ListBucket"], "${var.bucket_arns}".into()),
+        // Without `ListBucket`, S3 reports a missing object as access denied.
+        allow("ObjectNames", &[LIFECYCLE, "s3:ListBucket"], "${var.bucket_arns}".into()),
         allow("Functions", &["lambda:InvokeFunction"], invoked.into()),
         allow("Logs", &LOGS, logs.into()),
     ];
@@ -176,7 +178,7 @@ fn of_other_clouds(reached: &Reached<'_>) -> Vec<Statement> {
         let buckets = buckets.map(|bucket| format!("arn:{}:s3:::{bucket}", partition(reached)));
         let functions = &part.described.all_versions;
         all.extend::<[Statement; 3]>([
-            (&[OBJECTS[0], OBJECTS[1], "s3:ListBucket", OBJECTS[2]], buckets.collect()),
+            (&[OBJECTS[0], LIFECYCLE, OBJECTS[1], "s3:ListBucket", OBJECTS[2]], buckets.collect()),
             (&["lambda:InvokeFunction"], vec![arn(reached, "lambda", &format!("function:{functions}"))]),
             // A later version may have precise waits. A queue has the name of its sweeper.
             (&["sqs:GetQueueUrl", "sqs:SendMessage"], vec![arn(reached, "sqs", functions)]),

@@ -10,22 +10,46 @@ use serde::{
         SerializeTupleStruct, SerializeTupleVariant,
     },
 };
-use serde_json::{Error, value::RawValue};
+use serde_json::{Error, Value, value::RawValue};
 
 /// The prefix of serde_json's internal structs, which contain raw JSON.
 const AS_IT_IS: &str = "$serde_json::private::";
 
 /// A JSON value.
-pub(super) enum Tree {
+pub enum Tree {
     /// Raw JSON.
     Leaf(String),
+    /// An array.
     List(Vec<Tree>),
+    /// An object, with its fields in their order.
     Object(Vec<(String, Tree)>),
 }
 
 impl Tree {
-    pub(super) fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, Error> {
+    /// Converts a value.
+    ///
+    /// # Errors
+    /// Its `Serialize` fails.
+    pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, Error> {
         value.serialize(TreeSerializer)
+    }
+
+    /// Converts the tree to a [`Value`]. That would round an integer of over 64 bits, so such an integer becomes a string.
+    pub(crate) fn into_value(self) -> Result<Value, Error> {
+        let is_long_integer = |json: &str| {
+            json.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
+                && json.parse::<u64>().is_err()
+                && json.parse::<i64>().is_err()
+        };
+
+        match self {
+            Tree::Leaf(json) if is_long_integer(&json) => Ok(Value::String(json)),
+            Tree::Leaf(json) => serde_json::from_str(&json),
+            Tree::List(items) => items.into_iter().map(Tree::into_value).collect(),
+            Tree::Object(fields) => {
+                fields.into_iter().map(|(key, tree)| Ok((key, tree.into_value()?))).collect()
+            }
+        }
     }
 
     /// Converts a value to a key: a string stays as it is, and any other value becomes its JSON text.
