@@ -7,6 +7,7 @@ mod limits;
 mod outage;
 mod paper;
 mod services;
+mod values;
 mod waits;
 mod ways;
 mod wide;
@@ -66,6 +67,8 @@ enum Section {
     Cost,
     /// What fusion, instances and chunks save, in virtual time.
     Ways,
+    /// What it costs to check that storage changes no value, in real time.
+    Values,
     /// One key of a limit under load, on a cloud's table, in virtual time.
     Limits,
     /// The time and the bill of each feature on each cloud, at two sizes, in virtual time.
@@ -143,6 +146,7 @@ fn main() {
         Section::Wide => return wide::table(),
         Section::Cost => return cost::table(),
         Section::Ways => return ways::table(),
+        Section::Values => return values::table(),
         Section::Limits => return limits::table(),
         Section::Features => return features::table(),
         Section::Outage => return outage::show(&args.svg.unwrap_or_else(|| "outage.svg".into())),
