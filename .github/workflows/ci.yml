@@ -35,6 +35,22 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
+  # A program that follows the guide of the last release must keep working.
+  samples:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - run: rustup toolchain install
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest@0.9.143
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo xtask test --sample 10 samples
+
   package:
     runs-on: ubuntu-24.04
     timeout-minutes: 15

@@ -37,7 +37,7 @@ TARGET = CHECKOUT / os.environ.get("CARGO_TARGET_DIR", "target")
 PROFILE = "heavy"
 BUILT = TARGET / PROFILE
 PATIENCE = 300  # seconds
-OF_PROGRAMS = "TOUR_", "FREEZER_", "FREEZEBOX_", "ICEBOX_"
+OF_PROGRAMS = "TOUR_", "FREEZER_", "FREEZEBOX_", "ICEBOX_", "COLDBOX_"
 LEFT_OUT = *OF_PROGRAMS, "JOINTLAMBDA_", "PG", "RUST_LOG", "RUST_BACKTRACE", "RUST_LIB_BACKTRACE", "DATABASE_URL"
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(LEFT_OUT)}
 ENV |= {"JOINTLAMBDA_KEYS": "0" * 64, "NO_COLOR": "1", "AWS_EC2_METADATA_DISABLED": "true"}  # a made-up secret
@@ -75,6 +75,11 @@ def call_for_json(*command: object, parse: Callable[[bytes], Json] = json.loads,
         return {"exit": done.returncode, "json": parse(done.stdout)}
     except ValueError:
         return {"exit": done.returncode, "json": {}, "stderr": done.stderr.decode().strip()[:300]}
+
+
+def hash_of(binary: Path, *workflow: str, **more: Any) -> str:
+    """The hash of a workflow of a CLI. A CLI with only one workflow takes no name."""
+    return str(json.loads(must(binary, "definition", *workflow, "--json", **more))["definition"]["hash"])
 
 
 def parse_lines(output: bytes) -> list[Json]:

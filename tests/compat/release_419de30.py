@@ -17,7 +17,7 @@ from harness import ENV, Json, Postgres, call, must, running, seen, together, un
 HERE = Path(__file__).resolve().parent / "419de30"
 PROGRAM = HERE / "program"
 STORES = HERE / "stores"
-BINARIES = "icebox", "icebox-server", "icebox-api"
+BINARIES = "icebox", "icebox-server", "icebox-api", "icebox-first"
 WORKFLOWS = "order", "thumbnail", "invoice", "account", "survey", "forms", "parcel", "payout"
 EVENTS = json.loads((PROGRAM / "events.json").read_text())
 OF_THE_HOUR = *harness.OF_THE_HOUR, "ran"
@@ -100,6 +100,8 @@ def promised(got: Json) -> Json:
 def without_store(place: Place) -> None:
     definitions = {workflow: json.loads(place.must("definition", workflow, "--json"))["definition"] for workflow in WORKFLOWS}
     seen["program/hashes"] = {workflow: definition["hash"] for workflow, definition in definitions.items()}
+    others = ["icebox", "tail"], ["icebox", "unpay"], ["icebox-first"]
+    seen["program/tests/hashes"] = [harness.hash_of(place.temp / binary, *workflow, **place.options) for binary, *workflow in others]
 
     clouds = [cloud["name"] for cloud in definitions["order"]["clouds"]]
     functions = definitions["order"]["functions"]

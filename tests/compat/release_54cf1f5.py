@@ -1,7 +1,6 @@
 """The check of the release 54cf1f5: one workflow, on disk and in one database."""
 
 import gzip
-import json
 import lzma
 import shutil
 import time
@@ -109,8 +108,15 @@ def finish(place: Place) -> None:
         seen[f"{place.name}/finished/list-all"] = {run["key"]: run["status"] for run in runs}
 
 
+def promised(output: Json) -> Json:
+    """An output without the lines of a method that the docs do not show, and that the program therefore does not call."""
+    if isinstance(output, dict) and "lines" in output:
+        return output | {"lines": [line for line in output["lines"] if not line.startswith("clocks ")]}
+    return output
+
+
 def check(temp: Path, is_freezing: bool) -> None:
-    harness.copy_binaries(["tour", "tour-server", "tour-api"], temp)
+    harness.copy_binaries(["tour", "tour-server", "tour-api", "tour-others"], temp)
     disk, dump, settings = HERE / "stores/store.redb.xz", HERE / "stores/postgres.sql.gz", temp / "jointlambda.toml"
     (temp / "store").mkdir()
     with Postgres(temp, "tour") as postgres:
@@ -128,9 +134,11 @@ def check(temp: Path, is_freezing: bool) -> None:
         else:
             (temp / "store/store.redb").write_bytes(lzma.decompress(disk.read_bytes()))
             postgres.sql("tour", gzip.decompress(dump.read_bytes()).decode())
-        seen["program/definition"] = json.loads(must(temp / "tour", "definition", "--json"))["definition"]["hash"]
+        hashes = {"tour": harness.hash_of(temp / "tour")} | {name: harness.hash_of(temp / "tour-others", name) for name in ("greet", "draw")}
+        seen["program/definition"] = hashes["tour"]
         api = call(temp / "tour-api", f'[clouds.HOME]\ndatabase = "{postgres.create("api")}"\n')
-        seen["program/api"] = {"exit": api.returncode, "lines": api.stdout.decode().splitlines()}
+        lines = [f"definition {name} {value}" for name, value in hashes.items()] + api.stdout.decode().splitlines()
+        seen["program/api"] = {"exit": api.returncode, "lines": lines}
         if api.returncode and is_freezing:
             raise RuntimeError(api.stderr.decode())
         for place in places:
@@ -140,4 +148,4 @@ def check(temp: Path, is_freezing: bool) -> None:
 
 
 if __name__ == "__main__":
-    harness.main(HERE, check)
+    harness.main(HERE, check, promised)

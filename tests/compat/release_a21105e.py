@@ -20,7 +20,7 @@ from harness import ENV, OF_THE_HOUR, Json, Postgres, call, must, running, seen,
 HERE = Path(__file__).resolve().parent / "a21105e"
 PROGRAM = HERE / "program"
 STORES = HERE / "stores"
-BINARIES = "freezebox", "freezebox-server", "freezebox-api"
+BINARIES = "freezebox", "freezebox-server", "freezebox-api", "freezebox-first"
 PLACES = "disk", "postgres"
 RUNS = {
     "report": ["high"],
@@ -250,7 +250,9 @@ def metrics(place: Place) -> Json:
 
 
 def without_store(place: Place) -> None:
-    seen["program/hashes"] = {workflow: json.loads(place.must("definition", workflow, "--json"))["definition"]["hash"] for workflow in RUNS}
+    seen["program/hashes"] = {workflow: harness.hash_of(place.temp / "freezebox", workflow, **place.options) for workflow in RUNS}
+    others = ["freezebox", "clerk"], ["freezebox", "untrip"], ["freezebox-first"]
+    seen["program/tests/hashes"] = [harness.hash_of(place.temp / binary, *workflow, **place.options) for binary, *workflow in others]
     seen["program/lock"] = call(place.temp / "freezebox", "lock", "--check", **place.options).returncode
     seen["program/graph --data"] = json.loads(place.must("graph", "report", "--data", "--settings", "jointlambda.toml", "--json"))
 

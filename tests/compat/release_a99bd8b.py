@@ -14,7 +14,7 @@ from harness import ENV, OF_THE_HOUR, Json, Postgres, call, must, running, seen,
 
 HERE = Path(__file__).resolve().parent / "a99bd8b"
 PROGRAM, STORES = HERE / "program", HERE / "stores"
-BINARIES = "freezer", "freezer-server", "freezer-api", "freezer-first", "freezer-first-server"
+BINARIES = "freezer", "freezer-server", "freezer-api", "freezer-first", "freezer-first-server", "freezer-others"
 TICK = "yearly@2025-12-31T18:00:00Z"
 # The databases of each settings file, with their servers. The stores of a quorum may not share one.
 DATABASES: dict[str, dict[str, int]] = {
@@ -326,11 +326,10 @@ def web(place: Place, tokens: dict[str, str]) -> None:
 
 
 def without_store(place: Place) -> None:
-    hashes = {
-        workflow: json.loads(place.must("freezer", "definition", workflow, "--json"))["definition"]["hash"]
-        for workflow in ("cart", "month", "invoice", "yearly", "transfer", "plan")
-    }
-    seen["program/hashes"] = hashes | {"first": json.loads(place.must("freezer-first", "definition", "--json"))["definition"]["hash"]}
+    workflows = "cart", "month", "invoice", "yearly", "transfer", "plan"
+    hashes = {workflow: harness.hash_of(place.temp / "freezer", workflow) for workflow in workflows}
+    seen["program/hashes"] = hashes | {"first": harness.hash_of(place.temp / "freezer-first")}
+    seen["program/client/hashes"] = [harness.hash_of(place.temp / "freezer-others", workflow) for workflow in ("often", "never")]
     seen["program/lock"] = [call(place.temp / binary, "lock", "--check", cwd=PROGRAM).returncode for binary in ("freezer", "freezer-first")]
     seen["program/schema"] = "shop" in place.must("freezer-server", "--schema", "shop")
     for words in (["tests", str(STORES / "old.run")], ["client"], ["schedule", str(place.folder / "often"), "49"]):

@@ -1,5 +1,7 @@
 """A rollout from the last release to this checkout, and a rollback: workers and clients of both serve the same runs.
 
+    rollout.py RELEASE
+
 It builds the release from the history of git, and uses the checkout's binaries, which `cargo xtask test rollout` builds first.
 The last line has the counts.
 """
@@ -21,7 +23,6 @@ import release_a21105e
 from harness import PATIENCE, Json, Postgres, call_for_json, running, together, until
 from release_a99bd8b import Place
 
-RELEASE = "419de30"
 PROGRAMS: dict[Path, Sequence[str]] = {
     release_a99bd8b.PROGRAM: ["freezer", "freezer-server", "freezer-first", "freezer-first-server"],
     release_a21105e.PROGRAM: ["freezebox", "freezebox-server"],
@@ -385,15 +386,15 @@ def waits_for_message(run: Json) -> bool:
     return any(step.get("waits_for") == "message" and harness.state_of(step) != "committed" for step in run["instances"])
 
 
-def main() -> None:
+def main(last_release: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rollout-") as name, contextlib.ExitStack() as stack:
         temp = Path(name)
         for release in (OLD, NEW):
             (temp / release).mkdir()
         for binaries in PROGRAMS.values():
             harness.copy_binaries(binaries, temp / NEW, "rollout")
-        print(f"building the release {RELEASE}, which takes some minutes", flush=True)
-        old_build.build(RELEASE, PROGRAMS, temp / OLD)
+        print(f"building the release {last_release}, which takes some minutes", flush=True)
+        old_build.build(last_release, PROGRAMS, temp / OLD)
 
         # A quorum needs two clouds, and `freezebox` declares one.
         servers = [stack.enter_context(Postgres(temp, "freezer")) for _ in range(3)]
@@ -408,4 +409,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(sys.argv[1])

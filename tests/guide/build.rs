@@ -1,12 +1,16 @@
 //! Copies the Rust blocks of the guide into source files, so that they are compiled and their tests run.
+//! `GUIDE_PAGES` names the folder of another guide, such as that of the last release.
 
 use std::{env, fmt::Write as _, fs, io, path::Path};
 
 fn main() -> io::Result<()> {
     let out = env::var_os("OUT_DIR").expect("cargo sets it");
+    let guide = env::var_os("GUIDE_PAGES").unwrap_or_else(|| "../../docs".into());
+    println!("cargo::rerun-if-env-changed=GUIDE_PAGES");
+
     let mut samples = String::new();
     for part in ["start", "write", "run", "reference"] {
-        let folder = Path::new("../../docs").join(part);
+        let folder = Path::new(&guide).join(part);
         println!("cargo::rerun-if-changed={}", folder.display());
         for page in fs::read_dir(folder)? {
             let path = page?.path();

@@ -240,6 +240,13 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::rollout,
     },
     Suite {
+        name: "samples",
+        about: "the samples of the last release's guide, built and tested with this checkout",
+        ci: Ci::InTurn,
+        tools: &[NEXTEST, GIT, HISTORY],
+        steps: steps::samples,
+    },
+    Suite {
         name: "terraform",
         about: "the documents for AWS, applied to an emulator",
         ci: Ci::InTurn,

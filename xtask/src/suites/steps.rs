@@ -38,8 +38,15 @@ const READER: &str = "examples/question-answering/python";
 const LAUNCHER: &str = "tools/dev/src/aws/launcher.py";
 
 /// Each release has a folder and a script in `tests/compat`. The second name is the package of its program.
-const RELEASES: [(&str, &str); 4] =
-    [("54cf1f5", "tour"), ("a99bd8b", "freezer"), ("a21105e", "freezebox"), ("419de30", "icebox")];
+const RELEASES: [(&str, &str); 5] = [
+    ("54cf1f5", "tour"),
+    ("a99bd8b", "freezer"),
+    ("a21105e", "freezebox"),
+    ("419de30", "icebox"),
+    ("264f210", "coldbox"),
+];
+
+const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1].0;
 
 /// Without sampling, the suite `faults` tries at least so many schedules.
 const LEAST_SCHEDULES: u64 = 100_000;
@@ -267,7 +274,19 @@ pub(super) fn releases(sample: Sample) -> Vec<Step> {
 pub(super) fn rollout(_: Sample) -> Vec<Step> {
     vec![
         Step::binaries("-p freezer -p freezebox -p tidy"),
-        Step::new("a rollout and a rollback", compat_script("rollout")),
+        Step::new("a rollout and a rollback", compat_script("rollout").arg(LAST_RELEASE)),
+    ]
+}
+
+pub(super) fn samples(sample: Sample) -> Vec<Step> {
+    let archive = target("last-guide.tar");
+    let pack = Command::new("git archive --output").arg(&archive).arg(format!("--prefix={LAST_RELEASE}/"));
+    let nextest = sample.nextest("-p jointlambda-guide --lib");
+
+    vec![
+        Step::new("the guide of the last release", pack.args([LAST_RELEASE, "docs"])),
+        Step::new("its pages", Command::new("tar -xf").arg(archive).arg("-C").arg(target(""))),
+        Step::new("their samples", nextest.env("GUIDE_PAGES", target(&format!("{LAST_RELEASE}/docs")))),
     ]
 }
 
