@@ -34,8 +34,8 @@ pub struct Review {
     pub text: String,
     /// The least safe verdict of the step, of the fan-ins around it, and of the topics.
     pub verdict: Verdict,
-    /// Whether a function makes one of its arguments.
-    pub translates_argument: bool,
+    /// Whether it has stored arguments, of which no function makes any.
+    pub keeps_arguments: bool,
     /// What the user should confirm.
     pub notes: Vec<String>,
 }
@@ -126,7 +126,8 @@ impl Move<'_> {
                 site: site.id.clone(),
                 text: site.source().to_owned(),
                 verdict,
-                translates_argument: self.translates_argument(at),
+                keeps_arguments: matches!(site.kind, Kind::Call | Kind::Child | Kind::Detach)
+                    && !self.translates_argument(at),
                 notes,
             }
         });

@@ -171,7 +171,8 @@ impl<'a> Glue<'a> {
         let doubtful = self.doubtful();
         let allowed = super::lints::allowed_in_glue(self.model, self.lowered);
         let downcasts = self.downcasts(&copies).unwrap_or_else(|| self.stored_errors());
-        let (shown, stored) = (self.shown(), self.stored_types());
+        let shown = self.shown();
+        let stored = self.stored_types();
         let checked = self.hoisted.iter().map(|&var| self.witness(var)).chain(marks.iter().cloned());
         quote! {
             #[cfg(all(clippy, not(rust_analyzer)))]

@@ -21,7 +21,7 @@ use crate::{
 /// A process that is silent for 20 s may count as gone, and another version may then end its runs without a fence.
 pub(crate) const CONFIRMED_FOR: Duration = Duration::from_secs(15);
 
-/// A time by two clocks. The monotonic one stands still while a machine is suspended, and the wall clock may be set back.
+/// A time by two clocks. The monotonic one stops while a machine is suspended, and the wall clock may be set back.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moment {
     monotonic: Instant,

@@ -1,6 +1,6 @@
 //! The messages that a run has not read. In a series, they go to the next run.
 //!
-//! Whoever creates that run first closes the old run's topics, and ends each log of waits with a *fence*, which names the first
+//! The creator of that run first closes the old run's topics, and ends each log of waits with a *fence*, which names the first
 //! unread message. The first fence counts, so all creators copy the same messages. A wait enters that log before it takes a message,
 //! so the old run reads none of them afterwards. The copies are stored before the new run's row, and so precede any new message.
 

@@ -201,7 +201,7 @@ const MARKER: &str = "Zebediah";
 static RESUMED: Notify = Notify::const_new();
 
 thread_local! {
-    /// How far the wall clock is ahead of the monotonic one, which stands still on a suspended machine.
+    /// How far the wall clock is ahead of the monotonic one, which stops on a suspended machine.
     static SUSPENDED_MS: Cell<u64> = const { Cell::new(0) };
 }
 

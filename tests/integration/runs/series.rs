@@ -49,7 +49,8 @@ mod workflows {
     /// The arm that loses has its message, too.
     #[workflow(child, deadline = "10 days")]
     pub(crate) async fn two_topics(mut points: u64) {
-        let (mut earned, mut refunded) = (EARN.open(), REFUND.open());
+        let mut earned = EARN.open();
+        let mut refunded = REFUND.open();
         book(1).await;
         select! {
             more = earned.next() => {

@@ -1,6 +1,6 @@
 //! Workflows whose results say which process has run their calls.
 
-/// The variable with the name of a process's surroundings. Without it, they are `production`.
+/// The variable with the name of a process's environment. Without it, that is `production`.
 pub const PLACE: &str = "TRIPS_PLACE";
 
 fn place() -> String {

@@ -1,13 +1,6 @@
 //! `lock`: records the definition in the lock file, and says what becomes of open runs.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    env,
-    fmt::Write as _,
-    fs,
-    path::Path,
-    process::ExitCode,
-};
+use std::{collections::HashMap, env, fmt::Write as _, fs, path::Path, process::ExitCode};
 
 use clap::{Args, Command};
 use jointlambda_lock::{Error, File, Function, Recorded, Review, Verdict};
@@ -109,6 +102,11 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
             .try_for_each(|hash| file.forget(hash))
             .and_then(|()| described.record(&mut file, false))
             .map_err(|error| trouble(&error))?;
+        if recorded != Recorded::Known {
+            let reviews = described.review(&file);
+            described.functions.iter().try_for_each(|function| check_copies(function, &reviews))?;
+        }
+
         if file != before {
             first_version::write(path, &file).map_err(|error| trouble(&error))?;
             say(format!("wrote {name}: commit it"));
@@ -133,41 +131,29 @@ fn lock_one(args: &LockArgs, described: &Described, forget: &[&str]) -> Result<(
             );
         }
     }
-    if recorded != Recorded::Known {
-        text.extend(
-            described.functions.iter().filter_map(|function| untranslated_copies(function, &reviews)),
-        );
-    }
     print(&text)?;
     reviews.iter().find_map(Review::error).map_or(Ok(()), |error| Err(trouble(&error)))
 }
 
-/// A warning about the copies of a value that its function does not reach.
-fn untranslated_copies(function: &Function, reviews: &[Review]) -> Option<String> {
-    let (copies, remedy) = match function.target.split_once(" = ")? {
-        ("compensation", cleanup) => (
-            format!("the runs of `{cleanup}` that have started"),
-            "let them end first, or write functions for that workflow",
-        ),
-        ("var", name) if function.params.contains(&name) => {
-            let passes_it = |review: &&Review| {
-                let mut words = review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-                let is_compensation = review.text.starts_with("add_compensation");
-                !is_compensation && !review.translates_argument && words.any(|word| word == name)
-            };
-            let calls = BTreeSet::from_iter(reviews.iter().filter(passes_it).map(|review| &*review.text));
-            calls.first()?;
-            (
-                format!("the arguments of `{}`", Vec::from_iter(calls).join("`, `")),
-                "they need functions with `arg`",
-            )
-        }
-        _ => return None,
+/// Refuses a function that converts a variable, and leaves a stored argument as the old code has computed it from that variable.
+fn check_copies(function: &Function, reviews: &[Review]) -> Result<(), Trouble> {
+    let variable = function.target.strip_prefix("var = ").filter(|name| function.params.contains(name));
+    let Some(variable) = variable else { return Ok(()) };
+
+    let has_copy = |review: &&Review| {
+        let mut words = review.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        review.keeps_arguments && review.verdict == Verdict::ByFunction && words.any(|word| word == variable)
     };
-    Some(format!(
-        "warning: `{}` does not translate {copies}; if it changes a meaning, {remedy}\n",
-        function.name
+    let Some(call) = reviews.iter().find(has_copy) else { return Ok(()) };
+
+    Err(Trouble::new(format!(
+        "`{}` converts `{variable}`, but an unfinished `{}` would keep the argument that the old code has computed",
+        function.name, call.text
     ))
+    .hint(format!(
+        "add `#[upgrade(from = \"{}\", arg = FUNCTION::PARAMETER)]` to a function that converts the argument, or returns it unchanged; nothing was written",
+        function.from
+    )))
 }
 
 fn headline(file: &File, recorded: &Recorded) -> String {
@@ -210,25 +196,23 @@ mod tests {
         Function { name: "to_cents", from: "", target: target.to_owned(), params: &["price"], shape: 0 }
     }
 
-    fn warning(target: &str, call: &str) -> Option<String> {
+    fn refusal(target: &str, call: &str) -> Option<String> {
         let review = Review {
             from: File::default().current,
             site: "charge".to_owned(),
             text: call.to_owned(),
             verdict: Verdict::ByFunction,
-            translates_argument: call.starts_with("bill"),
+            keeps_arguments: !call.starts_with("bill"),
             notes: Vec::new(),
         };
-        untranslated_copies(&function(target), &[review])
+        check_copies(&function(target), &[review]).err().map(|trouble| format!("{trouble:?}"))
     }
 
     #[test]
-    fn a_warning_names_the_copies_that_a_function_does_not_translate() {
-        assert!(warning("compensation = refund", "charge()").unwrap().contains("`refund`"));
-        assert!(warning("var = price", "charge(price * 2)").unwrap().contains("`charge(price * 2)`"));
-        assert_eq!(warning("var = price", "charge(list_price)"), None);
-        assert_eq!(warning("var = price", "bill(price)"), None, "its argument has a function");
-        assert_eq!(warning("var = price", "add_compensation::<Refund>(price)"), None);
-        assert_eq!(warning("var = tax", "charge(tax)"), None, "a new variable has no copies");
+    fn refuses_a_conversion_that_misses_a_computed_argument() {
+        assert!(refusal("var = price", "charge(price * 2)").unwrap().contains("`charge(price * 2)`"));
+        assert_eq!(refusal("var = price", "charge(list_price)"), None);
+        assert_eq!(refusal("var = price", "bill(price)"), None, "its argument has a function");
+        assert_eq!(refusal("var = tax", "charge(tax)"), None, "a new variable has no copies");
     }
 }

@@ -30,7 +30,8 @@ async fn leave_child_at(server: &Postgres, function: &str, served: &[&str]) {
 async fn a_command_leaves_the_calls_batches_and_timers_of_other_runs_to_the_deployed_workers() {
     let server = Postgres::start(Disk::Waits);
     let address = server.address();
-    let (trips, bills) = (client::<Trip>(&address), client::<Bill>(&address));
+    let trips = client::<Trip>(&address);
+    let bills = client::<Bill>(&address);
     register::<Trip>(&address).await;
     let called = trips.start("called", "ada".to_owned()).await.expect("it starts");
     let batched = bills.start("batched", "tea".to_owned()).await.expect("it starts");
@@ -91,7 +92,8 @@ async fn the_sweeps_of_such_workers_replace_the_lost_events_of_their_own_runs_on
     let server = Postgres::shared();
     let address = server.address();
     let runs = OwnRuns::default();
-    let (own, others) = (client::<Trip>(&address).limited_to(runs.clone()), client::<Trip>(&address));
+    let own = client::<Trip>(&address).limited_to(runs.clone());
+    let others = client::<Trip>(&address);
 
     // Both runs lose the events that would end their sleeps.
     let workers = serve::<Trip>(without_repair(&address)).await;

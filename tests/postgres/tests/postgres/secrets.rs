@@ -42,7 +42,8 @@ async fn ticket_in(held: &Held) -> Ticket {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_secret_nothing_serves_or_starts_a_workflow_that_makes_tickets() {
     const REFUSAL: &str = "`hazard` makes tickets";
-    let (server, held) = (Postgres::shared(), Held::new());
+    let server = Postgres::shared();
+    let held = Held::new();
 
     let workers = Workers::start::<asks::Hazard>(settings(&server.address())).await;
     let why = workers.expect_err("anyone could forge the tickets").to_string();
@@ -71,7 +72,8 @@ async fn a_client_with_another_secret_than_the_workers_starts_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_ticket_without_a_secret_is_accepted_only_while_the_secrets_list_none() {
-    let (server, held) = (Postgres::shared(), Held::new());
+    let server = Postgres::shared();
+    let held = Held::new();
     let workers = worker_with("asks-server", &server, &secret("one")).await;
     assert!(workers.terminate().success());
 
@@ -94,7 +96,8 @@ async fn a_ticket_without_a_secret_is_accepted_only_while_the_secrets_list_none(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_without_the_secret_accepts_no_ticket_that_anyone_could_make() {
-    let (server, held) = (Postgres::shared(), Held::new());
+    let server = Postgres::shared();
+    let held = Held::new();
     let _worker = worker_with("asks-server", &server, &secret("one")).await;
     let client = service::<asks::Hazard>(&file(&server), &secret("one"));
     let run = client.start("one", held.file()).await.expect("it starts");
@@ -116,7 +119,9 @@ async fn a_service_without_the_secret_accepts_no_ticket_that_anyone_could_make()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_is_valid_only_in_its_stage() {
-    let (server, address, folder) = (Postgres::shared(), free_address(), tempfile::tempdir().unwrap());
+    let server = Postgres::shared();
+    let address = free_address();
+    let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("jointlambda.toml"), file(&server)).unwrap();
     for stage in ["dev", "prod"] {
         let text = format!("{}stage = '{stage}'", file(&server));

@@ -36,7 +36,8 @@ async fn the_flag_database_of_the_cli_replaces_only_the_database() {
         ("other.toml", &["--settings", "other.toml"]),
     ];
     for (file, flags) in files {
-        let (server, folder) = (Postgres::start(Disk::Waits), package(file, &of_production(NOWHERE)));
+        let server = Postgres::start(Disk::Waits);
+        let folder = package(file, &of_production(NOWHERE));
         let (_, errors, code) = output(cli(&folder, &server, &START).args(flags));
         assert_eq!(code, Some(0), "{errors}");
 
@@ -51,7 +52,8 @@ async fn the_flag_database_of_the_cli_replaces_only_the_database() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_flag_database_of_a_worker_replaces_only_the_database() {
-    let (server, folder) = (Postgres::shared(), package("jointlambda.toml", &of_production(NOWHERE)));
+    let server = Postgres::shared();
+    let folder = package("jointlambda.toml", &of_production(NOWHERE));
     let mut command = worker_command("hazard-server", &server.address(), &[]);
     let _worker = Program::spawn(command.current_dir(&folder));
     has_tables(&server).await;

@@ -55,7 +55,8 @@ async fn an_empty_or_stale_lock_file_refuses_new_runs_and_lets_open_ones_finish(
 #[test]
 fn the_first_run_fills_an_empty_lock_file_and_only_a_run_in_memory_accepts_a_stale_one() {
     let server = Postgres::start(Disk::Waits);
-    let (address, folder) = (server.address(), tempfile::tempdir().expect("there is room for a folder"));
+    let address = server.address();
+    let folder = tempfile::tempdir().expect("there is room for a folder");
     let file = folder.path().join("ride.lock");
     let store = folder.path().join("runs").display().to_string();
     let places: [&[&str]; 3] = [&[], &["--store", &store], &["--target", "server", "--database", &address]];

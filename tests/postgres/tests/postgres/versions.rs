@@ -83,7 +83,8 @@ async fn waiting(server: &Postgres, client: &Client<asks::Hazard>, key: &str, he
 async fn a_new_version_shows_and_cancels_the_runs_of_an_old_one() {
     let (server, held) = (Postgres::shared(), Held::new());
     let address = server.address();
-    let (old, new) = (signing_client::<asks::Hazard>(&address), client::<Hazard>(&address));
+    let old = signing_client::<asks::Hazard>(&address);
+    let new = client::<Hazard>(&address);
     let workers = serve::<asks::Hazard>(signing_settings(&address)).await;
     let served = waiting(&server, &old, "served", &held).await;
     let report = new.inspect(&served, ValuesOf::Nothing).await.expect("the stores answer");
