@@ -14,6 +14,7 @@ mod lifecycle;
 mod live;
 mod messages;
 mod parallel_tests;
+mod passive;
 mod policies;
 mod pruned;
 mod randomness;

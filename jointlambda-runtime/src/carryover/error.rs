@@ -26,7 +26,7 @@ pub enum RedriveError {
     Busy,
     /// The functions that it called last returned no `Err`, so calling them again would change nothing.
     #[error(
-        "the `Err` of the run came from the workflow's own code, and not from its last call: if an earlier call has failed, go back to it with `repair --back-to`, and otherwise start another run with a new key"
+        "the `Err` of the run came from the workflow's own code, and not from its last call: if an earlier call has failed, go back to it with `repair --back-to`, and otherwise start another run with a new key, or `reset` its series if it holds one"
     )]
     OwnErr,
     /// An `at_most_once` call has begun, and has no result. A [repair](crate::Repair) can give it one, or repeat it.

@@ -19,6 +19,8 @@ use tokio::{
     task,
 };
 
+use super::current::CurrentCall;
+
 /// Whether this process has run a function for a call.
 static HAS_SERVED: AtomicBool = AtomicBool::new(false);
 /// In a test executable, the runtimes on which functions have run for calls.
@@ -39,9 +41,21 @@ static IS_TEST_EXECUTABLE: LazyLock<bool> = LazyLock::new(|| {
 /// You need this only in a task or a thread of a process that also serves calls, such as a request handler beside embedded
 /// workers. Such code cannot be told from code that a `#[function]` has spawned, where a random id would repeat an effect. The
 /// direct call of a workflow function never needs this.
-pub async fn direct_call<F: Future>(future: F) -> F::Output {
-    let _scope = DirectScope::open();
-    future.await
+///
+/// # Panics
+/// In a run, for example in `tokio::spawn(direct_call(…))` inside a `#[function]`.
+#[track_caller]
+pub fn direct_call<F: Future>(future: F) -> impl Future<Output = F::Output> {
+    assert!(
+        CurrentCall::of_this_task().is_none(),
+        "`direct_call` is used in a run, where a random id would repeat an effect: write `let call = jointlambda::call();` before \
+         you spawn, and move `call` into the task"
+    );
+
+    async {
+        let _scope = DirectScope::open();
+        future.await
+    }
 }
 
 /// While this lives, the task or thread that has opened it makes a direct call. Each workflow function begins with one.

@@ -37,6 +37,7 @@ mod shop {
         FunctionInTask,
         FunctionInThread,
         MovedCall,
+        DirectCall,
     }
 
     #[workflow]
@@ -135,6 +136,7 @@ async fn key_from(place: Where) -> Result<String, String> {
         Where::Blocking => spawn_blocking(key),
         Where::Task => tokio::spawn(async { key() }),
         Where::FunctionInTask => tokio::spawn(shop::key()),
+        Where::DirectCall => tokio::spawn(direct_call(async { key() })),
         Where::MovedCall => {
             let call = call();
             spawn_blocking(move || call.id().to_owned())
@@ -181,6 +183,13 @@ async fn a_retry_never_gets_another_key_in_a_task_or_thread() {
     assert_eq!(Embedded::<Buy>::in_memory().run("key", MovedCall).await.unwrap(), Ok(()));
     let keys = KEYS.lock().unwrap();
     assert_eq!(*keys, [&*keys[0]; 2]);
+}
+
+#[tokio::test]
+async fn a_function_cannot_declare_its_task_a_direct_call() {
+    let clouds = Embedded::<Buy>::in_memory();
+    let failure = clouds.run("key", Where::DirectCall).await.unwrap_err();
+    assert!(format!("{failure:?}").contains("`direct_call` is used in a run"), "{failure:?}");
 }
 
 #[tokio::test]

@@ -38,7 +38,9 @@ pub(super) fn events_with_run_row(
     objects: CloudSet,
     first: &Continuation,
 ) -> Vec<Invocation> {
-    if runtime.is_guest && spec.as_guest == Begin::Later {
+    // A passive client ends at once, and would interrupt a call that its own process has begun.
+    let begins_later = if runtime.is_guest { spec.as_guest == Begin::Later } else { runtime.is_passive };
+    if begins_later {
         return Vec::new();
     }
     let mut events = events_with_row(runtime, runtime.definition.home, None, (actor, &[], objects), first);

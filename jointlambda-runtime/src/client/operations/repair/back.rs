@@ -22,7 +22,7 @@ impl Core {
             } else {
                 ", or fork it if it has a call outside of branches"
             };
-            return Ok(format!("{why}: start another run{fork}"));
+            return Ok(format!("{why}: start another run{fork}; `reset` a series that it holds"));
         }
 
         let mut children = Vec::new();
