@@ -26,6 +26,6 @@ body:
     attributes:
       label: Where does it run?
       description: The version of jointlambda and of Rust, and embedded clouds, AWS, Alibaba Cloud or your own server.
-      placeholder: 0.1.0, Rust 1.95, AWS and Alibaba Cloud
+      placeholder: 0.1.0, Rust 1.100, AWS and Alibaba Cloud
     validations:
       required: true

@@ -49,7 +49,7 @@ impl Clock {
     pub fn advance(&self, by: Duration) {
         let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
         let add = |ahead: u64| Some(ahead.saturating_add(by_ms));
-        let _ = self.ahead_ms.fetch_update(Ordering::SeqCst, Ordering::SeqCst, add);
+        let _ = self.ahead_ms.try_update(Ordering::SeqCst, Ordering::SeqCst, add);
         self.moved.notify_waiters();
     }
 

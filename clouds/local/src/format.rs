@@ -3,7 +3,7 @@
 use std::{fs, io, path::Path};
 
 use jointlambda_runtime::error::chain;
-use redb::{Database, TableDefinition, TableError};
+use redb::{Database, ReadableTable, TableDefinition, TableError};
 
 use super::{
     config::OpenError,

@@ -62,7 +62,7 @@ impl Journal {
         let mut text = Vec::new();
         file.read_to_end(&mut text)?;
         let mut lines = Lines { file, left: HashMap::new(), free: Vec::new(), count: text.len() / LINE };
-        for (line, text) in text.chunks_exact(LINE).enumerate() {
+        for (line, text) in text.as_chunks::<LINE>().0.iter().enumerate() {
             match read(text) {
                 Some((call, lost)) => drop(lines.left.insert(call, (line, lost))),
                 None => lines.free.push(line),

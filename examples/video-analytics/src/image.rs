@@ -94,7 +94,7 @@ impl Gray {
         for y in 1..height.saturating_sub(1) {
             for x in 1..width.saturating_sub(1) {
                 let mut around = [0; 9];
-                for (row, three) in around.chunks_exact_mut(3).enumerate() {
+                for (row, three) in around.as_chunks_mut::<3>().0.iter_mut().enumerate() {
                     let start = (y + row - 1) * width + x - 1;
                     three.copy_from_slice(&self.pixels[start..start + 3]);
                 }

@@ -117,8 +117,8 @@ impl<'a> Reader<'a> {
 
     fn layer(&mut self, inputs: usize, outputs: usize) -> Result<Layer> {
         let mut row = |length: usize| -> Result<Vec<f32>> {
-            let float = |bytes: &[u8]| f32::from_le_bytes(bytes.try_into().expect("chunks of four"));
-            Ok(self.take(4 * length)?.chunks_exact(4).map(float).collect())
+            let (floats, _) = self.take(4 * length)?.as_chunks();
+            Ok(floats.iter().copied().map(f32::from_le_bytes).collect())
         };
         let weights = (0..outputs).map(|_| row(inputs)).collect::<Result<_>>()?;
         Ok(Layer { weights, biases: row(outputs)? })

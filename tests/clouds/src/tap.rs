@@ -110,7 +110,7 @@ fn pass(asked: &WholeRequest, seen: &Arc<Seen>) -> Option<Vec<u8>> {
         return asked.passed_on(&seen.service);
     }
     seen.invocations.fetch_add(1, SeqCst);
-    let is_lost = seen.until_lost.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)) == Ok(1);
+    let is_lost = seen.until_lost.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)) == Ok(1);
     let (asked, shared) = (asked.clone(), seen.clone());
     // The system opens a connection to a slow service at once, but not to one that has ended.
     let response = if seen.accepts_at_once.load(SeqCst) && TcpStream::connect(&seen.service).is_ok() {

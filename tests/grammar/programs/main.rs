@@ -8,7 +8,7 @@
 //! others. `FORMS=5` writes shorter ones, so that the table of suspects can separate the causes. Each program
 //! that differs is written to its own file at once. The first `TOLD=3` are made smaller at the end.
 //!
-//! `CRATES=…/target/heavy/deps` tests the macros of another version with known faults. This package's library
+//! `CRATES=…/target/heavy/build` tests the macros of another version with known faults. This package's library
 //! must have been built there.
 
 mod advice;

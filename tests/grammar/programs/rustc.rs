@@ -8,7 +8,7 @@ use std::{
     process::{Command, Stdio},
     sync::LazyLock,
     thread,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use crate::grammar::Setting;
@@ -62,21 +62,32 @@ pub(crate) fn run(mut command: Command, name: &str, longest: Duration) -> Said {
     Said { output: read("out"), errors: read("err"), trouble }
 }
 
-/// The folder with the compiled crates, and the latest build of the library that the programs use. `CRATES`
-/// names another folder, with another version.
-fn crates() -> (PathBuf, PathBuf) {
-    let this = env::current_exe().expect("this test is a program");
-    let folder = env::var_os("CRATES").map(PathBuf::from);
-    let folder = folder.unwrap_or_else(|| this.parent().expect("it is in a folder").to_owned());
-    let built =
-        |path: &Path| -> Option<SystemTime> { fs::metadata(path).and_then(|file| file.modified()).ok() };
-    let files = fs::read_dir(&folder).expect("cargo's folder can be read").flatten().map(|file| file.path());
-    let ours = files.filter(|path| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        name.starts_with("libjointlambda_grammar-") && name.ends_with(".rlib")
+/// The arguments with which rustc finds the latest build of the library that the programs use, and its dependencies.
+/// `CRATES` names another folder of builds, with another version.
+fn crates() -> &'static [String] {
+    static ARGUMENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
+        // Cargo puts each build, like that of this test, into `build/PACKAGE/HASH/out`.
+        let this = env::current_exe().expect("this test is a program");
+        let own = this.ancestors().nth(4).expect("it is in cargo's folder");
+        let builds = env::var_os("CRATES").map_or_else(|| own.to_owned(), PathBuf::from);
+        let outputs: Vec<_> = entries(builds).flat_map(entries).map(|build| build.join("out")).collect();
+
+        let ours = outputs.iter().cloned().flat_map(entries).filter(|path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            name.starts_with("libjointlambda_grammar-") && name.ends_with(".rlib")
+        });
+        let built = |path: &PathBuf| fs::metadata(path).and_then(|file| file.modified()).ok();
+        let latest = ours.max_by_key(built).expect("this test depends on it");
+
+        let dependencies = outputs.iter().map(|folder| format!("-Ldependency={}", folder.display()));
+        dependencies.chain([format!("--extern=jointlambda_grammar={}", latest.display())]).collect()
     });
-    let latest = ours.max_by_key(|path| built(path)).expect("this test depends on it");
-    (folder, latest)
+    &ARGUMENTS
+}
+
+/// What a folder holds, or nothing if it is missing.
+fn entries(folder: PathBuf) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// What a compilation produces.
@@ -158,15 +169,12 @@ pub(crate) fn compile_in(
         command.env("CARGO_MANIFEST_DIR", renaming_package()).env("CARGO", env!("CARGO"));
     }
 
-    let (crates, ours) = crates();
     command
         .args(["--edition", "2024", "--error-format", "json", "--crate-type", "bin"])
         .args(["-C", "debuginfo=0", "-C", "opt-level=0", "-C", "codegen-units=1"])
         // Leaves out the checks in the standard library's unsafe code, which take long to compile.
-        .args(["-C", "debug-assertions=off", "-C", "overflow-checks=on", "-L"])
-        .arg(format!("dependency={}", crates.display()))
-        .arg("--extern")
-        .arg(format!("jointlambda_grammar={}", ours.display()))
+        .args(["-C", "debug-assertions=off", "-C", "overflow-checks=on"])
+        .args(crates())
         .arg(&file);
     match emit {
         Emit::Program => command.arg("-o").arg(&program),

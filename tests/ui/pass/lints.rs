@@ -1,12 +1,11 @@
 //! A crate with strict lints: rustc must not complain about the generated code.
 #![deny(warnings)]
 #![deny(missing_docs, missing_debug_implementations, unreachable_pub, unused, unused_results)]
-#![deny(unused_qualifications, unused_crate_dependencies, let_underscore_drop, trivial_casts)]
+#![deny(unused_qualifications, let_underscore_drop, trivial_casts)]
 #![deny(rust_2018_idioms, future_incompatible, nonstandard_style, single_use_lifetimes)]
 #![forbid(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::panic)]
 #![forbid(unsafe_code, unused_imports, unused_macros, unused_must_use)]
 #![deny(clippy::all, clippy::pedantic, clippy::nursery)]
-#![expect(unused_crate_dependencies, reason = "the package has those of all its programs")]
 
 use jointlambda::prelude::*;
 

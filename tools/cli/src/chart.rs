@@ -99,12 +99,11 @@ pub(super) fn chart(timeline: &Timeline, definition: &Definition, canvas: Canvas
     let time = Time { from_us, to_us, columns };
 
     let mut text = title(time, BLANKS + name_width + columns, &figures, canvas);
-    for cloud in 0..definition.clouds.len() {
+    for (cloud, def) in definition.clouds.iter().enumerate() {
         let rows: Vec<_> = rows.iter().filter(|((of, _, _), _)| *of == cloud).collect();
         if rows.is_empty() {
             continue;
         }
-        let def = &definition.clouds[cloud];
         let place = format!("{} {}", def.cloud.provider.name(), def.cloud.region);
         let _ = writeln!(text, "{}  {}", canvas.cloud(cloud, def.name), canvas.dim(&place));
         for ((_, _, name), row) in &rows {

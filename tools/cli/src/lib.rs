@@ -232,7 +232,7 @@ impl Cli {
                     true => residency::report(&args, self.workflow)?,
                     false => graph::render(definition, args.format),
                 };
-                put(&text, args.output)
+                put(&text, args.output).map(|()| ExitCode::SUCCESS)
             }
 
             "plan" => plan::plan(&args::parse(matches)?, &self),
@@ -247,7 +247,7 @@ impl Cli {
                 } else {
                     summary::summary(definition)
                 };
-                put(&text, None)
+                print(&text).map(|()| ExitCode::SUCCESS)
             }
             _ => Err(Trouble::new("there is no such command")),
         }
@@ -349,13 +349,12 @@ pub fn is_input<I: DeserializeOwned + serde::Serialize>(text: &[u8], names: &'st
 }
 
 /// Writes a text to a file, or to stdout.
-fn put(text: &str, file: Option<PathBuf>) -> Result<ExitCode, Trouble> {
+fn put(text: &str, file: Option<PathBuf>) -> Result<(), Trouble> {
     match file {
-        None => print(text)?,
+        None => print(text),
         Some(path) => fs::write(&path, text)
-            .map_err(|error| Trouble::new(format!("failed to write {}: {error}", path.display())))?,
+            .map_err(|error| Trouble::new(format!("failed to write {}: {error}", path.display()))),
     }
-    Ok(ExitCode::SUCCESS)
 }
 
 /// Writes to stdout. It is no error if the reader has gone, as with `head`.

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest as _, Sha256};
 
 /// The style sheet of all pages.
@@ -21,7 +21,7 @@ pub enum Assets {
 }
 
 /// A complete HTML document.
-pub fn document(title: &str, assets: Assets, body: &Markup) -> Markup {
+pub fn document(title: &str, assets: Assets, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -34,14 +34,14 @@ pub fn document(title: &str, assets: Assets, body: &Markup) -> Markup {
                 link rel="icon" href="data:,";
                 title { (title) }
                 @match assets {
-                    Assets::Inside => style { (PreEscaped(STYLE)) },
+                    Assets::Inside => style { (Html::from_already_escaped_const(STYLE)) },
                     Assets::Beside => link rel="stylesheet" href="/style.css";,
                 }
             }
             body {
                 div #view { (body) }
                 @match assets {
-                    Assets::Inside => script { (PreEscaped(SCRIPT)) },
+                    Assets::Inside => script { (Html::from_already_escaped_const(SCRIPT)) },
                     Assets::Beside => script src="/view.js" {},
                 }
             }

@@ -2,7 +2,7 @@
 
 use jointlambda_runtime::definition::Definition;
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A bill, without items of zero.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,7 +39,7 @@ pub enum Basis {
 
 /// The table of a bill, with a column for each cloud. It shows the amounts for a million such runs, which are
 /// easier to read.
-pub(crate) fn table(definition: &Definition, bill: &Bill) -> Markup {
+pub(crate) fn table(definition: &Definition, bill: &Bill) -> Html {
     let clouds: Vec<_> = (0..definition.clouds.len())
         .filter(|cloud| bill.items.iter().any(|item| item.cloud == definition.clouds[*cloud].name))
         .collect();

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use jointlambda_graph::{needs, one_line};
 use jointlambda_runtime::InstanceState;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
     source::Source,
 };
 
-pub(crate) fn table(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Markup {
+pub(crate) fn table(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Html {
     let nodes: Vec<_> = (0..run.definition.nodes.len())
         .filter(|node| calls.at((*node).into()).next().is_some())
         .map(|node| (node, calls.name(run.definition, node)))
@@ -62,7 +62,7 @@ pub(crate) fn table(run: &Run<'_>, calls: &Calls<'_>, source: &Source<'_>) -> Ma
             noscript { p.note { "The table needs JavaScript. It is in this page, and loads nothing." } }
         }
         aside #panel hidden aria-label="Call" {}
-        script #data type="application/json" { (PreEscaped(embedded(&data(run, calls, source)))) }
+        script #data type="application/json" { (Html::from_already_escaped(embedded(&data(run, calls, source)))) }
     }
 }
 

@@ -4,7 +4,7 @@
 use jointlambda_graph::{bounded, join_title, jump, map_title, one_line, placement, way_past};
 use jointlambda_runtime::definition::{Definition, NodeIndex, Outline, WaitKind};
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     calls::{Calls, State, Summary},
@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Draws the whole workflow.
-pub(crate) fn graph(definition: &Definition, calls: &Calls<'_>, source: &Source<'_>) -> Markup {
+pub(crate) fn graph(definition: &Definition, calls: &Calls<'_>, source: &Source<'_>) -> Html {
     let drawing = Drawing { definition, calls, source };
     let params = definition.params.iter().map(|param| if param.is_empty() { "_" } else { param });
     html! {
@@ -31,11 +31,11 @@ struct Drawing<'a, 'r> {
 }
 
 impl Drawing<'_, '_> {
-    fn sequence(&self, outline: &[Outline]) -> Markup {
+    fn sequence(&self, outline: &[Outline]) -> Html {
         html! { ol.seq { (self.parts(outline)) } }
     }
 
-    fn parts(&self, outline: &[Outline]) -> Markup {
+    fn parts(&self, outline: &[Outline]) -> Html {
         let is_try = |at: usize| matches!(outline.get(at), Some(Outline::Try));
         html! {
             @for (at, part) in outline.iter().enumerate().filter(|(at, _)| !is_try(*at)) {
@@ -44,7 +44,7 @@ impl Drawing<'_, '_> {
         }
     }
 
-    fn part(&self, part: &Outline, is_tried: bool) -> Markup {
+    fn part(&self, part: &Outline, is_tried: bool) -> Html {
         if let Some((call, within)) = bounded(self.definition, part) {
             return html! { li { (self.node(call, is_tried, Some(&within))) } };
         }
@@ -107,7 +107,7 @@ impl Drawing<'_, '_> {
             || part.bodies().flatten().any(|part| self.is_reached(part))
     }
 
-    fn node(&self, index: NodeIndex, is_tried: bool, within: Option<&str>) -> Markup {
+    fn node(&self, index: NodeIndex, is_tried: bool, within: Option<&str>) -> Html {
         let Some(node) = self.definition.node(index) else { return html! {} };
         let Some(function) = self.definition.function_of(node) else { return html! {} };
         let summary = self.calls.summary(index);
@@ -130,7 +130,7 @@ impl Drawing<'_, '_> {
         }
     }
 
-    fn wait(&self, index: NodeIndex, on: &str) -> Markup {
+    fn wait(&self, index: NodeIndex, on: &str) -> Html {
         let summary = self.calls.summary(index);
         let state = summary.worst().map_or("idle", State::class);
         let icon = match self.definition.wait_of(index) {
@@ -147,7 +147,7 @@ impl Drawing<'_, '_> {
     }
 
     /// Shows how many branches have arrived at a fan-in.
-    fn arrived(&self, index: NodeIndex) -> Markup {
+    fn arrived(&self, index: NodeIndex) -> Html {
         use jointlambda_runtime::InstanceState::Waiting;
         let (mut arrived, mut of) = (0, 0);
         for call in self.calls.at(index) {

@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use jointlambda_runtime::{Activity, WaitsFor, backend::Timestamp, client::Status};
 use jointlambda_text::figures;
 pub(crate) use jointlambda_text::typable as key;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     Run,
@@ -17,7 +17,7 @@ use crate::{
 /// Longer errors are truncated, in characters.
 pub(crate) const LONGEST_ERROR: usize = 1_000;
 
-pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Markup) -> Markup {
+pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Html) -> Html {
     let report = run.report;
     let until = report.ended_at.unwrap_or(run.now);
     let took = Duration::from_millis(until.saturating_sub(calls.from));
@@ -93,7 +93,7 @@ pub(crate) fn cut(text: &str) -> String {
 }
 
 /// The status of a run, in its colour.
-pub fn badge(status: &Status) -> Markup {
+pub fn badge(status: &Status) -> Html {
     let (class, text) = match status {
         Status::Running => ("running", "running"),
         Status::Cancelling => ("cancelled", "being cancelled"),
@@ -107,11 +107,7 @@ pub fn badge(status: &Status) -> Markup {
 }
 
 /// What an open run is doing, or else its status.
-pub(crate) fn state_badge(
-    status: &Status,
-    activity: Option<Activity>,
-    waits_for: Option<WaitsFor>,
-) -> Markup {
+pub(crate) fn state_badge(status: &Status, activity: Option<Activity>, waits_for: Option<WaitsFor>) -> Html {
     let Some(activity) = activity else { return badge(status) };
     let class = match activity {
         Activity::Sleeping => "late",
@@ -123,7 +119,7 @@ pub(crate) fn state_badge(
 }
 
 /// A time. The browser shows it in the user's own format.
-pub fn time(at: Timestamp) -> Markup {
+pub fn time(at: Timestamp) -> Html {
     // The latest time that browsers know. A damaged row may contain a later one.
     const LAST: Timestamp = 253_402_300_799_999;
     let at = at.min(LAST);
@@ -131,7 +127,7 @@ pub fn time(at: Timestamp) -> Markup {
 }
 
 /// Shows how many instances are in each state.
-fn progress(calls: &Calls<'_>) -> Markup {
+fn progress(calls: &Calls<'_>) -> Html {
     let all = calls.all.len();
     let counts = State::ALL.map(|state| (state, calls.all.iter().filter(|call| call.state == state).count()));
     let mut left = 0.0;

@@ -24,7 +24,7 @@ pub mod web;
 
 use jointlambda_providers::Unit;
 use jointlambda_runtime::{backend::Timestamp, client::RunReport, definition::Definition, id::RunId};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub use self::{
     assets::{Assets, SCRIPT, STYLE, document},
@@ -93,12 +93,12 @@ pub fn file(run: &Run<'_>) -> String {
 
 /// The part of the page that changes while the run goes on, without the frame. `actions` appear beside the
 /// status.
-pub fn body(run: &Run<'_>, actions: &Markup) -> Markup {
+pub fn body(run: &Run<'_>, actions: &Html) -> Html {
     body_with(run, actions, &html! {})
 }
 
 /// The same with more cards, which come before the calls.
-fn body_with(run: &Run<'_>, actions: &Markup, cards: &Markup) -> Markup {
+fn body_with(run: &Run<'_>, actions: &Html, cards: &Html) -> Html {
     let calls = Calls::of(run.definition, run.report, run.now);
     if run.report.is_of_another_version && run.report.instances.is_empty() {
         return html! { (header::header(run, &calls, actions)) (values::cards(run)) (cards) };

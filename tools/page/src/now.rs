@@ -7,7 +7,7 @@ use jointlambda_runtime::{
     backend::{LimitWait, Timestamp},
 };
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     Run,
@@ -30,7 +30,7 @@ enum Doing<'r> {
     Runs,
 }
 
-pub(crate) fn now(run: &Run<'_>, calls: &Calls<'_>) -> Markup {
+pub(crate) fn now(run: &Run<'_>, calls: &Calls<'_>) -> Html {
     let mut lines = BTreeMap::<_, Vec<_>>::new();
     for call in &calls.all {
         if let Some(doing) = Doing::of(call, run.now) {
@@ -57,7 +57,7 @@ pub(crate) fn now(run: &Run<'_>, calls: &Calls<'_>) -> Markup {
 }
 
 /// Why a limit admits no call, and until when.
-pub(crate) fn limit_wait(wait: &LimitWait) -> Markup {
+pub(crate) fn limit_wait(wait: &LimitWait) -> Html {
     html! {
         (wait)
         @if let Some(until) = wait.until() { "; the next call can begin at " (time(until)) }
@@ -82,7 +82,7 @@ impl<'r> Doing<'r> {
     }
 
     /// The times are those of the first step.
-    fn text(self, run: &Run<'_>, first: &Call<'_>) -> Markup {
+    fn text(self, run: &Run<'_>, first: &Call<'_>) -> Html {
         let step = first.report;
         html! {
             @match self {

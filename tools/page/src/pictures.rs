@@ -1,6 +1,6 @@
 //! The pictures in a run's result: texts that are `data:` URLs of JPEG or PNG files.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 const MAX_PICTURES: usize = 64;
@@ -8,7 +8,7 @@ const MAX_PICTURES: usize = 64;
 const KINDS: [&str; 2] = ["data:image/jpeg;base64,", "data:image/png;base64,"];
 
 /// A card with the pictures of this JSON, if it has any.
-pub(crate) fn card(json: &str) -> Markup {
+pub(crate) fn card(json: &str) -> Html {
     let (value, mut pictures) = (serde_json::from_str(json).unwrap_or_default(), Vec::new());
     collect(&value, "", &mut pictures);
     html! {

@@ -1,14 +1,14 @@
 //! The records of a run's repairs.
 
 use jointlambda_runtime::RepairRecord;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     header::{key, time},
     values::value,
 };
 
-pub(crate) fn card(all: &[RepairRecord]) -> Markup {
+pub(crate) fn card(all: &[RepairRecord]) -> Html {
     html! {
         @if !all.is_empty() {
             section.card aria-label="Repairs" {
@@ -26,7 +26,7 @@ pub(crate) fn card(all: &[RepairRecord]) -> Markup {
     }
 }
 
-pub(crate) fn edits(record: &RepairRecord) -> Markup {
+pub(crate) fn edits(record: &RepairRecord) -> Html {
     html! {
         div.edits {
             @if let Some(source) = &record.source { p.note { "It begins at " (source.step) " of the run " bdi { (key(&source.key)) } "." } }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jointlambda_runtime::{backend::Timestamp, definition::Definition};
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     axis::Axis,
@@ -23,7 +23,7 @@ const COLUMNS: usize = 240;
 const STRIP: f64 = 34.0;
 
 /// A row for each node that the run reached, in the order of the source.
-pub(crate) fn timeline(definition: &Definition, calls: &Calls<'_>) -> Markup {
+pub(crate) fn timeline(definition: &Definition, calls: &Calls<'_>) -> Html {
     let rows: Vec<(usize, Vec<(usize, &Call<'_>)>)> = (0..definition.nodes.len())
         .filter(|node| is_shown(definition, *node))
         .map(|node| {
@@ -68,7 +68,7 @@ fn is_shown(definition: &Definition, node: usize) -> bool {
 }
 
 /// One bar for each call. Bars of the same time are below each other.
-fn lanes(row: &[(usize, &Call<'_>)], axis: &Axis) -> Markup {
+fn lanes(row: &[(usize, &Call<'_>)], axis: &Axis) -> Html {
     let mut order: Vec<_> = row.to_vec();
     order.sort_by_key(|(_, call)| (call.report.since, call.until));
     let mut ends: Vec<Timestamp> = Vec::new();
@@ -108,7 +108,7 @@ fn lanes(row: &[(usize, &Call<'_>)], axis: &Axis) -> Markup {
 
 /// The number of calls at once in each column. Calls in a queue are lighter, and a mark shows where calls
 /// failed.
-fn strip(row: &[(usize, &Call<'_>)], axis: &Axis) -> Markup {
+fn strip(row: &[(usize, &Call<'_>)], axis: &Axis) -> Html {
     let column = |at: Timestamp| ((axis.at(at) / 100.0 * COLUMNS as f64) as usize).min(COLUMNS - 1);
     let (mut all, mut runs, mut failed) = ([0_i64; COLUMNS + 1], [0_i64; COLUMNS + 1], [false; COLUMNS]);
     for (_, call) in row {
@@ -157,7 +157,7 @@ fn strip(row: &[(usize, &Call<'_>)], axis: &Axis) -> Markup {
     }
 }
 
-fn folds(axis: &Axis, height: f64) -> Markup {
+fn folds(axis: &Axis, height: f64) -> Html {
     html! {
         @for (left, width, _) in axis.folds() {
             rect.fold x=(percent(left)) width=(percent(width)) y="0" height=(height) {}
@@ -165,7 +165,7 @@ fn folds(axis: &Axis, height: f64) -> Markup {
     }
 }
 
-fn ticks(axis: &Axis) -> Markup {
+fn ticks(axis: &Axis) -> Html {
     let folds = axis.fold_labels();
     html! {
         div.row.axis {

@@ -1,7 +1,7 @@
 //! The state that a run publishes, the steps that its graph lacks, and the tree of its children.
 
 use jointlambda_runtime::{InstanceReport, InstanceState, RunReport, Status};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{
     calls::State,
@@ -14,7 +14,7 @@ const MOST_STEPS: usize = 20;
 const FEW: usize = 4;
 
 /// The cards, for a run that has any of this.
-pub(crate) fn cards(report: &RunReport) -> Markup {
+pub(crate) fn cards(report: &RunReport) -> Html {
     let removed: Vec<_> = report.instances.iter().filter(|step| step.is_removed).cloned().collect();
     html! {
         @if !report.shown.is_empty() || !report.unread.is_empty() || !report.context.is_empty() || report.cleanup.is_some() {
@@ -29,7 +29,7 @@ pub(crate) fn cards(report: &RunReport) -> Markup {
     }
 }
 
-fn state(report: &RunReport) -> Markup {
+fn state(report: &RunReport) -> Html {
     html! {
         dl.facts {
             @for (name, value) in &report.shown {
@@ -51,7 +51,7 @@ fn state(report: &RunReport) -> Markup {
     }
 }
 
-fn children(parent: &RunReport) -> Markup {
+fn children(parent: &RunReport) -> Html {
     html! {
         @for child in &parent.children {
             @let run = &child.run;
@@ -72,7 +72,7 @@ fn children(parent: &RunReport) -> Markup {
 }
 
 /// The last of some steps.
-fn steps(all: &[InstanceReport]) -> Markup {
+fn steps(all: &[InstanceReport]) -> Html {
     let earlier = all.len().saturating_sub(MOST_STEPS);
     html! {
         p.counts {

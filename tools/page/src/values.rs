@@ -1,7 +1,7 @@
 //! Values of a run, always as text.
 
 use jointlambda_runtime::Kept;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::value::RawValue;
 
 use crate::Run;
@@ -10,7 +10,7 @@ use crate::Run;
 const ONE_LINE: usize = 48;
 
 /// The input and the result. The whole result of the run replaces that of its report.
-pub(crate) fn cards(Run { definition, report, value: result, .. }: &Run<'_>) -> Markup {
+pub(crate) fn cards(Run { definition, report, value: result, .. }: &Run<'_>) -> Html {
     const MAX_CHARS: usize = 16 * 1024;
     html! {
         @if report.input.is_some() || result.is_some() {
@@ -25,7 +25,7 @@ pub(crate) fn cards(Run { definition, report, value: result, .. }: &Run<'_>) -> 
 }
 
 /// An input with the names of the workflow's parameters. Several are stored as an array.
-fn parameters(names: &[&str], input: &Kept) -> Markup {
+fn parameters(names: &[&str], input: &Kept) -> Html {
     let each = match (names, input) {
         ([_, _, ..], Kept::Value(json)) => serde_json::from_str::<Vec<&RawValue>>(json).unwrap_or_default(),
         _ => Vec::new(),
@@ -40,7 +40,7 @@ fn parameters(names: &[&str], input: &Kept) -> Markup {
     }
 }
 
-pub(crate) fn value(kept: &Kept) -> Markup {
+pub(crate) fn value(kept: &Kept) -> Html {
     html! {
         @match kept {
             Kept::Value(json) => pre tabindex="0" { (indented(json)) },

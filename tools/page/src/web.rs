@@ -37,7 +37,7 @@ use jointlambda_runtime::{
     definition::Definition,
     id::RunId,
 };
-use maud::{Markup, html};
+use maud::html;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use thiserror::Error;
 use tokio::net::TcpListener;
@@ -391,17 +391,17 @@ fn pages(app: App) -> Router {
 }
 
 /// A page of this server.
-fn page(title: &str, body: &Markup) -> Html<String> {
+fn page(title: &str, body: &maud::Html) -> Html<String> {
     Html(document(title, Assets::Beside, body).into_string())
 }
 
 /// The navigation of a workflow's pages.
-fn home(app: &App) -> Markup {
+fn home(app: &App) -> maud::Html {
     nav(app, Some(app.runs.definition().name))
 }
 
 /// The links to the overview and to each list. `current` is a workflow, or else the overview is.
-fn nav(app: &App, current: Option<&str>) -> Markup {
+fn nav(app: &App, current: Option<&str>) -> maud::Html {
     let link = |url: &str, text, of| html! { a href=(url) aria-current=[(of == current).then_some("page")] { (text) } };
     html! {
         nav.workflows aria-label="Workflows" {

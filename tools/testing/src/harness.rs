@@ -518,7 +518,7 @@ impl Driver {
 
     async fn sweep_for_ever(&self) -> Infallible {
         if !self.sweeps {
-            return pending().await;
+            pending::<()>().await;
         }
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;

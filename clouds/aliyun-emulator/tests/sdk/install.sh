@@ -6,7 +6,7 @@ into=$1
 
 for tool in python3 node npm; do
     if ! command -v "$tool" >/dev/null 2>&1; then
-        echo "error: $tool is not installed; Alibaba Cloud's SDKs need Python 3.9 and Node.js 18 or later" >&2
+        echo "error: $tool is not installed; Alibaba Cloud's SDKs need Python 3.9 and Node.js 26 or later" >&2
         exit 1
     fi
 done

@@ -57,7 +57,7 @@ async fn write_for_ever(directory: &Path, round: u64) {
     for writer in 0..WRITERS * COPIES {
         let backends = clouds.backends();
         writers.push(tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..u32::MAX {
                 let backend = &backends[number as usize % backends.len()];
                 write_run(backend, round, number, writer).await;
             }

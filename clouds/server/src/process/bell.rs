@@ -186,7 +186,7 @@ impl Ringer {
     }
 
     fn count_heartbeat(&self) {
-        _ = self.listens.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
+        _ = self.listens.try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
     }
 
     fn should_listen(&self) -> bool {

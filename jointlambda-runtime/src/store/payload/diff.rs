@@ -78,7 +78,7 @@ fn longest(matches: impl Iterator<Item = Match>, left: usize) -> Option<Match> {
 const BLOCK: usize = 512;
 
 fn common_prefix(one: &[u8], other: &[u8]) -> usize {
-    let blocks = BLOCK * count_equal(one.chunks_exact(BLOCK), other.chunks_exact(BLOCK));
+    let blocks = BLOCK * count_equal(one.as_chunks::<BLOCK>().0.iter(), other.as_chunks().0.iter());
     blocks + count_equal(one[blocks..].iter(), other[blocks..].iter())
 }
 

@@ -22,7 +22,7 @@ exec "$CARGO" "$@""#;
 const INSTALL: &str = r#"console
 $ export CARGO_HOME=$KEPT/home CARGO_TARGET_DIR=$KEPT/target PATH=$PWD/root/bin:$PATH CARGO_TERM_COLOR=never
 $ export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false CARGO_INCREMENTAL=0
-$ rm -rf "$KEPT"/target/debug/{.fingerprint,deps}/*{jointlambda,aliyun}*
+$ rm -rf "$KEPT"/target/debug/build/*{jointlambda,aliyun}*
 $ cargo install --debug --locked --root root --git "file://$KEPT/jointlambda.git" --branch copy cargo-jointlambda
 "#;
 

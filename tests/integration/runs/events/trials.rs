@@ -175,7 +175,7 @@ impl<W: Workflow> Deployment<W> {
     /// Tries events until the process ends, if this is the child.
     fn serve_if_child(&self) {
         if trial::is_child() {
-            trial::serve(Some(&self.intake));
+            _ = trial::serve(Some(&self.intake));
             process::exit(0);
         }
     }

@@ -42,7 +42,7 @@ fn a_placement_that_cannot_be_deployed_is_refused() {
     );
     let lines = refused(|described| described.provider = Provider::ALIYUN);
     assert!(lines.contains("`two-seas-aws` is a binary for aliyun"), "{lines}");
-    let lines = refused(|described| described.definition.clouds.truncate(0));
+    let lines = refused(|described| described.definition.clouds.clear());
     assert!(lines.contains("has no cloud of aws"), "{lines}");
 }
 

@@ -11,7 +11,7 @@ use axum::{
 use futures_util::{StreamExt as _, future::ready, stream};
 use jointlambda_runtime::{Filter, MAX_LISTED, Repair, RepairMode, client::Bulk};
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::html;
 use serde::Deserialize;
 
 use crate::{
@@ -201,7 +201,7 @@ impl Job {
         Now { page: self.view(app, &progress), state, is_last: progress.phase == Phase::Ended }
     }
 
-    fn view(&self, app: &App, &Progress { phase, changed, ref refused }: &Progress) -> Markup {
+    fn view(&self, app: &App, &Progress { phase, changed, ref refused }: &Progress) -> maud::Html {
         let ([verb, done], all) = (self.action.words(), self.keys.len());
         let title = format!("{}{} {}", verb[..1].to_uppercase(), &verb[1..], figures::runs(all));
         let link = |run: &str| html! { a dir="auto" href=(app.address("/run", run)) { (key(run)) } };

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use jointlambda_runtime::{Condition, Filter, backend::Timestamp};
 use jointlambda_text::time;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::web::{App, Refusal, encoded, run::now};
@@ -82,7 +82,7 @@ impl Filters {
         given.map(|(name, value)| format!("{name}={}", encoded(value))).collect::<Vec<_>>().join("&")
     }
 
-    pub(crate) fn form(&self, app: &App) -> Markup {
+    pub(crate) fn form(&self, app: &App) -> Html {
         let has_more =
             [&self.text, &self.error, &self.since, &self.until].iter().any(|value| !value.is_empty());
         html! {

@@ -9,7 +9,7 @@ use jointlambda_runtime::{
     backend::{KeyLoad, LimitChange, LimitWait},
 };
 use jointlambda_text::figures::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::{
@@ -52,7 +52,7 @@ pub(crate) async fn change(
     Ok(Redirect::to(overview::PATH))
 }
 
-pub(crate) fn table(app: &App, report: &LimitReport) -> Markup {
+pub(crate) fn table(app: &App, report: &LimitReport) -> Html {
     let is_paused = |key| report.rules.iter().any(|rule| rule.is_paused && rule.key.as_deref() == key);
     let button = |key, action| button(app, report.name, key, action);
 
@@ -92,7 +92,7 @@ pub(crate) fn table(app: &App, report: &LimitReport) -> Markup {
     }
 }
 
-fn subject(key: Option<&str>) -> Markup {
+fn subject(key: Option<&str>) -> Html {
     html! {
         td dir="auto" {
             @match key.filter(|key| !key.is_empty()) {
@@ -103,7 +103,7 @@ fn subject(key: Option<&str>) -> Markup {
     }
 }
 
-fn button(app: &App, name: &str, key: Option<&str>, action: Action) -> Markup {
+fn button(app: &App, name: &str, key: Option<&str>, action: Action) -> Html {
     let of_key = key.map(|key| format!("&key={}", encoded(key))).unwrap_or_default();
     let verb = match action {
         Action::Pause => "Pause",

@@ -8,7 +8,7 @@ use axum::{
 };
 use jointlambda_runtime::{Filter, RunList, RunSummary, client::Bulk, id::RunId};
 use jointlambda_text::figures;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::{
@@ -61,7 +61,7 @@ pub(crate) async fn live(
     }))
 }
 
-fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Markup {
+fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Html {
     let (definition, query, may_change) =
         (app.runs.definition(), filters.query(), app.access == Access::Change);
     // On AWS and Alibaba Cloud, each update of the full list would read the whole table.
@@ -122,7 +122,7 @@ fn view(app: &App, filters: &Filters, filter: &Filter, list: &RunList) -> Markup
     }
 }
 
-fn line(app: &App, run: &RunSummary) -> Markup {
+fn line(app: &App, run: &RunSummary) -> Html {
     let took = run.ended_at.map(|at| Duration::from_millis(at.saturating_sub(run.started_at)));
     html! {
         tr {

@@ -10,7 +10,7 @@ use std::{
 
 use axum::response::sse::{Event, KeepAlive, Sse};
 use futures_util::{Stream, StreamExt as _, stream};
-use maud::Markup;
+use maud::Html;
 
 use crate::web::Refused;
 
@@ -21,7 +21,7 @@ const LONGEST: Duration = Duration::from_secs(10);
 
 /// The present state of a page.
 pub(crate) struct Now {
-    pub(crate) page: Markup,
+    pub(crate) page: Html,
     /// A hash of the data. The page itself also changes as time passes.
     pub(crate) state: u64,
     /// Whether the page will not change any more.

@@ -8,7 +8,7 @@ use axum::{
 };
 use jointlambda_runtime::{Overview, Period, ScheduleReport};
 use jointlambda_text::figures::{self, count};
-use maud::{Markup, html};
+use maud::html;
 use serde::Deserialize;
 
 use crate::{
@@ -49,7 +49,7 @@ pub(crate) async fn page(State(all): State<Arc<[App]>>, Query(Last { hours }): Q
     super::page("Overview", &body)
 }
 
-fn workflow(app: &App, overview: &Overview, hours: u16) -> Markup {
+fn workflow(app: &App, overview: &Overview, hours: u16) -> maud::Html {
     let (list, sum) = (app.path(""), |of: fn(&Period) -> u64| overview.periods.iter().map(of).sum::<u64>());
     let failures = sum(|period| period.failures);
     html! {
@@ -81,7 +81,7 @@ fn workflow(app: &App, overview: &Overview, hours: u16) -> Markup {
 }
 
 /// The calls that wait for a worker or for a limit.
-fn queued(overview: &Overview) -> Markup {
+fn queued(overview: &Overview) -> maud::Html {
     let for_workers: u64 = overview.queues.iter().flatten().map(|queue| queue.depth).sum();
     let for_limits: u64 = overview.limits.iter().flat_map(|limit| &limit.keys).map(|load| load.waiting).sum();
     let is_part = overview.limits.iter().any(|limit| limit.truncated);
@@ -89,7 +89,7 @@ fn queued(overview: &Overview) -> Markup {
     html! { span { strong { (count(for_workers + for_limits)) @if is_part { "+" } } "queued" } }
 }
 
-fn schedule(app: &App, report: &ScheduleReport) -> Markup {
+fn schedule(app: &App, report: &ScheduleReport) -> maud::Html {
     html! {
         table aria-label="Schedule" {
             tr { th { "schedule" } td {
@@ -104,7 +104,7 @@ fn schedule(app: &App, report: &ScheduleReport) -> Markup {
     }
 }
 
-fn chart(periods: &[Period]) -> Markup {
+fn chart(periods: &[Period]) -> maud::Html {
     const HEIGHT: u64 = 72;
     let highest = periods.iter().map(|period| period.runs).max().unwrap_or(0);
     let bar = |at: usize, class, runs: u64| {
@@ -121,7 +121,7 @@ fn chart(periods: &[Period]) -> Markup {
     }
 }
 
-fn load(app: &App, overview: &Overview) -> Markup {
+fn load(app: &App, overview: &Overview) -> maud::Html {
     let queues: Vec<_> = overview.queues.iter().flatten().filter(|queue| queue.depth > 0).collect();
     html! {
         table {

@@ -10,7 +10,7 @@ use axum::{
 use jointlambda_runtime::{
     Filter, InstanceReport, InstanceState, Repair, RepairMode, RunRepair, RunReport, ValuesOf,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::{
@@ -265,7 +265,7 @@ fn current_steps(report: &RunReport) -> Vec<&InstanceReport> {
 }
 
 /// The edits at steps that the run has left. The form has no field for them any more, so it shows what was typed.
-fn left_behind(typed: &Variables, is_current: impl Fn(&str) -> bool) -> Markup {
+fn left_behind(typed: &Variables, is_current: impl Fn(&str) -> bool) -> Html {
     html! {
         @for change in typed.changes().iter().filter(|change| !is_current(change.step)) {
             p.trouble role="alert" dir="auto" {
@@ -275,7 +275,7 @@ fn left_behind(typed: &Variables, is_current: impl Fn(&str) -> bool) -> Markup {
     }
 }
 
-fn consequences(tried: &RunRepair) -> Markup {
+fn consequences(tried: &RunRepair) -> Html {
     html! {
         ul {
             @if tried.is_repeated {

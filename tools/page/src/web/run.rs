@@ -16,7 +16,7 @@ use axum::{
     response::{Html, IntoResponse},
 };
 use jointlambda_runtime::{ChildReport, ValuesOf, backend::Timestamp, client::Status};
-use maud::{Markup, html};
+use maud::html;
 
 use serde::Deserialize;
 
@@ -54,7 +54,7 @@ pub(crate) async fn live(State(app): State<App>, Query(Of { key, shown }): Query
     })
 }
 
-fn view(app: &App, told: &Told, streams: &[StreamText]) -> Markup {
+fn view(app: &App, told: &Told, streams: &[StreamText]) -> maud::Html {
     let settings = app.runs.bill_settings();
     let bill =
         settings.map(|settings| crate::estimated_bill(app.runs.definition(), &told.report, now(), &settings));
@@ -78,7 +78,7 @@ fn view(app: &App, told: &Told, streams: &[StreamText]) -> Markup {
 }
 
 /// Links to the actions that are possible for the run.
-fn actions(app: &App, told: &Told) -> Markup {
+fn actions(app: &App, told: &Told) -> maud::Html {
     let report = &told.report;
     let is_running = report.status == Status::Running;
     let is_known = !report.is_of_another_version || app.runs.definition().lock.is_some();

@@ -1,6 +1,6 @@
 //! The streams on the page of a run.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The newest texts of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct CallText {
     pub done: bool,
 }
 
-pub(super) fn cards(streams: &[StreamText]) -> Markup {
+pub(super) fn cards(streams: &[StreamText]) -> Html {
     html! {
         @for StreamText { name, skipped, calls } in streams.iter().filter(|stream| !stream.calls.is_empty()) {
             section.card.stream aria-label={ "Stream " (name) } {

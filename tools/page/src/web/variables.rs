@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use jointlambda_runtime::Kept;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, value::RawValue};
 
 use crate::values::{indented, value};
@@ -35,7 +35,7 @@ impl Variables {
     }
 
     /// The field for a variable, with what was typed into it before.
-    pub(super) fn field(&self, step: &str, name: &str, kept: &Kept) -> Markup {
+    pub(super) fn field(&self, step: &str, name: &str, kept: &Kept) -> Html {
         let id = format!("{step}:{name}");
         let was = if let Kept::Value(json) = kept { indented(json) } else { String::new() };
         if serde_json::from_str::<&RawValue>(&was).is_err() {
@@ -55,7 +55,7 @@ impl Variables {
     }
 
     /// Keeps what was typed, in a form that does not show it.
-    pub(super) fn hidden(&self) -> Markup {
+    pub(super) fn hidden(&self) -> Html {
         html! { @for (field, text) in &self.0 { input type="hidden" name=(field) value=(text); } }
     }
 

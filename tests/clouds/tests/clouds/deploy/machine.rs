@@ -21,7 +21,7 @@ const QUICK: [(&str, &str); 5] = [
 ];
 
 /// Cargo would take our crates from an earlier commit as fresh, so only the builds of other people's crates stay.
-const RESET: &str = "rm -rf target/{,*/}{debug,release}/{.fingerprint,deps}/*{jointlambda,aliyun,orders}* \
+const RESET: &str = "rm -rf target/{,*/}{debug,release}/build/*{jointlambda,aliyun,orders}* \
     && python3 -m venv --clear python";
 
 pub(super) struct Machine {

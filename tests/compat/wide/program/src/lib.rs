@@ -1,5 +1,6 @@
 //! A fan-out that is too wide for a race and fails fast, and a branch that changes a shown variable.
 
+use jointlambda_test_features as _;
 pub use workflow::Tidy;
 
 /// The workflow and its function.
