@@ -152,7 +152,7 @@ impl Rewriter<'_> {
                 {
                     let text = name.to_string();
                     out.extend(
-                        quote_spanned!(name.span()=> ::jointlambda::private::one_of_batch(#text, #name).call),
+                        quote_spanned!(name.span()=> ::jointlambda::private::one_of_batch(#text, #name).call_with),
                     );
                 }
                 TokenTree::Group(group) => {
@@ -270,7 +270,7 @@ mod tests {
             orders_stream: Cell::default(),
         };
         let rewritten = |text: &str| rewriter.code(text.parse().unwrap(), Some(Place::Code)).to_string();
-        let call = ":: jointlambda :: private :: one_of_batch (\"f\" , f) . call";
+        let call = ":: jointlambda :: private :: one_of_batch (\"f\" , f) . call_with";
         for (written, calls) in [
             ("f(x).await", 1),
             ("join!(f(f(x).await), g(x))", 2),

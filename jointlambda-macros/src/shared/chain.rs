@@ -179,7 +179,7 @@ fn adapters(source: &Source, questions: &Questions) -> TokenStream {
                 where
                     R: ::core::future::Future<Output = ::std::vec::Vec<U>>,
                 {
-                    move |item| ::jointlambda::private::one_of_batch(#name, function).call(item)
+                    move |item| ::jointlambda::private::one_of_batch(#name, function).call_with(item)
                 }
             },
             None => quote!(fn #adapter<F>(function: F) -> F { function }),

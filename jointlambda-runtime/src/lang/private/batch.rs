@@ -42,7 +42,7 @@ where
 }
 
 /// A batch function, for a workflow function that is called directly. The value is passed to
-/// [`call`](OneOfBatch::call), and not here. By then its type is known, so that errors of rustc are about the
+/// [`call_with`](OneOfBatch::call_with), and not here. By then its type is known, so that errors of rustc are about the
 /// value.
 pub fn one_of_batch<T, U, R>(name: &'static str, function: fn(Vec<T>) -> R) -> OneOfBatch<T, R>
 where
@@ -62,12 +62,12 @@ impl<T, R> OneOfBatch<T, R> {
     ///
     /// # Panics
     /// If it does not return exactly one value.
-    pub fn call(self, item: T) -> OneCall<R> {
+    pub fn call_with(self, item: T) -> OneCall<R> {
         OneCall { name: self.name, outcomes: Box::pin((self.function)(vec![item])) }
     }
 }
 
-/// The future of [`OneOfBatch::call`].
+/// The future of [`OneOfBatch::call_with`].
 #[must_use = "futures do nothing unless you `.await` or poll them"]
 pub struct OneCall<R> {
     name: &'static str,
