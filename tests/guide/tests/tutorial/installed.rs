@@ -38,7 +38,7 @@ $ cargo build 2> messages && ! grep warning messages
 $ ls "$CARGO_TARGET_DIR"/debug/tea-shop-{server,aws}
 $ cargo run -- ui --help
 $ cargo test
-… 2 passed …
+… 3 passed …
 $ cargo jointlambda build --profile dev --out deploy && test -f deploy/server/schema.sql
 $ cargo tree --edges normal --no-default-features --features server,aws > crates && ! grep -E 'jointlambda-(cli|page)' crates
 $ cd ..
