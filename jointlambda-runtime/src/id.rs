@@ -310,9 +310,9 @@ impl RowKey {
         self.0.split('/').nth(1).is_some_and(|part| part.starts_with(STALLS))
     }
 
-    /// The row with the tags of a run, by its first incarnation.
-    pub(crate) fn tags(origin: &Incarnation) -> Self {
-        RowKey(format!("{origin}/g"))
+    /// A row with tags of a run, by its first incarnation. The digests of these tags begin with `prefix`.
+    pub(crate) fn tags(origin: &Incarnation, prefix: &str) -> Self {
+        RowKey(format!("{origin}/g{prefix}"))
     }
 
     /// The row with the times of the starts that have lost against this incarnation.

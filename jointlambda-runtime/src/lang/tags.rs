@@ -10,14 +10,14 @@ use std::{
 use super::{current::CurrentCall, glue_context::GlueContext};
 use crate::id::Digest;
 
-/// How many tags a run keeps.
+/// How many tags a start can give to its run, and a successor in a series inherits.
 pub const MAX_TAGS: usize = 32;
 /// The longest `name=value`, in bytes.
 pub const MAX_TAG_BYTES: usize = 256;
 
 /// Tags the run with `name=value`, so that lists can find it. Call it in the workflow function, or in a `#[function]`.
 ///
-/// The tag is stored before the next commit, and stays. A run keeps its first 32 tags. A tag of over 256 bytes is shown
+/// The tag is stored before the next commit, and stays. A tag of over 256 bytes is shown
 /// shortened, and a search for the whole tag finds it. In a direct call and in a batch function this does nothing.
 ///
 /// # Panics

@@ -1,6 +1,9 @@
 //! The tags of a run. They have a row of their own, which older releases never read, and which redrives and moves share.
+//!
+//! That row is the root of a tree. Once a row is full, further tags go into the 16 rows below it, by the next hexadecimal digit of
+//! their digest. So adding a tag reads few rows, however many tags the run has.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -10,7 +13,7 @@ use super::{rows::Rows, runs::Run};
 use crate::{
     backend::{Arrival, Row},
     backoff, codec,
-    error::Fault,
+    error::{Fault, StoreError},
     id::{Digest, Incarnation, RowKey},
     lang::tags::{MAX_TAGS, shortened},
     runtime::actor::Actor,
@@ -21,6 +24,10 @@ pub(crate) type Tags = BTreeSet<String>;
 
 /// The slot with the tags of the run before in a series. They leave the run all room for its own.
 const INHERITED: u32 = SLOTS;
+/// A row with this many tags is full. Readers rely on this number to find the rows below it, so it must never grow.
+const TAGS_PER_ROW: usize = 32;
+/// How many hexadecimal digits a digest has.
+const MAX_DEPTH: usize = 32;
 
 struct StoredTags {
     inherited: Tags,
@@ -40,20 +47,33 @@ impl StoredTags {
 impl<'r> Rows<'r> {
     /// Reads the tags of several runs, each given by its first incarnation.
     pub(crate) async fn tags(self, runs: &[Incarnation]) -> Result<Vec<Tags>, Fault> {
-        let rows = self.get_each(&runs.iter().map(RowKey::tags).collect::<Vec<_>>()).await?;
-        let each = rows.into_iter().map(StoredTags::of);
-        Ok(each.map(|stored| &stored.inherited | &stored.own).collect())
+        let mut all = vec![Tags::new(); runs.len()];
+        let mut level = Vec::from_iter((0..runs.len()).map(|run| (run, String::new())));
+
+        while !level.is_empty() {
+            let keys = Vec::from_iter(level.iter().map(|(run, prefix)| RowKey::tags(&runs[*run], prefix)));
+            let rows = self.get_each(&keys).await?;
+
+            for ((run, prefix), row) in std::mem::take(&mut level).into_iter().zip(rows) {
+                let StoredTags { inherited, own } = StoredTags::of(row);
+                if own.len() >= TAGS_PER_ROW {
+                    level.extend((0..16).map(|digit| (run, format!("{prefix}{digit:x}"))));
+                }
+                all[run].extend(inherited.into_iter().chain(own));
+            }
+        }
+        Ok(all)
     }
 
     /// The tags for the successor of a run in a series. If there are too many, those of earlier runs come first.
     pub(crate) async fn tags_to_inherit(self, actor: &Actor) -> Result<Tags, Fault> {
-        let StoredTags { inherited, own } = self.stored_tags(actor).await?;
+        let StoredTags { inherited, own } = self.stored_tags(actor, "").await?;
         Ok(inherited.into_iter().chain(own).take(MAX_TAGS).collect())
     }
 
     /// Gives such tags to a run that does not exist yet.
     pub(crate) async fn inherit_tags(self, actor: &Actor, tags: Tags) -> Result<(), Fault> {
-        Box::pin(self.put_tags(actor, INHERITED, &tags)).await
+        Box::pin(self.put_tags(actor, "", INHERITED, &tags)).await
     }
 
     /// Stores the tags that the actor's code has added. This comes before its commit, so that a crash loses none.
@@ -117,24 +137,39 @@ impl<'r> Rows<'r> {
 
     fn add_tags(self, actor: &'r Actor, wanted: Tags) -> BoxFuture<'r, Result<(), Fault>> {
         Box::pin(async move {
-            let StoredTags { inherited, own } = self.stored_tags(actor).await?;
-            let known = &inherited | &own;
-            let room = MAX_TAGS.saturating_sub(own.len());
-            let new: Tags = wanted.difference(&known).take(room).cloned().collect();
-            if new.len() < wanted.difference(&known).count() {
-                tracing::warn!(run = %actor.run, "dropped tags: a run has up to {MAX_TAGS}");
-            }
+            let mut pending = BTreeMap::from([(String::new(), wanted)]);
 
-            let slot = Digest::of(&codec::pack_row(&new)).short().max(INHERITED + 1);
-            self.put_tags(actor, slot, &new).await
+            while let Some((prefix, wanted)) = pending.pop_first() {
+                for tag in self.fill_tag_row(actor, &prefix, &wanted).await? {
+                    let mut below = Digest::of(tag.as_bytes()).to_string();
+                    below.truncate(prefix.len() + 1);
+                    pending.entry(below).or_default().insert(tag);
+                }
+            }
+            Ok(())
         })
     }
 
-    async fn stored_tags(self, actor: &Actor) -> Result<StoredTags, Fault> {
-        Ok(StoredTags::of(self.get_each(&[RowKey::tags(&actor.origin())]).await?.remove(0)))
+    /// Adds tags to one row. Returns those for which the row has no room.
+    async fn fill_tag_row(self, actor: &Actor, prefix: &str, wanted: &Tags) -> Result<Tags, Fault> {
+        let StoredTags { inherited, own } = self.stored_tags(actor, prefix).await?;
+        let missing = wanted - &(&inherited | &own);
+        let room = TAGS_PER_ROW.saturating_sub(own.len());
+        let new: Tags = missing.iter().take(room).cloned().collect();
+
+        let slot = Digest::of(&codec::pack_row(&new)).short().max(INHERITED + 1);
+        match self.put_tags(actor, prefix, slot, &new).await {
+            // Many branches have seen room at once.
+            Err(Fault::Store(StoreError::TooLarge { .. })) if prefix.len() < MAX_DEPTH => Ok(missing),
+            stored => stored.map(|()| &missing - &new),
+        }
     }
 
-    async fn put_tags(self, actor: &Actor, slot: u32, tags: &Tags) -> Result<(), Fault> {
+    async fn stored_tags(self, actor: &Actor, prefix: &str) -> Result<StoredTags, Fault> {
+        Ok(StoredTags::of(self.get_each(&[RowKey::tags(&actor.origin(), prefix)]).await?.remove(0)))
+    }
+
+    async fn put_tags(self, actor: &Actor, prefix: &str, slot: u32, tags: &Tags) -> Result<(), Fault> {
         if tags.is_empty() {
             return Ok(());
         }
@@ -145,11 +180,7 @@ impl<'r> Rows<'r> {
         self.index_tags(actor, tags).await?;
         let arrival =
             Arrival { value: codec::pack_row(tags), ..self.arrival(&actor.term, slot, Arrival::NEVER_FULL) };
-        match self.arrive(&RowKey::tags(&actor.origin()), &arrival).await {
-            // Many branches have seen room at once.
-            Err(Fault::Store(crate::error::StoreError::TooLarge { .. })) => Ok(()),
-            arrived => arrived.map(drop),
-        }
+        self.arrive(&RowKey::tags(&actor.origin(), prefix), &arrival).await.map(drop)
     }
 
     async fn index_tags(self, actor: &Actor, tags: &Tags) -> Result<(), Fault> {

@@ -88,3 +88,39 @@ mod tagging {
         assert_eq!(Vec::from_iter(found.iter().map(|run| &run.key)), ["b"]);
     }
 }
+
+mod many_tags {
+    use super::*;
+
+    jointlambda::workflow! {
+        const AWS: Cloud = Cloud::aws("us-east-1");
+
+        #[workflow]
+        async fn newsletter() {
+            mail(0, 20).await;
+            _ = join!(mail(10, 700), mail(600, 800));
+            mail(790, 801).await
+        }
+
+        #[function]
+        async fn mail(from: u32, to: u32) {
+            for customer in from..to {
+                jointlambda::tag("customer", customer);
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_run_keeps_all_its_tags_and_is_found_by_the_last() {
+        let harness = deploy::<Newsletter>(&Schedule::default());
+        harness.client.run("a", ()).await.unwrap();
+
+        let mut filter = Filter::default();
+        filter.tags.push("customer=800".to_owned());
+        let found = harness.client.find(&filter, 9).await.unwrap().runs;
+
+        let all =
+            std::collections::BTreeSet::from_iter((0..=800).map(|customer| format!("customer={customer}")));
+        assert_eq!(Vec::from_iter(found.iter().map(|run| &run.tags)), [&all]);
+    }
+}
