@@ -20,16 +20,17 @@ use serde::{
 };
 use thiserror::Error;
 
-pub use self::{numbers::numbers, parameters::Parameters, unknown::Unknown};
+pub(crate) use self::{
+    numbers::numbers,
+    unknown::ignores_all,
+    untyped::{Keys, Untyped},
+};
 use self::{
     parameters::Array,
     reader::{Pass, Reader, Rules},
     unknown::ONLY_DEFAULTS,
 };
-pub(crate) use self::{
-    unknown::ignores_all,
-    untyped::{Keys, Untyped},
-};
+pub use self::{parameters::Parameters, unknown::Unknown};
 use crate::id::Digest;
 
 /// Messages of serde quote the JSON.

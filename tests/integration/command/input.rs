@@ -73,11 +73,10 @@ fn json_of_the_wrong_type_is_one_line_that_says_where() {
 }
 
 #[test]
-fn an_unknown_key_and_too_long_a_number_get_a_warning() {
+fn an_unknown_key_gets_a_warning() {
     let input = r#"{"name": "me", "times": 1, "urgnet": 99999999999999999999}"#;
     let said = run(GREETER, &["run", "--input", input]).stderr;
     assert!(said.contains("warning: the input has `urgnet`"), "{said}");
-    assert!(said.contains("99999999999999999999 has more than 64 bits"), "{said}");
 }
 
 #[test]

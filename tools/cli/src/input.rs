@@ -2,7 +2,6 @@
 //! never the whole input.
 
 use std::{
-    collections::BTreeSet,
     fs,
     io::{self, Read},
     path::Path,
@@ -20,10 +19,6 @@ use super::exit::{Trouble, one_line, say};
 pub(super) const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How many bytes of the input a message shows on each side of a mistake.
 const NEAR_BYTES: usize = 24;
-/// How many warnings of one kind are shown.
-const MAX_WARNINGS: usize = 10;
-/// How many digits of a number are shown.
-const MAX_DIGITS: usize = 60;
 
 /// Reads the input that `--input` names: `-` is stdin, `@file` is a file, and JSON is the input itself.
 /// Anything else is the path of a file.
@@ -73,7 +68,6 @@ pub(super) fn parse<I: DeserializeOwned + Serialize>(
     let read = from_json::input(&text, parameters, Unknown::RefusedBesideDefaults)
         .map_err(|misfit| trouble(&misfit, &text, parameters))?;
     warn_of_ignored(&read.ignored);
-    warn_of_rounding(&text, &read.value);
     Ok(read.value)
 }
 
@@ -84,26 +78,6 @@ pub(super) fn warn_of_ignored(paths: &[String]) {
             one_line(path)
         ));
     }
-}
-
-/// Warns of each integer that `input` has only rounded: a float or a `serde_json::Value` holds no more than 64 bits.
-fn warn_of_rounding(text: &str, input: &impl Serialize) {
-    let long = long_integers(text);
-    let kept = if long.is_empty() { String::new() } else { serde_json::to_string(input).unwrap_or_default() };
-    for number in long.difference(&long_integers(&kept)).take(MAX_WARNINGS) {
-        let number = jointlambda_text::cut(number, MAX_DIGITS);
-        say(format_args!(
-            "warning: the input's number {number} has more than 64 bits, and was rounded: to keep it, use a text or an `i128`"
-        ));
-    }
-}
-
-/// The integers in JSON that do not fit into 64 bits.
-fn long_integers(json: &str) -> BTreeSet<&str> {
-    let is_long = |number: &&str| {
-        !number.contains(['.', 'e', 'E']) && number.parse::<u64>().is_err() && number.parse::<i64>().is_err()
-    };
-    from_json::numbers(json).filter(is_long).collect()
 }
 
 /// Says where a misfit is, and what to do about it.

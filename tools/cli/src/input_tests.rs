@@ -142,8 +142,26 @@ fn utf_16_is_read_in_both_orders() {
 }
 
 #[test]
-fn only_integers_over_64_bits_are_long() {
-    let json =
-        r#"[18446744073709551615, -9223372036854775809, "\" 99999999999999999999", 1.00000000000000000001]"#;
-    assert_eq!(Vec::from_iter(long_integers(json)), ["-9223372036854775809"]);
+fn an_integer_over_64_bits_is_refused_where_a_value_would_round_it() {
+    use serde_json::{Value, json};
+
+    #[derive(Debug, Deserialize, Serialize)]
+    struct Open {
+        #[serde(flatten)]
+        rest: Value,
+    }
+
+    for long in ["18446744073709551617", "-9223372036854775809"] {
+        let text = format!(r#"{{"price": 2.0, "id": {long}}}"#);
+        for said in [said::<Value>(&text, &["order"]), said::<Open>(&text, &["order"])] {
+            assert!(said.contains("at `id`: an integer over 64 bits would be rounded"), "{said}");
+        }
+
+        assert_eq!(parse::<i128>(long.as_bytes(), &["x"]).unwrap().to_string(), long);
+        assert_eq!(parse::<f64>(long.as_bytes(), &["x"]).unwrap(), long.parse::<f64>().unwrap());
+    }
+
+    let kept =
+        br#"[18446744073709551615, "99999999999999999999", 99999999999999999999.0, 200000000000000000000]"#;
+    assert_eq!(parse::<Value>(kept, &["x"]).unwrap(), json!([u64::MAX, "99999999999999999999", 1e20, 2e20]));
 }

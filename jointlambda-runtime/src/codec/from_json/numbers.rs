@@ -4,7 +4,7 @@
 const LARGEST_EXACT: f64 = (1_u64 << 53) as f64;
 
 /// The text of each number.
-pub fn numbers(json: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn numbers(json: &str) -> impl Iterator<Item = &str> {
     let (mut is_text, mut is_escaped) = (false, false);
     let words = json.split(move |c: char| {
         is_text ^= c == '"' && !is_escaped;
@@ -33,6 +33,24 @@ pub(super) fn whole_float(text: &str) -> Option<i64> {
 pub(super) fn rounded(json: &str) -> Vec<i64> {
     let mut all: Vec<_> =
         whole_floats(json).filter(|(text, _)| !is_integer(text)).map(|(_, value)| value).collect();
+    all.sort_unstable();
+    all
+}
+
+/// Whether a float is too large for an `i64`, so that it may have been written as an integer.
+pub(super) fn is_long(float: f64) -> bool {
+    float.abs() >= i64::MAX as f64
+}
+
+/// The bits of the floats that integers over 64 bits only round to. They are sorted. An integer that is just how a float prints, as
+/// JavaScript writes `1e20`, loses no digit.
+pub(super) fn rounded_long_integers(json: &str) -> Vec<u64> {
+    let long = numbers(json).filter(|text| {
+        !text.contains(['.', 'e', 'E']) && text.parse::<u64>().is_err() && text.parse::<i64>().is_err()
+    });
+    let rounded = long.filter_map(|text| text.parse::<f64>().ok().filter(|float| float.to_string() != text));
+
+    let mut all = Vec::from_iter(rounded.map(f64::to_bits));
     all.sort_unstable();
     all
 }

@@ -1,5 +1,5 @@
 //! An adapter between a type and serde_json. It takes `7.0` where the type asks for an integer, as OpenAPI does, bounds
-//! what is built, and refuses unknown fields.
+//! what is built, and refuses unknown fields, and integers that a `Value` would round.
 
 use std::{
     any::type_name,
@@ -35,6 +35,7 @@ pub(super) struct Rules {
 pub(super) struct Pass<'j> {
     json: &'j str,
     rounded: OnceCell<Vec<i64>>,
+    rounded_long: OnceCell<Vec<u64>>,
     values_left: Cell<usize>,
     unknown: Unknown,
     /// The fields of the innermost object so far.
@@ -61,6 +62,7 @@ impl<'j> Pass<'j> {
         Pass {
             json,
             rounded: OnceCell::new(),
+            rounded_long: OnceCell::new(),
             values_left: Cell::new(most_values),
             unknown,
             counts: Cell::default(),
@@ -114,6 +116,12 @@ impl<'j> Pass<'j> {
         };
         numbers::integer(float).filter(is_exact)
     }
+
+    /// Whether a float was written as an integer over 64 bits, and has lost digits.
+    fn has_lost_digits(&self, float: f64) -> bool {
+        let rounded = || self.rounded_long.get_or_init(|| numbers::rounded_long_integers(self.json));
+        numbers::is_long(float) && rounded().binary_search(&float.to_bits()).is_ok()
+    }
 }
 
 /// What a visitor asks for.
@@ -122,6 +130,8 @@ enum Wants {
     Integer,
     /// Anything, to read it again as some type.
     Buffer,
+    /// Anything, with each number as it is written.
+    Any,
     /// A struct with these fields.
     Struct(&'static [&'static str]),
     Other,
@@ -173,7 +183,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reader<'_, D> {
         self.inner.deserialize_any(Reader::wanting(
             visitor,
             self.pass,
-            if is_buffer { Wants::Buffer } else { Wants::Other },
+            if is_buffer { Wants::Buffer } else { Wants::Any },
         ))
     }
 
@@ -229,6 +239,12 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Reader<'_, V> {
     );
 
     fn visit_f64<E: de::Error>(self, float: f64) -> Result<V::Value, E> {
+        if matches!(self.wants, Wants::Any | Wants::Buffer) && self.pass.has_lost_digits(float) {
+            return Err(E::custom(
+                "an integer over 64 bits would be rounded: write it as a text, or with `.0` as a float",
+            ));
+        }
+
         let integer =
             matches!(self.wants, Wants::Integer | Wants::Buffer).then(|| self.pass.integer(float)).flatten();
         match integer.filter(|_| self.wants == Wants::Integer || self.pass.converts_next_buffered()) {
