@@ -155,12 +155,49 @@ impl Editor<'_> {
                     ));
                 }
                 let (_, value) = vars.iter_mut().find(|(own, _)| *own == index).expect("it was found there");
-                let (made, new) = set(&loaded(value), of.recode)?;
+                let old = loaded(value);
+                let (made, new) = set(&old, of.recode)?;
+                let has_changed = new != old;
                 *value = Value::Inline(new);
+
+                if has_changed && let Some(copy) = self.stale_copy(name, &old, &branch, left) {
+                    return Err(format!(
+                        "the argument `{copy}` may be a copy of `{name}`, and its call would still get the old value: set `{copy}` too, \
+                         to the value that the call should get"
+                    ));
+                }
                 Ok(made)
             }
             _ => unreachable!("only steps have values"),
         }
+    }
+
+    /// An argument that has the name or the old value of a variable, and that this repair leaves as it is. `holder` is the branch that
+    /// holds the variable.
+    fn stale_copy(&self, name: &str, old: &Bytes, holder: &[u32], left: &mut Continuation) -> Option<String> {
+        let name = name.split('#').next();
+        let is_ended = |step: &EditableStep<'_>| {
+            self.repair.outcomes().any(|edit| step.is_named(self.runtime, &edit.name))
+        };
+        let pending = steps(self.around, left)
+            .into_iter()
+            .filter(|step| step.branch.starts_with(holder) && !is_ended(step));
+
+        Vec::from_iter(pending.map(EditableStep::without_variables)).into_iter().find_map(|step| {
+            let Continuation::Call(call) = part_of(left, &step.branch) else { return None };
+            let values = convert::items(call.args.bytes()?).unwrap_or_default();
+
+            let mut all = arguments(self.runtime, step.node).into_iter().zip(values);
+            let copy = all.find(|(label, value)| {
+                (label.rsplit("::").next() == name || value == old) && !self.sets(label)
+            });
+            copy.map(|(label, _)| label)
+        })
+    }
+
+    /// Whether this repair sets the value with this label, or a part of it.
+    fn sets(&self, label: &str) -> bool {
+        self.repair.edits.iter().any(|edit| Path::split(&edit.name).is_some_and(|(own, _)| own == label))
     }
 
     /// The one place with this name, and the title of a step that sees it.
@@ -211,15 +248,14 @@ impl Editor<'_> {
                 "the branches share `{name}`, so it changes for all of them, and for the code after them"
             ));
         }
-        let is_set = |label: &str| {
-            self.repair.edits.iter().any(|edit| Path::split(&edit.name).is_some_and(|(own, _)| own == label))
-        };
-        let namesakes = names
-            .iter()
-            .filter(|label| label.rsplit("::").next() == name.rsplit("::").next() && !is_set(label));
-        warnings.extend(namesakes.map(|label| {
-            format!("`{label}` keeps its value: an argument is a copy that was made before its call")
-        }));
+        if let Slot::Argument(..) = place.1 {
+            let namesakes = names
+                .iter()
+                .filter(|label| label.rsplit("::").next() == name.rsplit("::").next() && !self.sets(label));
+            warnings.extend(namesakes.map(|label| {
+                format!("`{label}` keeps its value: an argument is a copy that was made before its call")
+            }));
+        }
         Ok((place, step.title(runtime)))
     }
 

@@ -131,6 +131,15 @@ shop!(polls {
     }
 });
 
+shop!(renamed {
+    #[workflow(lock = "empty.lock")]
+    pub(crate) async fn run(zip: String) -> Result<String, String> {
+        let home = address(&zip);
+        let label = ship(home.clone()).await?;
+        Ok(format!("{label} {}", home.zip))
+    }
+});
+
 fn fix() -> Repair {
     Repair::because("ticket 812").by("ada").set("ship::address.zip", "10115")
 }
@@ -160,6 +169,36 @@ fn an_ended_run_continues_with_a_new_argument_and_a_new_variable_once() {
             assert!(world.repair(0, &fix()).await.unwrap_err().contains("fork it"));
         });
     }
+}
+
+#[test]
+fn a_variable_is_not_set_without_its_copy_in_a_pending_call() {
+    World::run(&released!(order), async |world| {
+        world.start(0, "1011".to_owned()).await;
+        assert!(world.outcome().await.contains("unknown zip code"));
+
+        let why = world.repair(0, &Repair::because("typo").set("address.zip", "10115")).await.unwrap_err();
+        assert!(why.contains("set `ship::address` too"), "{why}");
+
+        let done = world.repair(0, &fix().set("address.zip", "10115")).await.unwrap();
+        assert!(done.warnings.is_empty(), "{done:?}");
+        assert_eq!(world.outcome().await, "10115 1999 10115");
+    });
+}
+
+#[test]
+fn a_copy_with_another_name_is_refused_unless_its_call_gets_a_result() {
+    World::run(&released!(renamed), async |world| {
+        world.start(0, "1011".to_owned()).await;
+        assert!(world.outcome().await.contains("unknown zip code"));
+
+        let repair = Repair::because("typo").set("home.zip", "10115");
+        let why = world.repair(0, &repair).await.unwrap_err();
+        assert!(why.contains("`ship::address` may be a copy of `home`"), "{why}");
+
+        world.repair(0, &repair.give("ship", Ok::<_, ()>(7))).await.unwrap();
+        assert_eq!(world.outcome().await, "7 10115");
+    });
 }
 
 #[test]
