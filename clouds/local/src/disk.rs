@@ -27,6 +27,7 @@ use tokio::{
     sync::{Notify, oneshot},
 };
 
+pub use self::rewrite::has_purged_values;
 use super::{
     config::OpenError,
     format,
@@ -153,7 +154,7 @@ impl Disk {
             shared,
             writer: Mutex::new(Some(writer)),
             directory: directory.to_owned(),
-            has_purged: AtomicBool::new(false),
+            has_purged: AtomicBool::new(has_purged_values(directory)),
         })
     }
 
@@ -241,6 +242,13 @@ impl Disk {
 
     /// Writes what waits, and then closes the file. Refuses later operations.
     pub(super) fn close(&self) {
+        if let Err(error) = self.try_close() {
+            tracing::warn!(%error, "failed to rewrite {STORE_FILE} after a purge; the next process that opens it will retry");
+        }
+    }
+
+    /// Like [`close`](Self::close). Fails if purged values stay in the file.
+    pub(super) fn try_close(&self) -> Result<(), StoreError> {
         lock(&self.shared.inbox).closed = true;
         self.shared.arrived.notify_one();
         if let Some(writer) = lock(&self.writer).take() {
@@ -249,21 +257,18 @@ impl Disk {
         }
 
         let database = self.shared.database.write().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(database) = database.filter(|_| self.has_purged.load(Relaxed)) {
-            let rewritten =
-                undamaged(|| rewrite::rewrite(&database, &self.directory).map_err(|error| error.to_string()));
-            if let Err(why) = rewritten.flatten() {
-                tracing::warn!(
-                    why,
-                    "failed to rewrite {STORE_FILE}, so purged values may still be readable in that file"
-                );
-            }
-        }
+        let Some(database) = database.filter(|_| self.has_purged.load(Relaxed)) else { return Ok(()) };
+        let rewrite = || rewrite::rewrite(&database, &self.directory).map_err(|error| error.to_string());
+        undamaged(rewrite).flatten().map_err(StoreError::Unavailable)
     }
 
     /// Has the file rewritten when the store is closed.
-    pub(super) fn note_purge(&self) {
-        self.has_purged.store(true, Relaxed);
+    pub(super) fn note_purge(&self) -> Result<(), StoreError> {
+        if !self.has_purged.load(Relaxed) {
+            rewrite::request(&self.directory).map_err(|error| StoreError::Unavailable(error.to_string()))?;
+            self.has_purged.store(true, Relaxed);
+        }
+        Ok(())
     }
 }
 

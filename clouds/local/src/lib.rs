@@ -55,7 +55,7 @@ pub use self::{
         DEFAULT_QUEUE_LENGTH, Distances, FunctionConfig, OpenError, QueueMode, Storage,
     },
     cost::{Cost, CostItem},
-    disk::{MAX_GROUP, MAX_WAITING_WRITES, STORE_FILE, is_reading_store},
+    disk::{MAX_GROUP, MAX_WAITING_WRITES, STORE_FILE, has_purged_values, is_reading_store},
     function::MAX_FUNCTIONS,
     meter::{CloudUsage, Usage},
     profile::{Profile, UnknownProfile},
@@ -365,6 +365,17 @@ impl LocalClouds {
         self.clouds.close();
         self.clouds.idle().await;
         self.detach();
+    }
+
+    /// Closes the store on disk at once. After a purge, this rewrites its file.
+    ///
+    /// # Errors
+    /// The rewrite has failed, so purged values are still in the file.
+    pub fn close_store(&self) -> Result<(), StoreError> {
+        match self.clouds.list.first() {
+            Some(LocalCloud { store: Store::Disk { disk, .. }, .. }) => disk.try_close(),
+            _ => Ok(()),
+        }
     }
 
     /// Breaks a reference cycle: handlers hold backends, and backends hold the clouds.

@@ -199,7 +199,7 @@ impl Store {
             Store::Memory { table, .. } => table.purge(run, inc),
             Store::Disk { disk, cloud } => {
                 let run = run.clone();
-                disk.note_purge();
+                disk.note_purge()?;
                 disk.write(*cloud, move |tables| tables.purge(&run, inc)).await?;
             }
         }

@@ -171,6 +171,10 @@ pub(super) fn bulk(action: &Action, matches: &ArgMatches, cli: &Cli) -> Result<E
         (outcome.refused, outcome.repairs) = runtime
             .block_on(at.ask(cli, repair::use_of(mode), apply))?
             .map_err(|error| Trouble::of(&error))?;
+        if let Action::Purge(RepairMode::Apply) = action {
+            runtime.block_on(at.finish_purge(cli))?;
+        }
+
         let repeated = outcome.repairs.iter().filter(|one| one.is_repeated).count();
         outcome.changed = keys.len() - outcome.refused.len() - repeated;
         outcome

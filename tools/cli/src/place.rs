@@ -98,6 +98,32 @@ impl At {
         }
     }
 
+    /// Makes sure that a purge has left no values in the file of a store.
+    pub(super) async fn finish_purge(&self, cli: &Cli) -> Result<(), Trouble> {
+        let Some(store) = &self.store else { return Ok(()) };
+
+        for owner in self.owners(cli) {
+            let folder = folder_of(cli, owner, store);
+            if !jointlambda_local::has_purged_values(&folder) {
+                continue;
+            }
+
+            let file = folder.join(STORE_FILE).display().to_string();
+            match self.open(cli, owner, Use::Change).await? {
+                Place::Embedded(clouds) => clouds.clouds().close_store().map_err(|error| {
+                    Trouble::new(format!(
+                        "failed to rewrite {file}, so purged values are still readable in it: {error}"
+                    ))
+                    .hint("the folder needs room for a copy of that file; then repeat this command")
+                })?,
+                Place::Elsewhere(_) => crate::exit::say(format!(
+                    "note: the purged values leave {file} when the process that has it open ends"
+                )),
+            }
+        }
+        Ok(())
+    }
+
     /// The workflows whose stores may have runs of this one: at least one.
     pub(super) fn owners(&self, cli: &Cli) -> Vec<AnyWorkflow> {
         let exists = |owner: &AnyWorkflow| {

@@ -58,6 +58,7 @@ pub(super) fn reset(args: &ResetArgs, cli: &Cli) -> Result<ExitCode, Trouble> {
 pub(super) fn purge(series: &StoredRun, cli: &Cli) -> Result<ExitCode, Trouble> {
     let purge = async |client: &Client| Ok(client.series(series.key()).purge().await);
     let reached = runtime()?.block_on(series.at.ask(cli, Use::Change, purge))?;
+    runtime()?.block_on(series.at.finish_purge(cli))?;
     let count = reached.map_err(|error| Trouble::of(&error))?.map_err(|error| Trouble::of(&error))?;
 
     let key = typable(series.key());

@@ -13,6 +13,20 @@ use crate::{
     layout::{self, Names},
 };
 
+/// This empty file exists from a purge until the rewrite. So a later process makes up for a rewrite that failed or was interrupted.
+const PURGED_FILE: &str = "store.redb.purged";
+
+/// Whether the file of the store in `directory` may still hold values that were purged.
+pub fn has_purged_values(directory: &Path) -> bool {
+    directory.join(PURGED_FILE).exists()
+}
+
+/// Records durably that the file in `directory` needs a rewrite.
+pub(super) fn request(directory: &Path) -> io::Result<()> {
+    fs::File::create(directory.join(PURGED_FILE))?;
+    sync_directory(directory)
+}
+
 /// Replaces the file in `directory` by a copy of `database`, which still has that file locked. A crash leaves the old file.
 pub(super) fn rewrite(database: &Database, directory: &Path) -> Result<(), Box<dyn Error>> {
     let path = directory.join(STORE_FILE);
@@ -38,7 +52,11 @@ pub(super) fn rewrite(database: &Database, directory: &Path) -> Result<(), Box<d
 
     new.as_file().sync_all()?;
     new.persist(&path)?;
-    Ok(sync_directory(directory)?)
+    sync_directory(directory)?;
+
+    // If this fails, the file is only rewritten once more.
+    _ = fs::remove_file(directory.join(PURGED_FILE));
+    Ok(())
 }
 
 /// Whether `path` still names the file that this process has opened. Another process may have rewritten the store just before this
