@@ -171,7 +171,17 @@ impl DeploymentId {
         if self == ours {
             return format!("in an earlier database, which `moved_from` names: {remedy}");
         }
-        format!("of another deployment of the workflow ({self}, this one is {ours}): {remedy}")
+        format!(
+            "of another version of the workflow ({}, this one is {}): {remedy}",
+            self.short(),
+            ours.short()
+        )
+    }
+
+    /// The first 8 digits, by which all commands and the names of functions identify a version.
+    #[doc(hidden)]
+    pub fn short(self) -> String {
+        format!("{:.8}", self.to_string())
     }
 
     /// Parses the 16 hexadecimal digits that a part of the run index begins with.
@@ -392,6 +402,16 @@ impl RowKey {
         RowKey::cell(&Digest::of(format!("pruned {deployment}").as_bytes()), 0, 0)
     }
 
+    /// The mark that a client has used a deployment on a day. It has the same form.
+    pub(crate) fn used(deployment: DeploymentId, day: u32) -> Self {
+        RowKey::cell(&Digest::of(format!("used {deployment}").as_bytes()), day, 0)
+    }
+
+    /// A row in the log of the clouds that have missed a release of a deployment. It has the same form.
+    pub(crate) fn behind(deployment: DeploymentId, position: u32) -> Self {
+        RowKey::cell(&Digest::of(format!("behind {deployment}").as_bytes()), 0, position)
+    }
+
     /// Whether this is a version or an anchor of a cell. Such a row may have to outlive every run.
     #[doc(hidden)]
     pub fn is_of_cell(&self) -> bool {
@@ -474,12 +494,16 @@ impl ObjectKey {
         ObjectKey(format!("{of}.result/{digest}"))
     }
 
-    /// The object that keeps an event which has started no run. It belongs to no run, and stays until its store removes it.
+    /// The object that keeps an event which has started no run. It belongs to no run, and a bucket keeps it until an operator deletes it.
     pub(crate) fn kept_event(workflow: &str, digest: &Digest) -> Self {
-        ObjectKey(format!("kept-events/{workflow}/{digest}.json"))
+        ObjectKey(format!("{}{digest}.json", Self::prefix_of_kept_events(workflow)))
     }
 
-    /// The object which says that an event has a run or is kept. It stays like one that keeps an event.
+    pub(crate) fn prefix_of_kept_events(workflow: &str) -> String {
+        format!("kept-events/{workflow}/")
+    }
+
+    /// The object which says that an event has a run or is kept. It expires like the objects of runs.
     pub(crate) fn settled_event(deployment: DeploymentId, digest: &Digest) -> Self {
         ObjectKey(format!("tried-events/{deployment}/{digest}.settled"))
     }
@@ -619,6 +643,23 @@ impl Birth {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_objects_expire_except_kept_events() {
+        let prefixes = jointlambda_providers::deployed::EXPIRING_PREFIXES;
+        let expires = |key: ObjectKey| prefixes.iter().any(|prefix| key.as_str().starts_with(prefix));
+        let digest = Digest::of(b"content");
+
+        for started_at in 0..200 {
+            let of = Incarnation::of(&RunId::derive("w", "key"), started_at);
+            assert!(
+                expires(ObjectKey::new(&of, &digest)) && expires(ObjectKey::result(&of, &digest)),
+                "{of}"
+            );
+        }
+        assert!(expires(ObjectKey::settled_event(DeploymentId(7), &digest)));
+        assert!(!expires(ObjectKey::kept_event("w", &digest)));
+    }
 
     #[test]
     fn a_run_id_reads_back_what_it_writes() {

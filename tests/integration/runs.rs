@@ -1,6 +1,7 @@
 //! Children, messages, shown state, schedules, the HTTP API and what runs share, on the embedded clouds.
 
 mod addressed;
+mod behind;
 mod bursts;
 mod children;
 mod client_in_function;

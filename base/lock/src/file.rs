@@ -45,7 +45,7 @@ pub enum Error {
     Stale,
     /// An earlier release has recorded too little about the subroutines of the current definition.
     #[error(
-        "an earlier release of jointlambda has recorded the version {version} without the calls of its subroutines, so after this edit \
+        "an earlier release of jointlambda has recorded the definition {version} without the calls of its subroutines, so after this edit \
          a run at `{step}` might skip or repeat a step: restore the source of {version}, as with `git stash`, run `lock` with this \
          release, and then make the edit again"
     )]
@@ -61,7 +61,7 @@ pub enum Error {
     )]
     SameSource,
     /// An `#[upgrade]` function or `--forget` names a hash that is not there.
-    #[error("the lock file has no other version `{}`: name one that `lock` lists", .0.escape_debug())]
+    #[error("the lock file has no other definition `{}`: name one that `lock` lists", .0.escape_debug())]
     Unknown(String),
     /// An `#[upgrade]` function translates something that does not exist.
     #[error(
@@ -185,13 +185,16 @@ impl FromStr for File {
         })?;
         for version in &file.versions {
             if version.checksum != version.sum() {
-                return Err(Error::Damaged(format!("the version {} was changed or cut off", version.hash)));
+                return Err(Error::Damaged(format!(
+                    "the definition {} was changed or cut off",
+                    version.hash
+                )));
             }
             version.check().map_err(Error::Damaged)?;
         }
         match file.position(file.current) {
             Some(_) => Ok(file),
-            None => Err(Error::Damaged(format!("its current version {} is missing", file.current))),
+            None => Err(Error::Damaged(format!("its current definition {} is missing", file.current))),
         }
     }
 }

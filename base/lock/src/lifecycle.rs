@@ -20,7 +20,7 @@ impl File {
         match self.position(added_by).or(heir) {
             None if self.versions.iter().any(Version::translates_compensations) => Err(Refusal {
                 why: format!(
-                    "a compensation is from the version {added_by}, which the lock file does not have"
+                    "a compensation is from the definition {added_by}, which the lock file does not have"
                 ),
                 help: "restore it there".to_owned(),
             }),

@@ -183,12 +183,16 @@ pub const CALLBACKS: &str = "public-callbacks";
 pub const CALLBACKS_MEMORY_MB: u32 = 256;
 /// Its timeout, in seconds.
 pub const CALLBACKS_TIMEOUT_S: u64 = 30;
+/// The prefixes of the objects that expire in a workflow's bucket. The keys of a run's objects begin with its id, in hexadecimal
+/// digits. Any other object stays, such as a bad event that waits for an operator.
+pub const EXPIRING_PREFIXES: [&str; 17] =
+    ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "a", "b", "c", "d", "e", "f", "tried-events/"];
 /// The argument that makes a deployed program describe its deployment. Two optional arguments may follow. The
 /// first says where the workflow's clouds are: a JSON object with the settings of each. The second is the
 /// [`Placement`], as JSON.
 pub const DESCRIBE: &str = "--describe";
 
-/// The argument that makes a deployed program say why earlier deployments must stay. A JSON list of those follows. The
+/// The argument that makes a deployed program say what still needs earlier versions. A JSON list of those follows. The
 /// settings come on stdin.
 pub const OPEN_RUNS: &str = "--open-runs";
 /// The variable with the [`Placement`] of a deployed program, as JSON.
@@ -271,3 +275,6 @@ pub const LOCK_FOLDER: &str = "JOINTLAMBDA_LOCK_FOLDER";
 pub const LISTEN_ADDRESS: &str = "JOINTLAMBDA_LISTEN_ADDRESS";
 /// The variable with the token of the web UI, with which `cargo jointlambda dev` keeps the URL across restarts.
 pub const UI_TOKEN: &str = "JOINTLAMBDA_UI_TOKEN";
+/// The variable with the names of the clouds that have missed a release, separated by commas. A function invokes nothing on these
+/// clouds, because they still have the earlier code. A name may be that of a cloud which only another workflow has.
+pub const BEHIND: &str = "JOINTLAMBDA_BEHIND";

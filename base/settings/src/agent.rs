@@ -4,8 +4,9 @@
 //! process reaches the accounts. Each request is a line of JSON on the agent's stdin. Each response is a line on its stdout:
 //! [`RESPONSE`], and then a `Result<T, String>` as JSON.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::SystemTime};
 
+use jointlambda_providers::Provider;
 use serde::{Deserialize, Serialize};
 
 use crate::description::Pruned;
@@ -22,14 +23,20 @@ pub const RESPONSE: &str = "jointlambda-agent: ";
 pub enum Request {
     /// Returns the [`Description`](crate::description::Description) of the first workflow, without reading the settings.
     Describe,
-    /// Returns an [`AccountReport`] for each region.
-    CheckAccounts,
+    /// Returns an [`AccountReport`] for each region, except those of the clouds with these names.
+    CheckAccounts(Vec<String>),
     /// Returns the name of a cloud whose table exists, if there is one.
     FindStore,
-    /// Returns what the functions of this version cannot reach, as sentences.
-    CheckFunctions,
+    /// Returns what the functions of this version cannot reach, as sentences. The clouds with these names are left out.
+    CheckFunctions(Vec<String>),
     /// Returns a [`Use`] for each of these versions.
     FindUses(Vec<Version>),
+    /// Turns off the schedule of a workflow in the table of a version, so that no version starts its runs any more.
+    StopSchedule(Pruned, String),
+    /// Returns how many events wait in a queue. `None` if its provider cannot say.
+    CountEvents(Queue),
+    /// Tells the clients and the sweepers of a version which clouds must get no new work, because they have missed a release.
+    SetBehind(Pruned, Vec<String>),
 
     /// Creates the state bucket.
     CreateBucket,
@@ -71,10 +78,34 @@ pub fn saved_copy(mirrored: &std::path::Path) -> PathBuf {
 pub struct AccountReport {
     /// The provider and the region, for people.
     pub place: String,
-    /// The ARN of the user or role whose credentials the agent has.
-    pub identity: Option<String>,
+    /// The names of the clouds in that region.
+    pub clouds: Vec<String>,
+    /// Whose credentials the agent has.
+    pub identity: Option<Identity>,
     /// What would make a deployment fail, each with its remedy.
     pub problems: Vec<String>,
+}
+
+/// The owner of credentials.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Identity {
+    /// The provider of the account.
+    pub provider: Provider,
+    /// The number of the account.
+    pub account: String,
+    /// The ARN of the user or role.
+    pub arn: String,
+}
+
+/// The queue in which the events of a workflow wait.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Queue {
+    /// Its provider.
+    pub provider: Provider,
+    /// Its region.
+    pub region: String,
+    /// Its name.
+    pub name: String,
 }
 
 /// A deployed version.
@@ -82,9 +113,19 @@ pub struct AccountReport {
 pub struct Version {
     /// Where its runs are.
     pub place: Pruned,
-    /// With this time, in milliseconds since the epoch, the agent reads all runs. It then also looks for runs that can be
-    /// redriven, and for runs that were started later.
-    pub started_after: Option<u64>,
+    /// How thoroughly to look for what needs it.
+    pub search: Search,
+}
+
+/// How thoroughly to look for runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Search {
+    /// Reads only the index of open runs, and changes nothing.
+    OpenRuns,
+    /// Also reads all ended runs, and changes nothing.
+    AllRuns,
+    /// Like `AllRuns`. Unless a run is open, it also warns the clients of the version that its functions may go.
+    BeforeRemoval,
 }
 
 /// What still needs a version.
@@ -97,8 +138,21 @@ pub struct Use {
     pub missing_in_lock: Option<String>,
     /// The key of a run that has ended, and can be redriven.
     pub failed_run: Option<String>,
-    /// The key of a run that was started after [`Version::started_after`].
-    pub recent_run: Option<String>,
-    /// Whether the version starts the runs of a schedule.
-    pub has_schedule: bool,
+    /// The key of a run that has migrated, and may have sent tickets with this version's own URL for signals.
+    pub run_with_tickets: Option<String>,
+    /// When a client has last started a run on the version, as far as the store knows.
+    pub last_start: Option<SystemTime>,
+    /// The workflow whose scheduled runs the version starts.
+    pub schedule: Option<String>,
+    /// Whether workers of the version run, and so need its functions.
+    pub has_workers: bool,
+}
+
+/// What a binary for a cloud prints when `build --prune` asks it about some versions.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Uses {
+    /// Why the binary's own version is not in place. Until it is, the earlier versions may start runs.
+    pub absence: Option<String>,
+    /// What needs each of the versions.
+    pub each: Vec<Use>,
 }

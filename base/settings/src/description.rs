@@ -23,7 +23,7 @@ pub struct Description {
     pub functions: Vec<Function>,
     /// The function that sweeps runs whose events were lost; one on each cloud.
     pub sweeper: OwnFunction,
-    /// The function for signals, under a name with the version. Only a version that an earlier release has deployed still has
+    /// The function for signals, under a name with the version. Only the file for Serverless Devs has
     /// such a function. `None` if the workflow has no public URL for signals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub callbacks: Option<OwnFunction>,
@@ -68,6 +68,12 @@ pub struct Description {
     /// Set if the workflow's lock file needs attention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<Lock>,
+    /// The hash of the workflow as its source declares it, which is the hash in its lock file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_hash: Option<String>,
+    /// The hashes of the versions in its lock file. `None` if the workflow has no lock file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked: Option<Vec<String>>,
     /// What the loss of each cloud does to its runs. It is empty for a deployment on one cloud.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
@@ -93,7 +99,7 @@ pub struct Lock {
     pub first: Result<String, String>,
 }
 
-/// An earlier deployment that `build --prune` would remove.
+/// Where the runs of a deployed version are.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Pruned {
     /// The name of its folder.
@@ -113,44 +119,6 @@ pub struct Pruned {
     /// Whether it has a URL for signals of its own, which goes with it.
     #[serde(default)]
     pub has_own_url: bool,
-}
-
-/// Why earlier deployments must stay.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Obstacle {
-    /// A run needs one of them.
-    OpenRun {
-        /// The name of that deployment's folder.
-        name: String,
-        /// The key of the run.
-        key: String,
-    },
-    /// One of them still starts the runs of a schedule.
-    Schedule {
-        /// The name of that deployment's folder.
-        name: String,
-        /// The workflow.
-        workflow: String,
-    },
-    /// Workers of one of them still run, and would start runs that need its functions.
-    Workers {
-        /// The name of that deployment's folder.
-        name: String,
-    },
-    /// The current deployment is not in place, so the earlier ones may still start runs.
-    NotDeployed {
-        /// The workflow.
-        workflow: String,
-        /// What a cloud has said.
-        why: String,
-    },
-    /// A run has moved, and may have sent tickets with the public URL of an earlier deployment.
-    Tickets {
-        /// The workflow.
-        workflow: String,
-        /// The key of the run.
-        key: String,
-    },
 }
 
 /// An application.

@@ -1,6 +1,6 @@
 //! `[events.NAME]`: where the events come from that start a workflow.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{FILE, File, Mistake};
@@ -21,7 +21,8 @@ pub struct EventSection {
 }
 
 /// Where events come from.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum EventSource {
     /// New objects in a bucket of S3 or OSS.
     Bucket {

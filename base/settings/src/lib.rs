@@ -1,4 +1,4 @@
-//! `jointlambda.toml`: where each cloud of a workflow is. `cargo jointlambda build` writes the file, clients
+//! `jointlambda.toml`: where each cloud of a workflow is. `cargo jointlambda init` writes the file, clients
 //! read it, and functions get the same settings from their environment. It holds no secrets.
 //!
 //! Everything reads settings through this crate, so each mistake has one message. The [`description`] that a
@@ -17,6 +17,7 @@ mod placement;
 mod policy;
 pub mod quorum;
 mod resolve;
+pub mod stage;
 mod state;
 mod workflow;
 
@@ -134,6 +135,9 @@ pub struct File {
     /// Settings of single workflows, by their names. [`for_workflow`] applies them.
     #[serde(default)]
     pub workflows: BTreeMap<String, WorkflowSection>,
+    /// In the file of a [`stage`]: the options of the package's settings that the stage does not inherit.
+    #[serde(default)]
+    pub without: Vec<String>,
 }
 
 /// The container image of functions with `image` or `python`, and of workers.

@@ -29,7 +29,7 @@ pub struct Options {
     pub credentials_s: u64,
     /// The region in signatures, in ARNs and in the functions' environment.
     pub region: String,
-    /// The account in ARNs and in the functions' environment.
+    /// The account in ARNs and in the functions' environment. It also owns all buckets.
     pub account_id: String,
     /// Whether OSS accepts V1 signatures, as it does for accounts from before 2025.
     pub oss_v1: bool,

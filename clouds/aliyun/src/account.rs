@@ -67,6 +67,11 @@ async fn check(settings: CloudSettings) -> Account {
     }
 }
 
+/// Whose the credentials are. This needs no permission (`GetCallerIdentity` in the API reference of STS).
+pub(super) async fn identity(settings: &CloudSettings) -> Result<Identity, String> {
+    Asker::new(settings)?.identity().await
+}
+
 async fn missing_roles(settings: CloudSettings, features: Features) -> Vec<String> {
     // `check` reports why there is no key.
     let Ok(asker) = Asker::new(&settings) else { return Vec::new() };

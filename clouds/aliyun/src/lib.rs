@@ -40,6 +40,7 @@ pub const PLATFORM: Platform = Platform {
     locate: None,
     prepare: None,
     ask: Some(ask),
+    count_events: None,
 };
 
 /// A cloud on Alibaba Cloud, with the credentials and endpoints of the environment. It does not connect yet.

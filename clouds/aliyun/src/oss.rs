@@ -25,7 +25,7 @@ use jointlambda_runtime::{
 };
 
 /// How many objects one listing returns.
-const LISTED: u32 = 1_000;
+const LISTED: usize = 1_000;
 /// How many listings one removal makes at most. Further objects are removed by age.
 const MAX_LISTINGS: usize = 1_000;
 /// The longest error answer, in bytes.
@@ -105,6 +105,31 @@ impl Objects {
         }
     }
 
+    /// The first keys with a prefix, and whether more follow.
+    async fn list_page(&self, prefix: &str, most: usize) -> Result<(Vec<String>, bool), StoreError> {
+        let query = vec![
+            ("list-type".to_owned(), Some("2".to_owned())),
+            ("max-keys".to_owned(), Some(most.to_string())),
+            ("prefix".to_owned(), Some(prefix.to_owned())),
+        ];
+        let answer = self.ask(Method::GET, "", query, Vec::new(), b"", ANSWER).await?;
+        if !answer.status.is_success() {
+            return Err(self.error(&answer, "ListObjects", 0));
+        }
+
+        let text = String::from_utf8_lossy(&answer.body);
+        if !text.trim_end().ends_with("</ListBucketResult>") {
+            return Err(StoreError::Unknown("a list of objects ends too early".to_owned()));
+        }
+        let (keys, is_whole) = elements(&text, "Key");
+        if !is_whole {
+            return Err(StoreError::Unknown("a list of objects came damaged".to_owned()));
+        }
+
+        // A page may be short although more follows, so the SDK's paginator goes by this element too.
+        Ok((keys, element(&text, "IsTruncated").as_deref() == Some("true")))
+    }
+
     /// The error of an answer; `bytes` is how much the request wanted to store.
     fn error(&self, answer: &Answer, action: &str, bytes: usize) -> StoreError {
         let text = String::from_utf8_lossy(&answer.body);
@@ -182,33 +207,20 @@ impl backend::Objects for Objects {
         }
     }
 
+    async fn list(&self, prefix: &str, most: usize) -> Result<Vec<String>, StoreError> {
+        Ok(self.list_page(prefix, most.min(LISTED)).await?.0)
+    }
+
     async fn delete_run(&self, of: &Incarnation, which: ObjectsOf) -> Result<(), StoreError> {
         for _ in 0..MAX_LISTINGS {
-            let query = vec![
-                ("list-type".to_owned(), Some("2".to_owned())),
-                ("max-keys".to_owned(), Some(LISTED.to_string())),
-                ("prefix".to_owned(), Some(ObjectKey::prefix(of, which))),
-            ];
-            let answer = self.ask(Method::GET, "", query, Vec::new(), b"", ANSWER).await?;
-            if !answer.status.is_success() {
-                return Err(self.error(&answer, "ListObjects", 0));
-            }
-            let text = String::from_utf8_lossy(&answer.body);
-            if !text.trim_end().ends_with("</ListBucketResult>") {
-                return Err(StoreError::Unknown("a list of objects ends too early".to_owned()));
-            }
-            let (keys, is_whole) = elements(&text, "Key");
-            if !is_whole {
-                return Err(StoreError::Unknown("a list of objects came damaged".to_owned()));
-            }
+            let (keys, is_truncated) = self.list_page(&ObjectKey::prefix(of, which), LISTED).await?;
             for key in &keys {
                 let answer = self.ask(Method::DELETE, key, Query::new(), Vec::new(), b"", ANSWER).await?;
                 if !answer.status.is_success() && answer.status.as_u16() != 404 {
                     return Err(self.error(&answer, "DeleteObject", 0));
                 }
             }
-            // A page may be short although more follows, so the SDK's paginator goes by this element too.
-            if element(&text, "IsTruncated").as_deref() != Some("true") {
+            if !is_truncated {
                 return Ok(());
             }
         }

@@ -51,7 +51,7 @@ fn keys() -> Result<Credentials, String> {
 }
 
 /// The endpoint of STS in the region knows the keys only if the account has enabled that region.
-async fn identity(region: &str, keys: &Credentials) -> Result<Identity, String> {
+pub(super) async fn identity(region: &str, keys: &Credentials) -> Result<Identity, String> {
     let url = endpoint_of_environment("STS").unwrap_or_else(|| service_endpoint("sts", region, is_on));
     let (client, headers) =
         (request::client_within(REQUEST)?, [("content-type", "application/x-www-form-urlencoded")]);

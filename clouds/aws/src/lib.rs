@@ -46,6 +46,7 @@ pub const PLATFORM: Platform = Platform {
     locate: None,
     prepare: None,
     ask: Some(ask),
+    count_events: Some(count_events),
 };
 
 /// The credentials that sign requests. They are never printed.
@@ -76,6 +77,16 @@ pub fn backend(settings: &CloudSettings, names: Names) -> Result<Backend, Settin
     client::check_endpoints()?;
     let cloud = settings.name.clone();
     Ok(backend_of(settings, names, Keys::found(move || credentials::find(&cloud))?))
+}
+
+fn count_events(settings: CloudSettings, name: String) -> BoxFuture<'static, Result<u64, String>> {
+    Box::pin(async move {
+        client::check_endpoints().map_err(|error| error.to_string())?;
+        let cloud = settings.name.clone();
+        let keys = Keys::found(move || credentials::find(&cloud)).map_err(|error| error.to_string())?;
+
+        queue::Queue::new(Arc::new(Clients::new(&settings, keys)), name).count().await
+    })
 }
 
 fn ask(

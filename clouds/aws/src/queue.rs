@@ -1,6 +1,6 @@
 //! Sends delayed events. Lambda's own queue cannot delay an event, so a queue in SQS holds it back, and
 //! Lambda then passes it to the sweeper. `cargo jointlambda` creates this queue if a workflow has precise
-//! waits.
+//! waits. This file also counts the messages of any queue.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,13 +12,23 @@ use super::{
     error::{RequestError, advice, clock, is_of_the_clock, is_throttle, line, with_its_words, without_right},
     request::{Request, client},
 };
-use jointlambda_deploy::event::to_text;
+use jointlambda_deploy::{event::to_text, reach};
 use jointlambda_runtime::backend::Invoked;
+
+/// The codes for a queue that does not exist.
+const MISSING: [&str; 2] = ["QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"];
+/// The attributes that count the visible messages, those in flight, and the delayed ones. Source: `GetQueueAttributes` in the API
+/// reference of SQS.
+const COUNTS: [&str; 3] = [
+    "ApproximateNumberOfMessages",
+    "ApproximateNumberOfMessagesNotVisible",
+    "ApproximateNumberOfMessagesDelayed",
+];
 
 /// The SQS queue of a deployment.
 pub(super) struct Queue {
     clients: Arc<Clients>,
-    /// The queue's name, which is also that of the sweeper.
+    /// The queue's name. That for delayed events is also the name of the sweeper.
     name: String,
     /// The queue's URL. It contains the account's number, so the service has to be asked for it.
     url: OnceCell<String>,
@@ -41,14 +51,34 @@ impl Queue {
         }
     }
 
-    async fn try_send(&self, envelope: &[u8], delay: Duration) -> Result<(), Failed> {
+    /// How many messages the queue holds. One that does not exist holds none.
+    pub(super) async fn count(&self) -> Result<u64, String> {
+        let attributes = async {
+            let request = json!({ "QueueUrl": self.url().await?, "AttributeNames": COUNTS });
+            self.ask("GetQueueAttributes", request).await
+        };
+
+        match attributes.await {
+            Ok(response) => {
+                sum_of_counts(&response).ok_or_else(|| "SQS did not report the number".to_owned())
+            }
+            Err((_, RequestError::Refused { code, .. })) if MISSING.contains(&&*code) => Ok(0),
+            Err((action, wrong)) => Err(reach::refusal(self.failed(action, wrong))),
+        }
+    }
+
+    async fn url(&self) -> Result<&String, Failed> {
         let find = || async {
             const FIND: &str = "GetQueueUrl";
             let found = self.ask(FIND, json!({ "QueueName": self.name })).await?;
             let url = found["QueueUrl"].as_str().map(str::to_owned);
             url.ok_or_else(|| (FIND, RequestError::NoAnswer("the response has no queue URL".to_owned())))
         };
-        let url = self.url.get_or_try_init(find).await?;
+        self.url.get_or_try_init(find).await
+    }
+
+    async fn try_send(&self, envelope: &[u8], delay: Duration) -> Result<(), Failed> {
+        let url = self.url().await?;
         let message =
             json!({ "QueueUrl": url, "MessageBody": to_text(envelope), "DelaySeconds": delay.as_secs() });
         self.ask("SendMessage", message).await.map(drop)
@@ -82,7 +112,7 @@ impl Queue {
             RequestError::Refused { code, message, .. } => {
                 Invoked::Denied(match (&*code, advice(&code, region)) {
                     (_, Some(advice)) => advice,
-                    ("QueueDoesNotExist" | "AWS.SimpleQueueService.NonExistentQueue", _) => with_its_words(
+                    (code, _) if MISSING.contains(&code) => with_its_words(
                         format!(
                             "there is no queue `{name}` in {region}: deploy this version of the workflow"
                         ),
@@ -95,5 +125,27 @@ impl Queue {
                 })
             }
         }
+    }
+}
+
+/// `None` if a count is missing, because an unknown number must not pass for an empty queue.
+fn sum_of_counts(response: &Value) -> Option<u64> {
+    COUNTS.iter().map(|name| response["Attributes"][name].as_str()?.parse::<u64>().ok()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_visible_in_flight_and_delayed_messages() {
+        let mut response = json!({ "Attributes": {
+            "ApproximateNumberOfMessages": "1",
+            "ApproximateNumberOfMessagesNotVisible": "20",
+        } });
+        assert_eq!(sum_of_counts(&response), None);
+
+        response["Attributes"]["ApproximateNumberOfMessagesDelayed"] = "300".into();
+        assert_eq!(sum_of_counts(&response), Some(321));
     }
 }

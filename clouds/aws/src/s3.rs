@@ -4,7 +4,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::TryStreamExt;
+use futures_util::{StreamExt as _, TryStreamExt, future::ready};
 use opendal::{Buffer, Error, ErrorKind, Operator};
 use reqwest::Method;
 
@@ -171,6 +171,18 @@ impl backend::Objects for Objects {
                 Err(error) if said(&error, "code").as_deref() == Some("NoSuchKey") => Ok(None),
                 Err(error) => Err(self.error(&error, "GetObject")),
             }
+        })
+        .await
+    }
+
+    async fn list(&self, prefix: &str, most: usize) -> Result<Vec<String>, StoreError> {
+        let operator = self.operator().await?;
+        let refused = |error: Error| self.error(&error, "ListBucket");
+
+        self.in_time(async {
+            let entries = operator.lister_with(prefix).recursive(true).await.map_err(refused)?;
+            let files = entries.try_filter(|entry| ready(entry.metadata().is_file()));
+            files.take(most).map_ok(|entry| entry.path().to_owned()).try_collect().await.map_err(refused)
         })
         .await
     }

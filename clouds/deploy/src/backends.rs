@@ -27,6 +27,8 @@ pub struct Platform {
     pub prepare: Option<Prepare>,
     /// Set if its sweeper can be invoked for a response.
     pub ask: Option<reach::Ask>,
+    /// Set if it can count the events in a queue.
+    pub count_events: Option<crate::CountEvents>,
 }
 
 /// Creates the tables of a store if they are missing, and checks that it keeps confirmed writes.
@@ -97,7 +99,11 @@ impl<'p> Backends<'p> {
         }
     }
 
-    pub(crate) fn own(&mut self, settings: &CloudSettings) -> Result<Backend, SettingsError> {
+    /// The backend of one cloud or store, without its quorum.
+    ///
+    /// # Errors
+    /// Those of [`backends()`].
+    pub fn own(&mut self, settings: &CloudSettings) -> Result<Backend, SettingsError> {
         if let Some((_, backend)) = self.made.iter().find(|(made, _)| made == settings) {
             return Ok(backend.clone());
         }

@@ -102,7 +102,8 @@ impl Deployed {
         let own = backends(platforms, self.definition, &self.clouds)?;
         let old = old_tables(platforms, &self.text, self.definition)?;
         let has_old_tables = !old.is_empty();
-        let client = Client::of(workflow, own, self.options.clone()).moved_from_stores(old);
+        let options = self.options.clone().records_use().reads_behind();
+        let client = Client::of(workflow, own, options).moved_from_stores(old);
         let client = signing_secret::compared(client, &self, platforms)?;
 
         let Deployed { definition, clouds, has_settings, .. } = self;

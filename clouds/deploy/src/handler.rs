@@ -138,6 +138,8 @@ impl Function {
         let stage = clouds[usize::from(here)].stage.as_deref();
         let options = deployment::options_of_environment()?.placed(definition).stage(stage);
         let options = crate::app::with_children(options, workflow)?;
+        // The sweeper of a cloud that has missed a release has also missed the variable that says so.
+        let options = if name == SWEEPER { options.reads_behind() } else { options };
         if is_public && options.keys.is_empty() {
             let what = "the public endpoint is off: without a secret anyone could forge tickets";
             return Err(
@@ -176,6 +178,7 @@ impl Function {
                     .map(|at| (clouds[at].clone(), backends[at].clone()))
                     .collect(),
                 quorum,
+                options: options.clone(),
             }
         });
         let keys = options.keys.clone();

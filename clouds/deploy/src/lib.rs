@@ -55,7 +55,7 @@ pub use self::{
         accept_signals_as_told, keys_of_environment, options, options_of_environment, telemetry,
         telemetry_of_environment,
     },
-    releases::uses,
+    releases::{CountEvents, count_events, set_behind, stop_schedule, uses},
 };
 use jointlambda_providers::{
     Provider,
@@ -308,6 +308,8 @@ pub fn describe(
         other_sweepers: Vec::new(),
         all_versions: names.as_ref().map(Names::of_all_versions).unwrap_or_default(),
         lock: None,
+        source_hash: None,
+        locked: None,
         lasting_callbacks: None,
         http: None,
         events: None,
@@ -350,8 +352,8 @@ pub fn answer(app: &AnyApp, platforms: &[Platform], provider: Provider) -> Optio
             .map(|described| serde_json::to_string(&described))
             .map_err(|error| error.to_string()),
         OPEN_RUNS => {
-            releases::obstacle(app, platforms.to_vec().leak(), &arguments.next().unwrap_or_default())
-                .map(|obstacle| serde_json::to_string(&obstacle))
+            releases::uses_by_stdin(app, platforms.to_vec().leak(), &arguments.next().unwrap_or_default())
+                .map(|uses| serde_json::to_string(&uses))
         }
         _ => return None,
     };
@@ -409,6 +411,8 @@ fn described(
         descendants: workflow.family().iter().skip(1).map(|child| child.definition.name.to_owned()).collect(),
         other_sweepers: other_sweepers.collect(),
         lock: releases::lock(workflow),
+        source_hash: Some(releases::source_hash(workflow)),
+        locked: releases::locked(workflow),
         lasting_callbacks: definition.public_callbacks.then(|| entrance(CALLBACKS)),
         http: workflow.http().map(|_| entrance(HTTP)),
         events: workflow.events().map(|_| entrance(EVENTS)),

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use jointlambda_providers::deployed::EXPIRING_PREFIXES;
 use jointlambda_runtime::backend::StoreError;
 use serde::{Deserialize, de::IgnoredAny};
 
-/// After how long a bucket deletes any object, by its response to a `GET ?lifecycle`. `action` is the permission for that request.
+/// After how long a bucket deletes an object of a run, by its response to a `GET ?lifecycle`. `action` is the permission for that request.
 ///
 /// # Errors
 /// [`StoreError::Denied`] if that permission is missing, and [`StoreError::Unknown`] for a response that tells nothing.
@@ -20,7 +21,7 @@ pub fn lifetime(status: u16, body: &[u8], action: &str) -> Result<Option<Duratio
 
     let configuration: Configuration = quick_xml::de::from_reader(body)
         .map_err(|error| StoreError::Unknown(format!("a lifecycle configuration cannot be read: {error}")))?;
-    let days = configuration.rule.iter().filter_map(Rule::days_of_all_objects).min();
+    let days = configuration.rule.iter().filter_map(Rule::days_of_runs).min();
     Ok(days.map(|days| Duration::from_hours(24) * days))
 }
 
@@ -56,13 +57,14 @@ struct Expiration {
 }
 
 impl Rule {
-    /// A rule with a prefix or a tag is for other objects than those of runs.
-    fn days_of_all_objects(&self) -> Option<u32> {
+    /// A rule with a tag, or with a prefix that is not ours, is for other objects than those of runs.
+    fn days_of_runs(&self) -> Option<u32> {
         let Filter { prefix, tag, and } = &self.filter;
-        let has_prefix = !self.prefix.is_empty() || !prefix.is_empty();
+        let is_foreign = |prefix: &str| !prefix.is_empty() && !EXPIRING_PREFIXES.contains(&prefix);
+        let has_foreign_prefix = is_foreign(&self.prefix) || is_foreign(prefix);
         let has_tag = !self.tag.is_empty() || !tag.is_empty() || !and.is_empty();
 
-        self.expiration.days.filter(|_| self.status == "Enabled" && !has_prefix && !has_tag)
+        self.expiration.days.filter(|_| self.status == "Enabled" && !has_foreign_prefix && !has_tag)
     }
 }
 
@@ -96,6 +98,13 @@ mod tests {
             "<Filter/><Status>Enabled</Status><Transition><Days>1</Days></Transition>",
         ];
         assert_eq!(days(&others), None);
+    }
+
+    #[test]
+    fn a_rule_for_a_first_digit_of_runs_counts() {
+        let s3 = "<Filter><Prefix>a</Prefix></Filter><Status>Enabled</Status><Expiration><Days>19</Days></Expiration>";
+        let oss = "<Prefix>0</Prefix><Status>Enabled</Status><Expiration><Days>47</Days></Expiration>";
+        assert_eq!([days(&[s3]), days(&[oss])], [Some(19), Some(47)]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::{env, time::Duration};
 
 use jointlambda_providers::{
-    deployed::{DEADLINE, DELTAS, FUSION, KEYS, PUBLIC_URL, RETENTION, TRACED_ERRORS, TRACES},
+    deployed::{BEHIND, DEADLINE, DELTAS, FUSION, KEYS, PUBLIC_URL, RETENTION, TRACED_ERRORS, TRACES},
     span,
 };
 use jointlambda_runtime::{
@@ -86,6 +86,7 @@ pub fn options_of_environment() -> Result<Options, SettingsError> {
     };
     let fusion = if env::var(FUSION).as_deref() == Ok("off") { Fusion::Off } else { Fusion::On };
     let options = Options::default().keys(keys_of_environment()?).fusion(fusion);
+    let options = options.behind(names_in(&env::var(BEHIND).unwrap_or_default()));
     let is_exported = telemetry_of_environment().sweeper.is_some();
     let options = if is_exported { options.exported() } else { options };
     let options = if env::var(DELTAS).as_deref() == Ok("on") { options.stores_deltas() } else { options };
@@ -93,9 +94,20 @@ pub fn options_of_environment() -> Result<Options, SettingsError> {
     Ok(time(RETENTION)?.into_iter().fold(options, Options::retention))
 }
 
+/// The names in a list with commas.
+fn names_in(list: &str) -> Vec<String> {
+    list.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_empty_variable_names_no_cloud_that_is_behind() {
+        assert!(names_in("").is_empty());
+        assert_eq!(names_in("ALI, EU"), ["ALI", "EU"]);
+    }
 
     #[test]
     fn the_settings_say_how_long_runs_may_take_and_are_kept() {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join, join_all};
 use jointlambda_quorum::Quorum;
 use jointlambda_runtime::{
-    Client,
+    Client, Options,
     backend::{Backend, Invoked},
     keys::Keys,
     token::{Scope, Verb},
@@ -165,12 +165,13 @@ pub(crate) async fn try_start(workflow: AnyWorkflow, function: &str, time: Durat
     }
 }
 
-/// What a sweeper tries when it is asked.
+/// What a sweeper tries when it is asked. It leaves out the clouds that its environment names as behind.
 pub(crate) struct Prober {
     pub(crate) client: Client,
     /// The clouds besides its own, each once.
     pub(crate) others: Vec<(CloudSettings, Backend)>,
     pub(crate) quorum: Option<(Arc<Quorum>, [CloudSettings; 3])>,
+    pub(crate) options: Options,
 }
 
 impl Prober {
@@ -182,18 +183,17 @@ impl Prober {
     }
 
     async fn stores(&self) -> Vec<(String, String)> {
-        let mut unreached = Vec::new();
         // A quorum would hide the failure of one store.
         if let Some((quorum, stores)) = &self.quorum {
-            for (store, examined) in
-                stores.iter().zip(quorum.examine().await).filter(|(store, _)| !store.is_lost())
-            {
-                unreached.extend(
-                    examined.err().map(|error| (format!("the store {}", store.name), error.to_string())),
-                );
-            }
-            return unreached;
+            let tried = stores.iter().enumerate().filter(|(_, store)| self.tries(store));
+            let failures = tried.map(async |(position, store)| {
+                let error = quorum.examine_store(position).await.err()?;
+                Some((format!("the store {}", store.name), error.to_string()))
+            });
+            return join_all(failures).await.into_iter().flatten().collect();
         }
+
+        let mut unreached = Vec::new();
         for probe in self.client.answers().await {
             for (what, result) in [("table", probe.table), ("bucket", probe.objects)] {
                 unreached.extend(
@@ -206,7 +206,7 @@ impl Prober {
 
     /// An event without an envelope is one more sweep. Workers would log it as forged, and their queue is in their store.
     async fn functions(&self) -> Vec<(String, String)> {
-        let clouds = self.others.iter().filter(|(cloud, _)| cloud.database().is_none() && !cloud.is_lost());
+        let clouds = self.others.iter().filter(|(cloud, _)| cloud.database().is_none() && self.tries(cloud));
         let invocations = clouds.map(async |(cloud, backend)| {
             match backend.functions.invoke(SWEEPER, Bytes::new()).await {
                 Invoked::Accepted | Invoked::Throttled => None,
@@ -214,5 +214,9 @@ impl Prober {
             }
         });
         join_all(invocations).await.into_iter().flatten().collect()
+    }
+
+    fn tries(&self, cloud: &CloudSettings) -> bool {
+        !cloud.is_lost() && !self.options.is_behind(&cloud.name)
     }
 }

@@ -1,33 +1,42 @@
-//! What `cargo jointlambda` asks a program before a release: about its lock file, and about open runs.
+//! What `cargo jointlambda` asks a program about a release: the state of its lock file, and what still needs earlier versions.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use jointlambda_providers::Storage;
 use jointlambda_runtime::{
-    Client, UpgradeMode, Which,
+    Client, Fault, UpgradeMode, Which,
     app::AnyApp,
     backend::{Backend, Invoked, Table},
-    client::Versions,
+    client::{VersionRuns, Versions},
     error::chain,
     id::DeploymentId,
     untyped::AnyWorkflow,
 };
 use jointlambda_settings::{
     File, HomeTable,
-    agent::{Use, Version},
-    description::{Lock, Obstacle, Pruned},
+    agent::{Queue, Search, Use, Uses, Version},
+    description::{Lock, Pruned},
 };
 
 use crate::{
-    Backends, Deployed, Platform, SWEEPER, backends, deployment_of, old_tables::settings_of_old, process,
-    reach,
+    Backends, CloudSettings, Deployed, Platform, SWEEPER, backends, deployment_of,
+    old_tables::settings_of_old, process, reach,
 };
 
 /// How long the stores have to respond to each question.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How often a sweeper is invoked if no response comes. One invocation waits only as long as a function would before it fails over.
 const INVOCATIONS: usize = 4;
+
+/// Counts the messages of the queue with this name, in the region of a cloud. A queue that does not exist has none.
+pub type CountEvents = fn(CloudSettings, String) -> BoxFuture<'static, Result<u64, String>>;
 
 /// `None` if the workflow has no lock file, or that passes its check.
 pub(crate) fn lock(workflow: AnyWorkflow) -> Option<Lock> {
@@ -42,68 +51,39 @@ pub(crate) fn lock(workflow: AnyWorkflow) -> Option<Lock> {
     Some(Lock { path: described.lock.path.to_owned(), first: first.map_err(|error| error.to_string()) })
 }
 
-/// The first reason to keep the deployments in `pruned`, which is JSON. The settings are on stdin. This [marks](mark) them, because
-/// `--force` may remove them anyway.
-pub(crate) fn obstacle(
+/// The hash of a workflow without its placement, in the 16 digits of a lock file.
+pub(crate) fn source_hash(workflow: AnyWorkflow) -> String {
+    let definition = workflow.definition;
+    format!("{:016x}", definition.lock.map_or(definition.hash, |lock| lock.hash().0))
+}
+
+/// All hashes in the lock file of a workflow, including those of edits in place.
+pub(crate) fn locked(workflow: AnyWorkflow) -> Option<Vec<String>> {
+    let versions = workflow.definition.lock?.file.iter().flat_map(|file| &file.versions);
+    Some(versions.flat_map(|version| version.hashes()).map(String::from).collect())
+}
+
+/// Like [`uses`], for versions that are given as JSON. The settings are on stdin.
+pub(crate) fn uses_by_stdin(
     app: &AnyApp,
     platforms: &'static [Platform],
-    pruned: &str,
-) -> Result<Option<Obstacle>, String> {
-    let pruned: Vec<Pruned> = serde_json::from_str(pruned).map_err(|error| chain(&error))?;
+    versions: &str,
+) -> Result<Uses, String> {
+    let versions: Vec<Version> = serde_json::from_str(versions).map_err(|error| chain(&error))?;
     let text = io::read_to_string(io::stdin()).map_err(|error| chain(&error))?;
-    process::threads().map_err(|error| chain(&error))?.block_on(async {
-        let current = app.workflows.iter().map(|workflow| Current::of(*workflow, &text, platforms));
-        let current: Vec<_> = current.collect::<Result<_, _>>()?;
 
-        let obstacle = find_obstacle(&pruned, &current).await?;
-        for one in &pruned {
-            let of_table = |why| format!("the table {} of {}: {why}", one.home, one.name);
-            in_time(mark(one, &current)).await.map_err(of_table)?;
-        }
-        Ok(obstacle)
+    process::threads().map_err(|error| chain(&error))?.block_on(async {
+        let current = Current::all(app, &text, platforms)?;
+
+        // This comes first: until the current version is in place, earlier ones may start runs behind the search.
+        let absence = absence(&current).await?;
+        Ok(Uses { absence, each: search(&versions, &current).await? })
     })
 }
 
-async fn find_obstacle(pruned: &[Pruned], current: &[Current]) -> Result<Option<Obstacle>, String> {
-    let mut not_deployed = None;
-    // This comes first: until it holds, earlier deployments may start runs behind the search.
-    for one in current {
-        not_deployed = not_deployed.or(in_time(one.deployed.absence(one.platforms))
-            .await?
-            .map(|why| Obstacle::NotDeployed { workflow: one.name().to_owned(), why }));
-    }
-    let mut starter = None;
-    for one in pruned {
-        let of_table = |why| format!("the table {} of {}: {why}", one.home, one.name);
-        starter = starter.or(in_time(starter_of(one, current)).await.map_err(of_table)?);
-        if let Some(key) = in_time(open_run(one, current)).await.map_err(of_table)? {
-            return Ok(Some(Obstacle::OpenRun { name: one.name.clone(), key }));
-        }
-    }
-    let mut obstacle = not_deployed.or(starter);
-    for one in current {
-        if obstacle.is_none() && pruned.iter().any(|version| version.has_own_url) {
-            obstacle = in_time(one.tickets()).await?;
-        }
-    }
-    Ok(obstacle)
-}
-
-/// Makes the clients of a deployment ask its cloud whether its functions still exist, before they start a run. Workers say themselves
-/// which versions they have replaced.
-async fn mark(pruned: &Pruned, current: &[Current]) -> Result<(), String> {
-    let deployment = pruned.deployment.as_deref().and_then(DeploymentId::of_part);
-    let Some(deployment) = deployment.filter(|_| pruned.home.provider.row().storage != Storage::Database)
-    else {
-        return Ok(());
-    };
-
-    let table = current[0].table(&pruned.home)?;
-    current[0].client.mark_as_pruned(deployment, &table).await.map_err(|fault| chain(&fault))
-}
-
-/// What still needs each of these versions. `text` is the content of the settings. A search of all runs precedes a removal, so it
-/// also warns the clients of each version without open runs.
+/// What still needs each of these versions. `text` is the content of the settings.
+///
+/// Each version is judged by its own runs. The caller must also keep the versions of the children that a needed version starts.
 ///
 /// # Errors
 /// The settings are wrong, or a table does not respond.
@@ -113,76 +93,176 @@ pub async fn uses(
     text: &str,
     versions: &[Version],
 ) -> Result<Vec<Use>, String> {
-    let current = app.workflows.iter().map(|workflow| Current::of(*workflow, text, platforms));
-    let current: Vec<_> = current.collect::<Result<_, _>>()?;
+    search(versions, &Current::all(app, text, platforms)?).await
+}
 
+/// Turns off the schedule of a workflow in the table of an earlier version. The program need not have that workflow any more.
+/// `schedule take` turns the schedule on again.
+///
+/// # Errors
+/// The settings are wrong, or the table does not respond.
+pub async fn stop_schedule(
+    app: &AnyApp,
+    platforms: &'static [Platform],
+    text: &str,
+    version: &Pruned,
+    workflow: &str,
+) -> Result<(), String> {
+    let any = Current::of(app.workflows[0], text, platforms)?;
+    let table = any.table(&version.home)?;
+
+    ask(any.client.stop_schedule(workflow, &table)).await.map_err(|why| {
+        format!("failed to stop the schedule of `{workflow}` in the table {}: {why}", version.home)
+    })
+}
+
+/// Tells the clients and the sweepers of a version which clouds have missed a release. An empty list says that none has.
+///
+/// # Errors
+/// The settings are wrong, or the table does not respond.
+pub async fn set_behind(
+    app: &AnyApp,
+    platforms: &'static [Platform],
+    text: &str,
+    version: &Pruned,
+    clouds: &[String],
+) -> Result<(), String> {
+    let Some(deployment) = version.deployment.as_deref().and_then(DeploymentId::of_part) else {
+        return Ok(());
+    };
+    let any = Current::of(app.workflows[0], text, platforms)?;
+    let table = any.table(&version.home)?;
+
+    ask(any.client.set_behind(deployment, &table, clouds))
+        .await
+        .map_err(|why| format!("failed to list the clouds that are behind in {}: {why}", version.home))
+}
+
+/// How many events wait in a queue, including those that are in flight or delayed. `None` if its provider cannot say.
+///
+/// # Errors
+/// The provider refuses the request, or does not respond.
+pub async fn count_events(platforms: &[Platform], queue: &Queue) -> Result<Option<u64>, String> {
+    let Queue { provider, region, name } = queue;
+    let platform = platforms.iter().find(|platform| platform.provider == *provider);
+    let Some(count) = platform.and_then(|platform| platform.count_events) else { return Ok(None) };
+
+    let cloud = CloudSettings::new(provider.name(), *provider, region);
+    let counted = in_time(count(cloud, name.clone())).await;
+    counted.map(Some).map_err(|why| format!("failed to count the events in the queue `{name}`: {why}"))
+}
+
+/// Why one of the current workflows is not in place.
+async fn absence(current: &[Current]) -> Result<Option<String>, String> {
+    for one in current {
+        if let Some(why) = in_time(one.deployed.absence(one.platforms)).await? {
+            return Ok(Some(format!("`{}`: {why}", one.name())));
+        }
+    }
+    Ok(None)
+}
+
+async fn search(versions: &[Version], current: &[Current]) -> Result<Vec<Use>, String> {
+    let mut scans = Scans::default();
     let mut all = Vec::new();
+
     for version in versions {
-        let found = use_of(version, &current).await;
+        let found = use_of(version, current, &mut scans).await;
         all.push(found.map_err(|why| format!("failed to read the table {}: {why}", version.place.home))?);
     }
     Ok(all)
 }
 
-async fn use_of(Version { place, started_after }: &Version, current: &[Current]) -> Result<Use, String> {
+async fn use_of(version: &Version, current: &[Current], scans: &mut Scans) -> Result<Use, String> {
+    let Version { place, search } = version;
     let own = current.iter().find(|one| place.workflow.as_deref().is_none_or(|name| name == one.name()));
-
+    let deployment = place.deployment.as_deref().and_then(DeploymentId::of_part);
+    let client = &current[0].client;
+    let table = current[0].table(&place.home)?;
     let mut found = Use::default();
-    found.has_schedule =
-        matches!(in_time(starter_of(place, current)).await?, Some(Obstacle::Schedule { .. }));
+
+    // Whatever may start a run is looked for before the runs are.
+    if let Some(deployment) = deployment.filter(|_| place.has_functions) {
+        found.has_workers = in_time(has_workers(deployment, current)).await?;
+        for workflow in &place.scheduled {
+            if ask(client.starts_ticks(deployment, workflow, &table)).await? {
+                found.schedule = Some(workflow.clone());
+            }
+        }
+    }
+
     found.open_run = in_time(open_run(place, current)).await?;
     if let (Some(key), Some(own)) = (&found.open_run, own) {
         found.missing_in_lock = own.missing_in_lock(key).await;
     }
-
-    let deployment = place.deployment.as_deref().and_then(DeploymentId::of_part);
-    if let (Some(deployment), Some(after), None) = (deployment, started_after, &found.open_run) {
-        let (asker, table) = (&current[0].client, current[0].table(&place.home)?);
-        let runs = asker.ended_runs_of(deployment, *after, &table).await.map_err(|fault| chain(&fault))?;
-        (found.failed_run, found.recent_run) = (runs.failed, runs.recent);
+    if *search == Search::OpenRuns {
+        return Ok(found);
     }
 
-    // A run that has moved to a later version may have sent tickets with this version's URL.
-    if let Some(own) =
-        own.filter(|_| place.has_own_url && started_after.is_some() && found.open_run.is_none())
-        && let Some(Obstacle::Tickets { key, .. }) = in_time(own.tickets()).await?
-    {
-        found.open_run = Some(key);
+    if let Some(own) = own.filter(|_| place.has_own_url) {
+        found.run_with_tickets = in_time(own.run_with_tickets()).await?;
     }
 
-    // Only `deploy --prune` gives that time.
-    if started_after.is_some() && found.open_run.is_none() {
-        in_time(mark(place, current)).await?;
+    let Some(deployment) = deployment else { return Ok(found) };
+    let runs = scans.runs_of(deployment, &place.home, &current[0]).await?;
+    let last_start = runs.last_start.map(|ms| UNIX_EPOCH + Duration::from_millis(ms));
+    found.failed_run = runs.failed_run;
+    found.last_start = last_start.max(ask(client.last_use(deployment, &table)).await?);
+
+    // The mark makes clients ask their cloud whether the functions still exist. Workers say themselves which versions they have replaced.
+    let is_on_cloud = place.home.provider.row().storage != Storage::Database;
+    if *search == Search::BeforeRemoval && found.open_run.is_none() && is_on_cloud {
+        ask(client.mark_as_pruned(deployment, &table)).await?;
     }
     Ok(found)
+}
+
+/// The tables whose run rows have all been read. Versions share a table, and a scan is billed.
+#[derive(Default)]
+struct Scans(Vec<(HomeTable, BTreeMap<DeploymentId, VersionRuns>)>);
+
+impl Scans {
+    /// A scan takes as long as the table is large, so it has no timeout.
+    async fn runs_of(
+        &mut self,
+        deployment: DeploymentId,
+        home: &HomeTable,
+        reader: &Current,
+    ) -> Result<VersionRuns, String> {
+        let at = self.0.iter().position(|(known, _)| known.is_same(home)).unwrap_or(self.0.len());
+        if at == self.0.len() {
+            let table = reader.table(home)?;
+            let versions =
+                reader.client.runs_by_version(Some(&table)).await.map_err(|fault| chain(&fault))?;
+            self.0.push((home.clone(), versions));
+        }
+
+        Ok(self.0[at].1.get(&deployment).cloned().unwrap_or_default())
+    }
 }
 
 async fn in_time<T>(question: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     tokio::time::timeout(PATIENCE, question).await.map_err(|_| "there was no response within a minute")?
 }
 
-/// What may still start runs of an earlier deployment, between this check and the `apply` that removes its functions.
-async fn starter_of(pruned: &Pruned, current: &[Current]) -> Result<Option<Obstacle>, String> {
-    let deployment = pruned.deployment.as_deref().and_then(DeploymentId::of_part);
-    let Some(deployment) = deployment.filter(|_| pruned.has_functions) else { return Ok(None) };
+/// Like [`in_time`], for a request of a client.
+async fn ask<T>(request: impl Future<Output = Result<T, Fault>>) -> Result<T, String> {
+    in_time(async { request.await.map_err(|fault| chain(&fault)) }).await
+}
+
+/// Whether workers of an earlier deployment run on one of the servers.
+async fn has_workers(deployment: DeploymentId, current: &[Current]) -> Result<bool, String> {
     for Current { deployed: Deployed { definition, clouds, .. }, platforms, .. } in current {
         let backends = backends(platforms, definition, clouds).map_err(|error| chain(&error))?;
         for (_, server) in
             clouds.iter().zip(backends).filter(|(cloud, _)| cloud.database().is_some() && !cloud.is_lost())
         {
             if server.functions.is_served(deployment).await.map_err(|error| chain(&error))? {
-                return Ok(Some(Obstacle::Workers { name: pruned.name.clone() }));
+                return Ok(true);
             }
         }
     }
-    let asker = &current[0];
-    for workflow in &pruned.scheduled {
-        let table = asker.table(&pruned.home)?;
-        if asker.client.starts_ticks(deployment, workflow, &table).await.map_err(|fault| chain(&fault))? {
-            return Ok(Some(Obstacle::Schedule { name: pruned.name.clone(), workflow: workflow.clone() }));
-        }
-    }
-    Ok(None)
+    Ok(false)
 }
 
 /// The key of a run that needs an earlier deployment.
@@ -221,6 +301,10 @@ struct Current {
 }
 
 impl Current {
+    fn all(app: &AnyApp, text: &str, platforms: &'static [Platform]) -> Result<Vec<Self>, String> {
+        app.workflows.iter().map(|workflow| Current::of(*workflow, text, platforms)).collect()
+    }
+
     fn of(workflow: AnyWorkflow, text: &str, platforms: &'static [Platform]) -> Result<Self, String> {
         let deployed = Deployed::by_settings(text, workflow).map_err(|error| chain(&error))?;
         let client = deployed.clone().client(workflow, platforms).map_err(|error| chain(&error))?;
@@ -252,7 +336,7 @@ impl Current {
     }
 
     /// Looks for a moved run, which may still need the URL for signals of a version that an earlier release has deployed.
-    async fn tickets(&self) -> Result<Option<Obstacle>, String> {
+    async fn run_with_tickets(&self) -> Result<Option<String>, String> {
         let Deployed { definition, clouds, .. } = &self.deployed;
         let is_cloud = clouds[usize::from(definition.home)].database().is_none();
         if !(definition.public_callbacks && definition.lock.is_some() && is_cloud) {
@@ -260,8 +344,7 @@ impl Current {
         }
         let moved =
             self.client.scan(Which::Open, 1, |run| run.is_redriven).await.map_err(|error| chain(&error))?;
-        let workflow = self.name().to_owned();
-        Ok(moved.runs.into_iter().next().map(|run| Obstacle::Tickets { workflow, key: run.key }))
+        Ok(moved.runs.into_iter().next().map(|run| run.key))
     }
 }
 
@@ -284,7 +367,7 @@ impl Deployed {
         let clouds = located.as_ref().unwrap_or(clouds);
         let backends = backends(platforms, definition, clouds).map_err(|error| chain(&error))?;
         for (cloud, backend) in clouds.iter().zip(backends) {
-            let why = if cloud.is_lost() {
+            let why = if cloud.is_lost() || self.options.is_behind(&cloud.name) {
                 None
             } else if cloud.database().is_some() {
                 let is_served = backend.functions.is_served(deployment_of(definition, clouds)).await;

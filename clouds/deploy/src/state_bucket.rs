@@ -3,6 +3,9 @@
 //! S3 and OSS have the same requests, statuses and error codes for what is needed here, so a provider only signs and sends.
 //! Sources: `CreateBucket`, `PutObject` and `ListObjectsV2` in the API reference of S3, and `PutBucket`, `PutObject` and
 //! `ListObjectsV2` in that of OSS.
+//!
+//! All accounts share the names of buckets, so another account may have created ours and opened it to us. It would get our
+//! secrets, and we would apply its Terraform files. So each [`Transport`] makes sure that the bucket belongs to the caller's account.
 
 use std::time::Duration;
 
@@ -19,11 +22,17 @@ pub const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The largest object, in bytes.
 pub const LARGEST: usize = 256 * 1024 * 1024;
 
+/// The error code of [`of_other_account`]. No service has it.
+const OF_OTHER_ACCOUNT: &str = "BucketOfOtherAccount";
+const CHOOSE_ANOTHER: &str = "choose another `bucket` in `[deploy]`";
+
 const ATTEMPTS: u32 = 4;
 const PAUSES: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4), jitter_percent: 50 };
 
 /// Signs a request for the bucket of these settings, and sends it once. Returns the response, whatever its status.
+///
+/// No request may read or change a bucket of another account than that of the credentials.
 pub type Transport = fn(CloudSettings, Request) -> BoxFuture<'static, Result<Response, String>>;
 
 /// The status and the body of a response.
@@ -43,6 +52,20 @@ pub struct Request {
     pub is_create_only: bool,
     /// The content of the object.
     pub body: Bytes,
+}
+
+impl Request {
+    /// Whether it creates the bucket, which has no owner yet.
+    pub fn creates_bucket(&self) -> bool {
+        self.method == Method::PUT && self.key.is_empty()
+    }
+}
+
+/// What a [`Transport`] returns in place of a response, once it has found that the bucket has another owner than `account`.
+pub fn of_other_account(owner: &str, account: &str) -> Response {
+    let message =
+        format!("it belongs to the account {owner}, and these credentials are of the account {account}");
+    (StatusCode::FORBIDDEN, format!("<Code>{OF_OTHER_ACCOUNT}</Code><Message>{message}</Message>").into())
 }
 
 /// A request has failed.
@@ -142,7 +165,7 @@ impl StateBucket {
                         return Ok(Err(code));
                     }
 
-                    why = format!("status {}, {}: {}", status.as_u16(), element("Code"), element("Message"));
+                    why = explain(status, element("Code"), element("Message"));
                     if !status.is_server_error() {
                         break;
                     }
@@ -159,6 +182,22 @@ impl StateBucket {
 
     fn error(&self, why: String) -> BucketError {
         BucketError { bucket: self.settings.bucket.clone(), why }
+    }
+}
+
+/// The cause of a refusal, with the remedy if the bucket may be another account's.
+fn explain(status: StatusCode, code: &str, message: &str) -> String {
+    let refusal = format!("status {}, {code}: {message}", status.as_u16());
+
+    match code {
+        OF_OTHER_ACCOUNT => format!("{message}: {CHOOSE_ANOTHER}"),
+        "BucketAlreadyExists" => format!("its name is taken ({refusal}): {CHOOSE_ANOTHER}"),
+        // A bucket of another owner and a missing permission get the same code.
+        "AccessDenied" => format!(
+            "it belongs to another account, or these credentials lack a permission for it ({refusal}): \
+             if it is not yours, {CHOOSE_ANOTHER}"
+        ),
+        _ => refusal,
     }
 }
 

@@ -118,6 +118,14 @@ impl Quorum {
     pub async fn examine(&self) -> Vec<Result<Examined>> {
         join_all(self.stores.each_ref().map(|store| examine(store))).await
     }
+
+    /// Like [`examine`](Self::examine), for the store at one position.
+    ///
+    /// # Errors
+    /// The store is lost, fails, or has no identity.
+    pub async fn examine_store(&self, position: usize) -> Result<Examined> {
+        examine(&self.stores[position]).await
+    }
 }
 
 /// The key of the identity row of the store at a position.

@@ -1,6 +1,6 @@
 //! Objects are named by their content, so two copies are all that they need.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -48,6 +48,13 @@ impl Objects for Replicated {
 
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>> {
         self.hedged((self.near, 1), length, |store| self.at(store).get(key, length), Option::is_some).await
+    }
+
+    async fn list(&self, prefix: &str, most: usize) -> Result<Vec<String>> {
+        // Each object is in two stores, so any two stores have all objects.
+        let lists = self.quorum.ask_all(|store| self.at(store).list(prefix, most)).await?;
+        let keys = BTreeSet::from_iter(lists.into_iter().flat_map(|(_, keys)| keys));
+        Ok(keys.into_iter().take(most).collect())
     }
 
     async fn delete_run(&self, of: &Incarnation, which: ObjectsOf) -> Result<()> {

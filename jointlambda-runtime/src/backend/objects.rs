@@ -50,6 +50,14 @@ pub trait Objects: Send + Sync {
     /// The errors of the store, and one for an object that has more bytes, such as [`StoreError::too_long`].
     async fn get(&self, key: &ObjectKey, length: usize) -> Result<Option<Bytes>, StoreError>;
 
+    /// The first `most` keys with a prefix, in their order. Only a bucket lists its objects, and any other store returns none.
+    ///
+    /// # Errors
+    /// The errors of the store.
+    async fn list(&self, _prefix: &str, _most: usize) -> Result<Vec<String>, StoreError> {
+        Ok(Vec::new())
+    }
+
     /// Removes objects of a run.
     async fn delete_run(&self, of: &Incarnation, which: ObjectsOf) -> Result<(), StoreError>;
 }

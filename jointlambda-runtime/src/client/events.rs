@@ -23,6 +23,11 @@ impl Client {
         Ok(key.as_str().to_owned())
     }
 
+    /// The names of the first `most` objects that [`keep_event`](Self::keep_event) has stored in a bucket.
+    pub async fn kept_events(&self, most: usize) -> Result<Vec<String>, Fault> {
+        store::events::kept(&self.core.runtime, most).await
+    }
+
     /// Runs the user's code for the start of a run, but starts nothing and sends no request.
     pub fn rehearse_start(&self, key: &str, input: AnyInput) {
         let runtime = &self.core.runtime;

@@ -27,6 +27,7 @@ pub use self::{
         schedule::{ScheduleChange, ScheduleError, ScheduleReport},
         secrets::AskFunctions,
         survey::{Keys, Survey},
+        version_runs::VersionRuns,
     },
     errors::{PurgeError, RunError, SignalError},
     lists::{

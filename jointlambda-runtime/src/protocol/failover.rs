@@ -164,6 +164,10 @@ impl<'r> Sender<'r> {
 
     /// Makes one request to one cloud, and tells the circuit breaker whether the cloud has responded.
     async fn invoke_on(self, cloud: CloudIndex, outgoing: &Outgoing, wire: Bytes) -> Result<Invoked, Fault> {
+        if let Some(refusal) = self.runtime.refusal_if_behind(cloud).await {
+            return Ok(refusal);
+        }
+
         let functions = &self.runtime.cloud(cloud)?.functions;
         let name = outgoing.function.name;
 

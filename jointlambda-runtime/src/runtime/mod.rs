@@ -89,6 +89,10 @@ pub struct Parts {
     pub(crate) served_clouds: Arc<std::sync::Mutex<HashMap<CloudIndex, (Instant, bool)>>>,
     /// When this process has last heard that its version is not retired.
     pub(crate) in_service: Arc<succession::Heard>,
+    /// Until when starts do not record the use of this version again.
+    pub(crate) use_recorded_until: Arc<std::sync::Mutex<Option<Instant>>>,
+    /// The clouds that the home table has last listed as behind. `None` until it has responded.
+    pub(crate) listed_behind: Arc<Mutex<Option<succession::ListedBehind>>>,
     /// The cloud where this code runs. It is only recorded, and no outcome depends on it.
     pub(crate) here: CloudIndex,
     /// The deployment to which this runtime belongs.
@@ -180,6 +184,8 @@ impl Runtime {
             circuit_breaker,
             served_clouds: Arc::default(),
             in_service: Arc::default(),
+            use_recorded_until: Arc::default(),
+            listed_behind: Arc::default(),
             here,
             deployment,
             batch_loads,
@@ -219,6 +225,8 @@ impl Runtime {
             deployment,
             served_clouds: Arc::default(),
             in_service: Arc::default(),
+            use_recorded_until: Arc::default(),
+            listed_behind: Arc::default(),
             guests: Arc::default(),
             versions: Arc::default(),
             buckets_checked_until: Arc::default(),

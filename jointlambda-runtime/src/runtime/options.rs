@@ -51,6 +51,12 @@ pub struct Options {
     pub(crate) upgrades_manually: bool,
     /// Whether runs outlive this build, so that a start must check who would continue its run.
     pub(crate) keeps_runs: bool,
+    /// Whether starts record that a client uses this version, so that no release prunes it.
+    pub(crate) records_use: bool,
+    /// The names of clouds that have missed a release. This process invokes nothing there.
+    pub(crate) behind: Arc<[String]>,
+    /// Whether this process also avoids the clouds that the home table lists as behind.
+    pub(crate) reads_behind: bool,
     /// Set if this process runs the calls of only these runs.
     pub(crate) own_runs: Option<OwnRuns>,
     /// Whether large values are stored as deltas.
@@ -86,6 +92,9 @@ impl Default for Options {
             is_exported: false,
             upgrades_manually: false,
             keeps_runs: false,
+            records_use: false,
+            behind: Arc::default(),
+            reads_behind: false,
             own_runs: None,
             stores_deltas: false,
             deadline_origin: DeadlineOrigin::Field,
@@ -205,6 +214,34 @@ impl Options {
     #[doc(hidden)]
     pub fn keeps_runs(self) -> Self {
         Options { keeps_runs: true, ..self }
+    }
+
+    /// Makes starts record that a client uses this version. On PostgreSQL they record nothing.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn records_use(self) -> Self {
+        Options { records_use: true, ..self }
+    }
+
+    /// Names the clouds that have missed a release. This process treats their functions as unavailable.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn behind(self, clouds: Vec<String>) -> Self {
+        Options { behind: clouds.into(), ..self }
+    }
+
+    /// Whether [`behind`](Self::behind()) has named a cloud.
+    #[doc(hidden)]
+    pub fn is_behind(&self, cloud: &str) -> bool {
+        self.behind.iter().any(|name| name == cloud)
+    }
+
+    /// Makes this process also avoid the clouds that the home table lists as behind. It is for a process whose environment a
+    /// release may be unable to change.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn reads_behind(self) -> Self {
+        Options { reads_behind: true, ..self }
     }
 
     /// Stores only what a step has changed in a large value. Set it once all workers and clients know this option:

@@ -32,6 +32,12 @@ struct Times {
     asked: Instant,
 }
 
+/// The clouds that have missed a release, as a process has read them from the home table.
+pub(crate) struct ListedBehind {
+    pub(crate) clouds: Vec<String>,
+    pub(crate) read_at: Instant,
+}
+
 impl Runtime {
     /// See [`ReleaseIds`].
     #[doc(hidden)]

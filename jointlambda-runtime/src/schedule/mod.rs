@@ -124,6 +124,20 @@ pub(crate) async fn cell<'r>(runtime: &'r Runtime, workflow: &str) -> Result<Cel
     Cell::read(runtime, &format!("schedule {workflow}")).await
 }
 
+/// Turns off the schedule of a workflow, which the runtime need not know.
+pub(crate) async fn stop(runtime: &Runtime, workflow: &str) -> Result<(), Fault> {
+    for _ in 0..MAX_SWAPS {
+        let cell = cell(runtime, workflow).await?;
+        let mut state: State = cell.value()?;
+        state.stop(runtime.home_rows().now());
+
+        if cell.swap_until(&state, FOR_EVER).await? {
+            return Ok(());
+        }
+    }
+    Err(StoreError::Throttled.into())
+}
+
 /// The schedule of one version of a workflow.
 #[derive(Clone, Copy)]
 pub(crate) struct Scheduler<'r> {

@@ -66,6 +66,9 @@ pub(crate) struct State {
 pub(crate) struct Version(pub(super) DeploymentId, pub(super) u32);
 
 impl Version {
+    /// The owner of a schedule that was [stopped](State::stop). Nothing is deployed under this id.
+    const STOPPED: Self = Version(DeploymentId(0x0ff), 0);
+
     /// The id under which workers report that they run this schedule. An edit of a schedule keeps the deployment.
     pub(super) fn id(self) -> DeploymentId {
         DeploymentId(self.0.0 ^ u64::from(Digest::of(&codec::pack(&self)).short()))
@@ -163,6 +166,19 @@ impl State {
         }
         self.next = (schedule.after)(self.done_until);
         self.keeps_ticks = !fills_catch_up(schedule, self.done_until);
+    }
+
+    /// Leaves the state that a newest version with `schedule(off)` would leave, which every earlier release respects.
+    pub(super) fn stop(&mut self, now: Timestamp) {
+        self.make_newest(Version::STOPPED, now);
+        self.owner = Some(Version::STOPPED);
+        self.text = "off".to_owned();
+        self.next = None;
+
+        // No undecided tick of an earlier owner starts when a version takes the schedule again.
+        self.is_starting = false;
+        self.displaced = None;
+        self.passed.clear();
     }
 
     pub(crate) fn resume(&mut self, now: Timestamp) {

@@ -20,6 +20,14 @@ pub(crate) async fn keep(runtime: &Runtime, event: &Event, reason: &str) -> Resu
     Ok(key)
 }
 
+/// The names of the first `most` objects that keep events of the workflow.
+pub(crate) async fn kept(runtime: &Runtime, most: usize) -> Result<Vec<String>, Fault> {
+    let prefix = ObjectKey::prefix_of_kept_events(runtime.definition.name);
+    let home = runtime.cloud(runtime.definition.home)?;
+
+    Ok(backoff::store(|| home.objects.list(&prefix, most)).await?)
+}
+
 pub(crate) async fn mark_settled(runtime: &Runtime, origin: &Origin, event: &Event) -> Result<(), Fault> {
     put(runtime, &key_of_mark(runtime, origin, event), MARK.into()).await
 }

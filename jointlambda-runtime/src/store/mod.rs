@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "this is the one place for requests to stores")]
 
 pub(crate) mod attempts;
+mod behind;
 pub(crate) mod cell;
 pub(crate) mod compensations;
 pub(crate) mod events;
@@ -27,3 +28,4 @@ pub(crate) mod streams;
 pub(crate) mod tags;
 pub(crate) mod timers;
 pub(crate) mod topics;
+mod uses;

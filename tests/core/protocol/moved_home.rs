@@ -190,7 +190,7 @@ fn a_store_on_disk_knows_runs_of_another_home() {
     block_on(Box::pin(async move {
         let clouds = open::<added::Added>(&now);
         let refused = clouds.run("key", 1).await.unwrap_err();
-        assert!(refused.to_string().contains("names a run of another deployment"), "{refused}");
+        assert!(refused.to_string().contains("names a run of another version"), "{refused}");
         assert_eq!(clouds.run("other", 1).await.unwrap(), 2);
     }));
 }

@@ -331,6 +331,31 @@ async fn the_newest_version_has_the_schedule_while_it_sweeps() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stopped_schedule_starts_no_run_until_a_version_takes_it() {
+    let deployed = Deployed::of::<nightly::Job, hourly::Job>();
+    let table = deployed.clouds.backends_for_client()[0].table.clone();
+    deployed.sweep(&[OLD], 10).await;
+    deployed.sweep(&[OLD, NEW], 70).await;
+    assert_eq!(ran(), [(60, "hourly")]);
+
+    // A tick is no start by a client, so it does not keep its version.
+    let versions = deployed.client(OLD).runs_by_version(None).await.unwrap();
+    let [(&newest, runs)] = Vec::from_iter(&versions)[..] else { panic!("{versions:?}") };
+    assert_eq!(runs.last_start, None);
+
+    deployed.client(OLD).stop_schedule("job", &table).await.unwrap();
+    assert!(!deployed.client(OLD).starts_ticks(newest, "job", &table).await.unwrap());
+    deployed.sweep(&[OLD, NEW], DAY).await;
+    sleep(Duration::from_mins(20 * DAY)).await;
+    deployed.sweep(&[OLD, NEW], 22 * DAY + 10).await;
+    assert_eq!(ran(), []);
+
+    deployed.client(NEW).change_schedule(ScheduleChange::Take).await.unwrap();
+    deployed.sweep(&[OLD, NEW], 22 * DAY + 100).await;
+    assert_eq!(ran(), [(22 * DAY + 60, "hourly")]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_version_that_returns_catches_up_unless_an_older_one_had_a_tick() {
     let deployed = Deployed::of::<hourly::Job, nightly::Job>();
     for (version, until) in [(OLD, 1), (NEW, 89), (OLD, 110), (NEW, 130)] {

@@ -8,7 +8,7 @@ use jointlambda_runtime::{Runtime, sweep_all, untyped::AnyWorkflow};
 use crate::upgrade::{
     faults::every_fault,
     released, version,
-    world::{MINUTE, World, effect, effects},
+    world::{KEY, MINUTE, World, effect, effects},
 };
 
 thread_local! {
@@ -90,6 +90,29 @@ fn moves_with_its_ids(releases: [AnyWorkflow; 2], moved: &str, calls: usize) {
 #[test]
 fn a_call_moves() {
     moves_with_its_ids(released!(middle, middle_later), "new", 1);
+}
+
+#[test]
+fn a_migrated_run_is_a_start_on_neither_version() {
+    let releases = released!(middle, middle_later);
+    World::run(&releases, async |world| {
+        let versions =
+            async || Vec::from_iter(world.clients[1].runs_by_version(None).await.unwrap().into_values());
+
+        start(world).await;
+        let [old] = &versions().await[..] else { panic!("only one version has a run") };
+        assert!(old.is_other_version && old.last_start.is_some(), "{old:?}");
+        assert_eq!((old.open_run.as_deref(), old.failed_run.as_deref()), (Some(KEY), None));
+
+        take_over(world, releases[1]).await;
+        assert_eq!(world.result().await, "new");
+
+        let both = versions().await;
+        assert_eq!(both.len(), 2);
+        for runs in both {
+            assert_eq!((runs.last_start, runs.open_run, runs.failed_run), (None, None, None));
+        }
+    });
 }
 
 #[test]

@@ -102,7 +102,7 @@ fn a_function_for_a_forgotten_definition_is_an_error() {
     file.forget(&file.versions[0].hash.to_string()).unwrap();
     assert!(
         check(AnyWorkflow::of::<new_variable::Run>().with_lock(&file.to_string()))
-            .contains("no other version")
+            .contains("no other definition")
     );
 }
 

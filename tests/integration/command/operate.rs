@@ -351,6 +351,33 @@ fn a_purge_leaves_no_text_of_its_run_in_the_file_of_the_store() {
 }
 
 #[test]
+fn a_purge_fails_until_the_file_of_the_store_is_rewritten() {
+    const MARKER: &str = "zebediah";
+
+    let directory = tempfile::tempdir().unwrap();
+    let store = directory.path().join("runs");
+    let input = serde_json::json!({ "pages": [MARKER], "pause_ms": 0 });
+    assert_eq!(run(WORD_COUNT, &stored(&store, "one", &input.to_string())).code, Some(0));
+
+    // A folder takes the name that the new file needs.
+    let obstacle = store.join("store.redb.new");
+    std::fs::create_dir(&obstacle).unwrap();
+
+    let purge_all = ["purge", "--prefix", "one", "--yes", "--store", store.to_str().unwrap()];
+    for ran in [run(WORD_COUNT, &of("purge", &store, "one")), run(WORD_COUNT, &purge_all)] {
+        assert_eq!(ran.code, Some(2), "{ran:?}");
+        assert!(ran.stderr.contains("purged values are still readable"), "{ran:?}");
+        assert!(!ran.stderr.contains("nothing is left"), "{ran:?}");
+    }
+
+    std::fs::remove_dir(&obstacle).unwrap();
+    assert_eq!(run(WORD_COUNT, &purge_all).code, Some(0));
+
+    let file = std::fs::read(store.join("store.redb")).unwrap();
+    assert!(!file.windows(MARKER.len()).any(|window| window == MARKER.as_bytes()));
+}
+
+#[test]
 fn a_local_run_has_the_timeouts_of_the_packages_settings() {
     let package = tempfile::tempdir().unwrap();
     let run_with_settings = |settings: &str| {

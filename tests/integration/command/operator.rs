@@ -135,14 +135,19 @@ fn finds_runs_by_tags_and_prints_keys_that_can_be_typed() {
 }
 
 #[test]
-fn overview_and_definition_print_the_same_version() {
+fn overview_and_definition_print_the_same_hash() {
     let store = Store::new();
     store.order("one", "ada", "", &[]);
 
     let definition = run(ORDERS, &["definition"]).stdout;
-    let hash = definition.lines().find_map(|line| line.trim().strip_prefix("version")).expect(&definition);
+    let hash = definition.lines().find_map(|line| line.trim().strip_prefix("definition")).expect(&definition);
     let overview = store.ask(&["overview"]).stdout;
-    assert!(overview.contains(&format!("this version, {:.8}, deployment ", hash.trim())), "{overview}");
+    let json = store.ask(&["overview", "--json"]).json();
+    let id = json["workflows"][0]["versions"][0]["deployment"].as_str().unwrap();
+    assert!(
+        overview.contains(&format!("this version, {id:.8}, definition {:.8}", hash.trim())),
+        "{overview}"
+    );
 }
 
 #[test]

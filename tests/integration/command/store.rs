@@ -48,7 +48,7 @@ fn a_run_of_another_version_is_not_continued_but_is_listed_and_can_be_cancelled(
     let args = stored(directory.path(), "k", &input);
     Running::held_in("clean", &args).kill();
     let ran = run(WORD_COUNT_2, &args);
-    assert!(ran.error().starts_with("error: the key `k` names a run of another deployment"), "{ran:?}");
+    assert!(ran.error().starts_with("error: the key `k` names a run of another version"), "{ran:?}");
     let ran = run(WORD_COUNT_2, &stored(directory.path(), "k2", &input));
     assert!(ran.code == Some(0) && ran.stdout.starts_with("2\n"), "{ran:?}");
     let command = |words: &[&str]| {
@@ -59,6 +59,16 @@ fn a_run_of_another_version_is_not_continued_but_is_listed_and_can_be_cancelled(
     assert_eq!(command(&["cancel", "k"]).stderr, "run k was cancelled\n");
     assert!(command(&["status", "k"]).stdout.starts_with("run k was cancelled"));
     assert_eq!(command(&["doctor"]).code, Some(0));
+
+    // Only its own version can redrive the run, and `status` and `doctor` give that version the same id.
+    let status = command(&["status", "k"]).stdout;
+    let version = &status.split_once("its version is ").expect(&status).1[..8];
+    let doctor = command(&["doctor", "--all"]).stdout;
+    assert!(
+        doctor.contains(&format!("the version {version} has runs that can be redriven, such as k")),
+        "{doctor}"
+    );
+    assert!(!doctor.contains("no run of another version"), "{doctor}");
 }
 
 #[test]

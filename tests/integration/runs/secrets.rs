@@ -65,6 +65,7 @@ fn client(settings: &str, keys: Keys, ask: Ask) -> Client<Greet> {
         locate: None,
         prepare: None,
         ask: Some(ask),
+        count_events: None,
     };
     deployed.client(workflow, vec![platform].leak()).unwrap().cast()
 }

@@ -16,7 +16,7 @@ use std::{
     sync::Arc,
 };
 
-use jointlambda_deploy::state_bucket::StateBucket;
+use jointlambda_deploy::{count_events, set_behind, state_bucket::StateBucket, stop_schedule};
 use jointlambda_runtime::{app::AnyApp, error::chain};
 use jointlambda_settings::agent::{FLAG, RESPONSE, Request};
 use serde::Serialize;
@@ -73,12 +73,26 @@ impl Agent<'_> {
 
         match request {
             Request::Describe => json(jointlambda_deploy::describe_unplaced(&self.app, cli.platforms)),
-            Request::CheckAccounts => Ok(value(accounts::check(self.all, &self.text()?).await?)),
+            Request::CheckAccounts(without) => {
+                accounts::check(self.all, &self.text()?, &without).await.map(value)
+            }
             Request::FindStore => Ok(value(accounts::find_store(self.all, &self.text()?).await?)),
-            Request::CheckFunctions => Ok(value(self.check_functions().await?)),
+            Request::CheckFunctions(without) => self.check_functions(&without).await.map(value),
             Request::FindUses(versions) => {
                 let uses = jointlambda_deploy::uses(&self.app, cli.platforms, &self.text()?, &versions).await;
                 uses.map(value).map_err(Trouble::new)
+            }
+            Request::StopSchedule(version, workflow) => {
+                let text = self.text()?;
+                let stopped = stop_schedule(&self.app, cli.platforms, &text, &version, &workflow).await;
+                stopped.map(value).map_err(Trouble::new)
+            }
+            Request::CountEvents(queue) => {
+                count_events(cli.platforms, &queue).await.map(value).map_err(Trouble::new)
+            }
+            Request::SetBehind(version, clouds) => {
+                let set = set_behind(&self.app, cli.platforms, &self.text()?, &version, &clouds).await;
+                set.map(value).map_err(Trouble::new)
             }
 
             Request::CreateBucket => json(self.bucket()?.create().await),
@@ -132,12 +146,13 @@ impl Agent<'_> {
         Ok(object.map(|bytes| fs::write(file, bytes)).transpose()?.is_some())
     }
 
-    async fn check_functions(&self) -> Result<Vec<String>, Trouble> {
+    async fn check_functions(&self, without: &[String]) -> Result<Vec<String>, Trouble> {
         let at = Deployed::on_clouds(self.settings.clone());
 
         let mut problems = Vec::new();
         for cli in self.all {
-            let findings = crate::reach::findings(&at, cli).await?;
+            let (deployed, _) = at.read(cli)?;
+            let findings = crate::reach::ask_functions(&deployed, cli, without).await;
             problems.extend(findings.iter().filter_map(|finding| finding.as_problem()).map(str::to_owned));
         }
         Ok(problems)

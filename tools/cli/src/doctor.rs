@@ -25,12 +25,15 @@ use jointlambda_runtime::{
         losses::{Loss, Stores, losses},
     },
     error::{StoreError, chain},
+    id::DeploymentId,
 };
 
 /// Of how many open runs the steps are read.
 const MOST_RUNS: usize = 100;
 /// How many runs are listed by name.
 const MOST_NAMED: usize = 5;
+/// How many kept events are counted.
+const MOST_KEPT: usize = 100;
 /// Sweeps run every minute. After this long without one, the sweeper is considered dead.
 const UNSWEPT: Duration = Duration::from_secs(5 * 60);
 /// Smaller differences of clocks are not reported, in milliseconds.
@@ -41,7 +44,7 @@ pub(super) const CLOCK_OFF_MS: u64 = 10_000;
 pub(super) struct DoctorArgs {
     #[command(flatten)]
     at: At,
-    /// Also scan the whole table for open runs of other versions, where the run index cannot list them
+    /// Also scan the whole table for runs of other versions that are open or can be redriven
     #[arg(long)]
     all: bool,
     /// Print one JSON object
@@ -130,6 +133,10 @@ struct Seen {
     open: Vec<RunReport>,
     /// The open runs of other versions. `None` if the run index showed none, and nobody asked to read all rows.
     of_other_versions: Option<Keys>,
+    /// The key of a run that can be redriven, for each other version that has one. Only `--all` looks for these.
+    redrivable: Vec<(DeploymentId, String)>,
+    /// The names of the files with bad events, or why they cannot be listed.
+    kept_events: Result<Vec<String>, String>,
     /// The open runs in the tables of `moved_from`, or why one cannot be read.
     in_old_tables: Result<Keys, String>,
     /// The keys of damaged runs, or their ids if the keys cannot be read.
@@ -151,6 +158,8 @@ impl Seen {
             unswept_for: None,
             open: Vec::new(),
             of_other_versions: None,
+            redrivable: Vec::new(),
+            kept_events: Ok(Vec::new()),
             in_old_tables: Ok(Keys::default()),
             survey: Survey::default(),
             damaged: BTreeSet::new(),
@@ -168,6 +177,9 @@ impl Seen {
         seen.cleanups = client.cleanup_trouble().await?;
         seen.held = client.held_series().await?;
         seen.limits = client.limits().await?;
+        if seen.answers.get(home).is_some_and(|home| home.objects.is_ok()) {
+            seen.kept_events = client.kept_events(MOST_KEPT).await.map_err(|fault| chain(&fault));
+        }
 
         seen.survey = client.survey().await?;
         seen.damaged.extend(seen.survey.damaged.iter().cloned());
@@ -190,6 +202,10 @@ impl Seen {
             let list = client.scan(Which::All, MAX_LISTED, is_other).await?;
             seen.damaged.extend(list.damaged.iter().cloned());
             seen.of_other_versions = Some(list.into());
+
+            let others =
+                client.runs_by_version(None).await?.into_iter().filter(|(_, runs)| runs.is_other_version);
+            seen.redrivable = others.filter_map(|(id, runs)| Some((id, runs.failed_run?))).collect();
         }
         seen.in_old_tables = client.open_in_old_tables().await.map(Keys::from).map_err(|error| chain(&error));
         Ok(seen)
@@ -350,10 +366,14 @@ fn findings(
     all.extend(unchecked(seen.survey.unchecked));
     all.extend(seen.survey.has_unread_busy_runs.then(unread));
     all.extend(cleanups(&seen.cleanups));
+    all.extend(kept_events(&seen.kept_events));
+
     let old_tables = old_tables(&seen.in_old_tables);
+    let is_nothing_else_needed = old_tables.is_none() && seen.redrivable.is_empty();
     all.extend(
-        seen.of_other_versions.as_ref().filter(|keys| keys.count > 0 || old_tables.is_none()).map(versions),
+        seen.of_other_versions.as_ref().filter(|keys| keys.count > 0 || is_nothing_else_needed).map(versions),
     );
+    all.extend(seen.redrivable.iter().map(|(version, key)| redrivable(*version, key)));
     all.extend(old_tables);
     all
 }
@@ -527,7 +547,7 @@ fn unchecked(runs: u64) -> Option<Finding> {
 
 fn versions(keys: &Keys) -> Finding {
     if keys.count == 0 {
-        let text = "no run of another version is open: what is deployed of other versions can be removed";
+        let text = "no run of another version is open or can be redriven";
         return Finding::good(About::Versions, text);
     }
 
@@ -537,6 +557,39 @@ fn versions(keys: &Keys) -> Finding {
         format!("{} {are} open: {}", number(keys), some_named(keys)),
         "keep the functions of those versions until these have ended; with a lock file, `upgrade` migrates them",
     )
+}
+
+fn redrivable(version: DeploymentId, key: &str) -> Finding {
+    Finding::note(
+        About::Versions,
+        format!("the version {} has runs that can be redriven, such as {}", version.short(), one_line(key)),
+        "keep that version until they are redriven, purged or expired; with a lock file, `redrive --upgrade` continues them on this one",
+    )
+}
+
+fn kept_events(names: &Result<Vec<String>, String>) -> Option<Finding> {
+    let names = match names {
+        Ok(names) => names,
+        Err(why) => {
+            let text = format!("failed to look for bad events: {}", one_line(why));
+            return Some(Finding::note(
+                About::Runs,
+                text,
+                "use credentials that may list the workflow's bucket",
+            ));
+        }
+    };
+
+    let first = one_line(names.first()?);
+    let text = match names.len() {
+        1 => format!("a bad event waits in the workflow's bucket: {first}"),
+        MOST_KEPT.. => {
+            format!("at least {MOST_KEPT} bad events wait in the workflow's bucket, such as {first}")
+        }
+        count => format!("{count} bad events wait in the workflow's bucket, such as {first}"),
+    };
+    let todo = "each file has the reason; correct it, send it with `run --event FILE`, and then delete it from the bucket";
+    Some(Finding::problem(About::Runs, text, todo))
 }
 
 fn old_tables(open: &Result<Keys, String>) -> Option<Finding> {
@@ -648,6 +701,8 @@ mod tests {
             open,
             survey: Survey::default(),
             of_other_versions: None,
+            redrivable: Vec::new(),
+            kept_events: Ok(Vec::new()),
             in_old_tables: Ok(Keys::default()),
         }
     }
@@ -692,6 +747,21 @@ mod tests {
         let waits = InstanceState::Waiting { arrived: 0, of: 0, until: Some(2 * late) };
         let open = vec![samples::report(&Status::Running, None, &[instance("sleep", &[], 1_000, &waits)])];
         assert!(!of(&Seen { open, ..seen() }, late).contains(&(About::Runs, Level::Problem)));
+    }
+
+    #[test]
+    fn kept_events_are_a_problem() {
+        let found = |count: usize| {
+            let names = (0..count).map(|at| format!("kept-events/all/{at}.json")).collect();
+            text(&findings(&ALL, &Seen { kept_events: Ok(names), ..seen() }, false, "w resume KEY", 1_500))
+        };
+
+        assert!(!found(0).contains("bad event"));
+        assert!(
+            found(1).contains("PROBLEM  a bad event waits in the workflow's bucket: kept-events/all/0.json")
+        );
+        assert!(found(2).contains("PROBLEM  2 bad events wait"));
+        assert!(found(MOST_KEPT).contains("PROBLEM  at least 100 bad events wait"));
     }
 
     #[test]

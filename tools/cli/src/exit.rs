@@ -71,6 +71,11 @@ impl Trouble {
         Trouble::new(error).hint(tip.map_or(help.clone(), |tip| format!("{tip}; {help}")))
     }
 
+    /// Puts what has failed before the message, which becomes its cause.
+    pub(super) fn into_cause_of(self, failure: &str) -> Self {
+        Trouble { error: format!("{failure}: {}", self.error), commands: &[], ..self }
+    }
+
     /// Adds a hint that says what to do.
     pub(super) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());

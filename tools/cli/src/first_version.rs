@@ -36,7 +36,7 @@ fn filled(described: &Described) -> Option<File> {
         described.record(&mut file, false).ok()?;
         write(path, &file).ok()?;
         say(format!(
-            "recorded the first version in {}: commit that file, and run `lock` after each edit",
+            "recorded the first definition in {}: commit that file, and run `lock` after each edit",
             path.file_name()?.display()
         ));
     }

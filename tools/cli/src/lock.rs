@@ -1,5 +1,7 @@
 //! `lock`: records the definition in the lock file, and says what becomes of open runs.
 
+mod needed;
+
 use std::{collections::HashMap, env, fmt::Write as _, fs, path::Path, process::ExitCode};
 
 use clap::{Args, Command};
@@ -22,9 +24,12 @@ pub(super) struct LockArgs {
     /// Record a new version, even if the edit could go in place
     #[arg(long)]
     new: bool,
-    /// Remove a version that has no open runs any more
+    /// Remove a definition, unless one of its runs is open or can be redriven in the package's deployments
     #[arg(long, value_name = "HASH")]
     forget: Vec<String>,
+    /// With `--forget`, do not look for such runs
+    #[arg(long, requires = "forget")]
+    force: bool,
 }
 
 pub(super) fn command(name: &str) -> Command {
@@ -35,7 +40,8 @@ pub(super) fn command(name: &str) -> Command {
 
 /// Handles each workflow that has a lock file.
 pub(super) fn lock(args: &LockArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
-    let locked: Vec<_> = all.iter().filter_map(|cli| cli.workflow.described()).collect();
+    let (clis, locked): (Vec<_>, Vec<_>) =
+        all.iter().filter_map(|cli| Some((cli, cli.workflow.described()?))).unzip();
     if locked.is_empty() {
         return Err(Trouble::new("no workflow has a lock file").hint(
             "write `#[workflow(lock = \"NAME.lock\")]`, and create that file, empty, beside Cargo.toml",
@@ -47,6 +53,13 @@ pub(super) fn lock(args: &LockArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
         // If no file has the hash, the first one says so.
         forgotten[locked.iter().position(|described| can_forget(described, hash)).unwrap_or(0)].push(&**hash);
     }
+
+    if !args.force {
+        for ((cli, described), hashes) in clis.iter().zip(&locked).zip(&forgotten) {
+            needed::refuse_needed(cli, described, hashes)?;
+        }
+    }
+
     // One workflow's error does not keep the others from being recorded.
     let each: Vec<_> =
         locked.iter().zip(&forgotten).map(|(one, forget)| lock_one(args, one, forget)).collect();
@@ -159,20 +172,20 @@ fn check_copies(function: &Function, reviews: &[Review]) -> Result<(), Trouble> 
 fn headline(file: &File, recorded: &Recorded) -> String {
     let hash = file.current;
     match recorded {
-        Recorded::First => format!("recorded the first version, {hash}"),
-        Recorded::Known => format!("the version {hash} is up to date"),
+        Recorded::First => format!("recorded the first definition, {hash}"),
+        Recorded::Known => format!("the definition {hash} is up to date"),
         Recorded::InPlace(changed) if !changed.is_empty() => format!(
-            "recorded an edit in place: the version stays {hash}\nnote: open runs keep `{}` as the old code has computed it; if the new code must not use that, write an `#[upgrade]` function",
+            "recorded an edit in place: the definition stays {hash}\nnote: open runs keep `{}` as the old code has computed it; if the new code must not use that, write an `#[upgrade]` function",
             changed.join("`, `")
         ),
         Recorded::InPlace(_) => {
-            format!("recorded an edit in place: the version stays {hash}, and no run has to migrate")
+            format!("recorded an edit in place: the definition stays {hash}, and no run has to migrate")
         }
-        Recorded::New(kept) if kept.is_empty() => format!("recorded the new version {hash}"),
+        Recorded::New(kept) if kept.is_empty() => format!("recorded the new definition {hash}"),
         Recorded::New(kept) => {
-            format!("recorded the new version {hash}, whose runs also keep `{}`", kept.join("`, `"))
+            format!("recorded the new definition {hash}, whose runs also keep `{}`", kept.join("`, `"))
         }
-        Recorded::Rollback => format!("went back to the version {hash}"),
+        Recorded::Rollback => format!("went back to the definition {hash}"),
     }
 }
 

@@ -251,6 +251,7 @@ mod tests {
             locate: None,
             prepare: None,
             ask: None,
+            count_events: None,
         };
         let platforms: Platforms = vec![platform(Provider::AWS), platform(Provider::ALIYUN)].leak();
         let clouds = [

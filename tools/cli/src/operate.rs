@@ -207,8 +207,14 @@ pub(super) fn purge(run: &StoredRun, mode: RepairMode, cli: &Cli) -> Result<Exit
             Err(PurgeError::NoSuchRun(run)) => Err(RunError::NoSuchRun(run)),
             purged => Ok(purged),
         }
-    })?;
-    purged.map_err(|error| match error {
+    });
+
+    // A repeated command finds no run, but may still have to rewrite the store's file.
+    if !is_dry_run {
+        runtime()?.block_on(run.at.finish_purge(cli))?;
+    }
+
+    purged?.map_err(|error| match error {
         PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::of(&error)
             .hint("or as soon as the process that has the store open has ended: its invocations end with it"),
         error => Trouble::of(&error),
@@ -306,7 +312,7 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
         text.push_str(&format!(", {} after its start", after(ended_at)));
     }
     if report.is_of_another_version {
-        text.push_str(&format!("; its version is {}", report.version_name));
+        text.push_str(&format!("; its version is {}", report.version_id));
     }
     if report.moves > 0 {
         text.push_str("; it has migrated from another version");
@@ -333,7 +339,7 @@ pub(super) fn headline(report: &RunReport, error: Option<&str>) -> String {
     text.extend(report.cleans_up.as_ref().map(|run| format!("it cleans up after {run}\n")));
     for version in &report.unknown_versions {
         text.push_str(&format!(
-            "its steps on version {version} are left out, because this binary does not know that version\n"
+            "its steps on {version} are left out, because this binary does not know that definition\n"
         ));
     }
     for unseen in &report.unseen {
@@ -484,7 +490,8 @@ fn cells(instance: &InstanceReport, run: &RunReport, after: &impl Fn(Timestamp) 
     };
     let with = instance.with.as_ref().map(|with| format!(", with {with}")).unwrap_or_default();
     let is_earlier = |hash: &&String| **hash != run.version_name;
-    let version = instance.definition.as_ref().filter(is_earlier).map(|hash| format!(", in version {hash}"));
+    let version =
+        instance.definition.as_ref().filter(is_earlier).map(|hash| format!(", in definition {hash}"));
     vec![instance.name().to_owned(), path, state + &with + &version.unwrap_or_default()]
 }
 

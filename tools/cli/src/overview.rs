@@ -37,7 +37,7 @@ struct Document {
 #[derive(Serialize)]
 struct OfWorkflow {
     workflow: &'static str,
-    /// The hash of this binary's version, which `definition` prints in full.
+    /// The hash of this binary's definition, which the command `definition` prints in full.
     #[serde(skip)]
     hash: Hash,
     #[serde(flatten)]
@@ -79,16 +79,13 @@ fn text(OfWorkflow { workflow, hash, overview }: &OfWorkflow) -> String {
     let mut row = |name: &str, count, about| rows.push(vec![name.to_owned(), figures::count(count), about]);
     for (at, version) in overview.versions.iter().enumerate() {
         let workers = version.workers.map(|workers| format!(", workers: {workers}")).unwrap_or_default();
+        let id = version.short_deployment();
         let which = match (at, version.locked_hash()) {
-            (0, _) => format!("this version, {hash}"),
-            (_, Some(other)) => format!("another version, {other}"),
-            (_, None) => "another version".to_owned(),
+            (0, _) => format!("this version, {id}, definition {hash}"),
+            (_, Some(other)) => format!("another version, {id}, definition {other}"),
+            (_, None) => format!("another version, {id}"),
         };
-        row(
-            "open",
-            version.open_runs,
-            format!("{which}, deployment {}{workers}", version.short_deployment()),
-        );
+        row("open", version.open_runs, which + &workers);
     }
     for queue in overview.queues.iter().flatten().filter(|queue| queue.depth > 0) {
         row(

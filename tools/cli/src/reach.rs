@@ -24,10 +24,15 @@ pub(super) async fn check_deployed(at: &Deployed, cli: &Cli) -> Result<(), Troub
     if at.target.is_none() || at.database.is_some() {
         return Ok(());
     }
-    let (deployed, _) = at.read(cli)?;
+    let (mut deployed, _) = at.read(cli)?;
     if deployed.clouds.iter().all(|cloud| cloud.database().is_some()) {
         return Ok(());
     }
+
+    // A cloud that is behind may lack this version, and gets none of its calls.
+    let behind = clouds_behind(&deployed, cli).await;
+    deployed.options = deployed.options.behind(behind);
+
     // With a quorum, runs move also while a cloud does not respond.
     let Ok(Some(why)) = deployed.absence(cli.platforms).await else { return Ok(()) };
     Err(Trouble::new(format!(
@@ -38,17 +43,31 @@ pub(super) async fn check_deployed(at: &Deployed, cli: &Cli) -> Result<(), Troub
     .hint("apply it, and start its workers if it has any; with the settings of an earlier deployment, use the CLI of that deployment"))
 }
 
-/// The findings about the functions on each cloud. Workers cannot be asked.
+/// The findings about the functions on each cloud. Workers cannot be asked, and a cloud that is behind is only reported.
 pub(super) async fn findings(at: &Deployed, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
     if at.target.is_none() || at.database.is_some() {
         return Ok(Vec::new());
     }
     let (deployed, _) = at.read(cli)?;
+    let behind = clouds_behind(&deployed, cli).await;
+
+    let own = behind.iter().filter(|name| deployed.clouds.iter().any(|cloud| cloud.name == **name));
+    let mut findings = Vec::from_iter(own.map(|name| of_cloud_behind(name)));
+    findings.extend(ask_functions(&deployed, cli, &behind).await);
+    Ok(findings)
+}
+
+/// Asks the functions on each cloud, except on those with the names in `without`.
+pub(super) async fn ask_functions(
+    deployed: &jointlambda_deploy::Deployed,
+    cli: &Cli,
+    without: &[String],
+) -> Vec<Finding> {
     let (clouds, keys) = (&deployed.clouds, &deployed.options.keys);
     let names = Names::of_deployment(deployed.definition, clouds);
     let distinct =
         clouds.iter().enumerate().filter(|&(at, cloud)| !clouds[..at].contains(cloud) && !cloud.is_lost());
-    let asked = distinct.map(async |(_, cloud)| {
+    let asked = distinct.filter(|(_, cloud)| !without.contains(&cloud.name)).map(async |(_, cloud)| {
         let ask = cli.platforms.iter().find(|platform| platform.provider == cloud.provider)?.ask?;
         let is_here =
             |function: &&FunctionDef| function.placements().any(|at| clouds[usize::from(at)] == *cloud);
@@ -66,7 +85,26 @@ pub(super) async fn findings(at: &Deployed, cli: &Cli) -> Result<Vec<Finding>, T
         }
         Some(findings)
     });
-    Ok(join_all(asked).await.into_iter().flatten().flatten().collect())
+    join_all(asked).await.into_iter().flatten().flatten().collect()
+}
+
+/// The clouds that the home table lists as behind. If that table fails, the command's other requests report it.
+async fn clouds_behind(deployed: &jointlambda_deploy::Deployed, cli: &Cli) -> Vec<String> {
+    let has_one_cloud = deployed.clouds.iter().all(|cloud| *cloud == deployed.clouds[0]);
+    if has_one_cloud {
+        return Vec::new();
+    }
+
+    let Ok(client) = deployed.clone().client(cli.workflow, cli.platforms) else { return Vec::new() };
+    client.clouds_behind().await.unwrap_or_default()
+}
+
+fn of_cloud_behind(cloud: &str) -> Finding {
+    Finding::problem(
+        About::Versions,
+        format!("{cloud} has missed a release, so it gets no new work"),
+        "run `cargo jointlambda deploy` once that cloud is back",
+    )
 }
 
 fn of_cloud(cloud: &str, response: Result<Option<Reach>, String>) -> Vec<Finding> {

@@ -8,7 +8,9 @@ use std::{
 };
 
 use jointlambda_runtime::{Options, untyped::AnyWorkflow};
-use jointlambda_settings::{FILE_VARIABLE, File, Placement, Span, deploy::file_name, for_workflow};
+use jointlambda_settings::{
+    FILE, FILE_VARIABLE, File, Mistake, Placement, Span, deploy::file_name, for_workflow,
+};
 
 use crate::{Cli, exit::Trouble};
 
@@ -40,13 +42,29 @@ fn packages() -> impl Iterator<Item = PathBuf> {
 /// The path and the content of the settings that the flags, the variable or the package give. `None` if there is no such file, and
 /// nothing has named one.
 pub(crate) fn find(flag: Option<&Path>, stage: Option<&str>) -> Result<Option<(PathBuf, String)>, Trouble> {
-    let path = named(flag, stage).or_else(|| of_package(stage));
+    let named = named(flag, stage);
+    let is_of_stage = named.is_none() && stage.is_some();
+    let path = named.or_else(|| of_package(stage));
     let Some(path) = path.or_else(|| stage.map(|_| file_name(stage).into())) else { return Ok(None) };
 
-    match fs::read_to_string(&path) {
-        Ok(text) => Ok(Some((path, text))),
-        Err(error) => Err(Trouble::new(format!("failed to read {}: {error}", path.display())).hint(NO_FILE)),
+    let text = fs::read_to_string(&path)
+        .map_err(|error| Trouble::new(format!("failed to read {}: {error}", path.display())).hint(NO_FILE))?;
+    if is_of_stage {
+        check_apart(&path, &text)?;
     }
+    Ok(Some((path, text)))
+}
+
+/// Refuses the settings of a stage that name a store or the state bucket of the main settings beside them.
+fn check_apart(path: &Path, text: &str) -> Result<(), Trouble> {
+    let main = fs::read_to_string(path.with_file_name(FILE)).ok().and_then(|text| File::read(&text).ok());
+
+    // The caller reports a mistake in the stage's own file.
+    let (Ok(own), Some(main)) = (File::read(text), main) else { return Ok(()) };
+
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    jointlambda_settings::stage::check_apart((&name, &own), (FILE, &main))
+        .map_err(|Mistake { what, hint }| Trouble::new(what).hint(hint))
 }
 
 /// How to get a settings file.
@@ -150,7 +168,7 @@ mod signing_secret {
             Ok(None) => Err(Trouble::new("the account has no deployment with these settings")
                 .hint("run `cargo jointlambda deploy`, or use the credentials of the account that has the deployment")),
             Err(why) => Err(Trouble::new(format!("failed to read the signing secret: {why}"))
-                .hint("use credentials that have command-policy.json, or set JOINTLAMBDA_KEYS")),
+                .hint("use credentials that have the current command-policy.json, or set JOINTLAMBDA_KEYS")),
         }
     }
 

@@ -16,7 +16,7 @@ pub(super) fn summary(definition: &Definition) -> String {
     }
     let home = definition.clouds.get(usize::from(definition.home)).map_or("", |cloud| cloud.name);
     let facts = [
-        ("version", format!("{:016x}", definition.hash)),
+        ("definition", format!("{:016x}", definition.hash)),
         ("run state", format!("on {home}")),
         (
             "bounds",

@@ -129,7 +129,7 @@ pub(super) fn text(
     for step in report.instances.iter().filter(|step| step.is_removed).take(MAX_LINES) {
         _ = writeln!(
             text,
-            "  {}: a step of version {}",
+            "  {}: a step of definition {}",
             step.title(),
             step.definition.as_deref().unwrap_or_default()
         );

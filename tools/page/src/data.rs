@@ -146,7 +146,7 @@ fn row(call: &Call<'_>, calls: &Calls<'_>, notes: &mut Notes) -> Value {
         _ => match (&report.part_of, &report.with) {
             (Some(first), _) => Some(format!("one step with {first}")),
             (_, Some(with)) => Some(format!("in the process of {with}")),
-            _ => report.definition.as_ref().map(|hash| format!("in version {hash}")),
+            _ => report.definition.as_ref().map(|hash| format!("in definition {hash}")),
         },
     };
     json!([

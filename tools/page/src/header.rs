@@ -43,8 +43,9 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Html) -> Html {
                 @if report.redrives > 0 { div { dt { "redriven" } dd { (times(report.redrives)) } } }
                 div { dt { "run id" } dd { code { (run.id.to_string()) } } }
                 div { dt { "trace id" } dd { code { (report.trace_id.to_string()) } } }
-                // Without a lock file, a run knows only the id of its deployment.
-                div { dt { @if run.definition.lock.is_some() { "version" } @else { "deployment" } } dd { code { (report.version_name) } } }
+                div { dt { "version" } dd { code { (report.version_id) } } }
+                // Without a lock file, a run does not know the hash of its definition.
+                @if run.definition.lock.is_some() { div { dt { "definition" } dd { code { (report.version_name) } } } }
             }
             @if let Status::Failed(failure) = &report.status {
                 p.trouble dir="auto" { (cut(&failure.to_string())) }
@@ -58,7 +59,7 @@ pub(crate) fn header(run: &Run<'_>, calls: &Calls<'_>, actions: &Html) -> Html {
                     p.note { "Steps of other versions are drawn where this version has them." }
                 }
                 @for version in &report.unknown_versions {
-                    p.note { "Its steps on version " (version) " are left out, because this binary does not know that version." }
+                    p.note { "Its steps on " (version) " are left out, because this binary does not know that definition." }
                 }
             }
             (progress(calls))

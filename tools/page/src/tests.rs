@@ -31,6 +31,7 @@ fn report(key: &str, status: &Status, ended_at: Option<Timestamp>, instances: &[
         "ended_at": ended_at,
         "redrives": 0,
         "version_name": "3f2a91c0",
+        "version_id": "3f2a91c0",
         "trace_id": "0af7651916cd43dd8448eb211c80319c",
         "instances": instances,
         "truncated": false,

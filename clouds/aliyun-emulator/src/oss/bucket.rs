@@ -46,6 +46,16 @@ pub(super) fn valid_name(name: &str) -> Result<(), Refusal> {
     }
 }
 
+/// The response to `GetBucketAcl`. Every bucket is private, and belongs to the emulator's account.
+pub(super) fn acl(account: &str) -> Response {
+    let owner = xml::element("ID", account) + &xml::element("DisplayName", account);
+    let grant = xml::element("Grant", "private");
+    let policy = format!("<Owner>{owner}</Owner><AccessControlList>{grant}</AccessControlList>");
+
+    Response::new(200, xml::document("AccessControlPolicy", &policy))
+        .header("content-type", "application/xml")
+}
+
 impl Bucket {
     pub(super) fn is_empty(&self) -> bool {
         self.objects.is_empty()

@@ -25,7 +25,8 @@ use crate::{
 };
 
 const MAX_BUCKETS: usize = 100;
-pub(crate) const OPERATIONS: [&str; 10] = [
+pub(crate) const OPERATIONS: [&str; 11] = [
+    "GetBucketAcl",
     "PutBucketVersioning",
     "GetBucketVersioning",
     "PutBucket",
@@ -69,6 +70,7 @@ impl Call<'_> {
             ("GET", false, true) => "ListBuckets",
             ("PUT", true, true) if asks("versioning") => "PutBucketVersioning",
             ("GET", true, true) if asks("versioning") => "GetBucketVersioning",
+            ("GET", true, true) if asks("acl") => "GetBucketAcl",
             ("GET", true, true) if asks("lifecycle") => "GetBucketLifecycle",
             ("PUT", true, true) if self.query.is_empty() => "PutBucket",
             ("DELETE", true, true) if self.query.is_empty() => "DeleteBucket",
@@ -204,6 +206,7 @@ impl Oss {
             }
             "PutBucketVersioning" => bucket.put_versioning(&call.request.body),
             "GetBucketVersioning" => Ok(bucket.versioning()),
+            "GetBucketAcl" => Ok(bucket::acl(&self.world.options.account_id)),
             "GetBucketLifecycle" => {
                 Err(Refusal::new(404, "NoSuchLifecycle", "The emulator expires no objects."))
             }

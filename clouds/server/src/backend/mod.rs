@@ -28,6 +28,7 @@ pub const PLATFORM: Platform = Platform {
     locate: Some(renamed::locate),
     prepare: Some(schema::prepare_store),
     ask: None,
+    count_events: None,
 };
 
 /// Reading logs is not supported: workers write to standard error, and each machine decides where that goes.

@@ -329,6 +329,11 @@ impl Objects for Sharded<objects::Objects> {
         self.of(key.as_str()).get(key, length).await
     }
 
+    async fn list(&self, _: &str, _: usize) -> Result<Vec<String>, StoreError> {
+        // A database is no bucket.
+        Ok(Vec::new())
+    }
+
     async fn delete_run(&self, of: &Incarnation, which: ObjectsOf) -> Result<(), StoreError> {
         self.of(&of.to_string()).delete_run(of, which).await
     }

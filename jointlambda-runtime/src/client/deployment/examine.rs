@@ -43,6 +43,11 @@ impl Core {
             for (index, (def, cloud)) in
                 self.runtime.definition.clouds.iter().zip(&*self.runtime.clouds).enumerate()
             {
+                // A release that has left a cloud out must not fail for that cloud's stores.
+                if self.runtime.options.is_behind(&cloud.name) {
+                    continue;
+                }
+
                 let rows = Rows::of(&self.runtime, &*cloud.table);
                 let table = rows.probe(&row).await;
                 let objects = Values::of(&self.runtime).probe(index.into(), &object).await;

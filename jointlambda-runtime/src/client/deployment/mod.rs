@@ -7,3 +7,4 @@ pub(super) mod old_tables;
 pub(super) mod schedule;
 pub(super) mod secrets;
 pub(super) mod survey;
+pub(super) mod version_runs;

@@ -2,33 +2,19 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunList, Status, Which};
+use crate::client::{Client, Core, MAX_LISTED, OtherDeployment, RunError, RunList, Which};
 use crate::{
     backend::Table,
     error::Fault,
     id::{DeploymentId, RunId},
     runtime::{OldTable, Runtime},
     schedule::{self, State},
-    store::runs::{Run, RunState},
-    time::Timestamp,
+    store::runs::Run,
     waits::wake::Notify,
 };
 
 /// How many entries of the run index are read to find one open run. Some may be stale, so the number grows.
 const SEARCHED: [usize; 3] = [16, 512, MAX_LISTED];
-
-/// How many run rows are read at once.
-const PAGE: usize = 100;
-
-/// The keys of two runs that show that somebody may still want a deployment.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct EndedRuns {
-    /// A run that has not returned a value, and that no other run continues. A redrive would need the deployment's functions.
-    pub failed: Option<String>,
-    /// A run that a client has started lately.
-    pub recent: Option<String>,
-}
 
 /// The deployments that [`Client::run_that_needs`] asks about.
 #[doc(hidden)]
@@ -86,41 +72,6 @@ impl<W> Client<W> {
         Ok(None)
     }
 
-    /// Reads all run rows in `table`, and looks for runs of a deployment that have failed, or were started after a time.
-    pub async fn ended_runs_of(
-        &self,
-        deployment: DeploymentId,
-        started_after: Timestamp,
-        table: &Arc<dyn Table>,
-    ) -> Result<EndedRuns, Fault> {
-        let core = self.core.located().await?.on_table(table);
-        let (mut found, mut after) = (EndedRuns::default(), None);
-
-        loop {
-            let page = core.rows().runs(after.as_ref(), PAGE).await?;
-            for (key, row) in page.keys.iter().zip(core.rows().get_each(&page.keys).await?) {
-                let run = key.as_run().zip(row.ok().flatten()).and_then(|(id, row)| Run::of(id, &row).ok());
-                let Some(run) = run.filter(|run| run.record.deployment == deployment) else { continue };
-
-                // A child is started and redriven by its parent, whose deployment is asked about too.
-                if run.record.relations.parent.is_some() || run.expires_at < core.rows().now() {
-                    continue;
-                }
-                if matches!(run.state, RunState::Ended(_)) && Status::of(&run) != Status::Returned {
-                    found.failed = Some(run.record.key.clone());
-                }
-                if run.record.term.started_at > started_after {
-                    found.recent = Some(run.record.key);
-                }
-            }
-
-            after = page.next;
-            if after.is_none() || found.failed.is_some() {
-                return Ok(found);
-            }
-        }
-    }
-
     /// Tells the clients of a deployment, whose run rows are in `table`, that its functions may be removed.
     pub async fn mark_as_pruned(
         &self,
@@ -128,6 +79,33 @@ impl<W> Client<W> {
         table: &Arc<dyn Table>,
     ) -> Result<(), Fault> {
         self.core.located().await?.on_table(table).rows().mark_as_pruned(deployment).await
+    }
+
+    /// When a client has last recorded its use of a deployment, whose run rows are in `table`. Clients record that once a day, so
+    /// the last start may be up to two days later. `None` if none has done so in the last 90 days.
+    pub async fn last_use(
+        &self,
+        deployment: DeploymentId,
+        table: &Arc<dyn Table>,
+    ) -> Result<Option<std::time::SystemTime>, Fault> {
+        let at = self.core.located().await?.on_table(table).rows().last_use(deployment).await?;
+        Ok(at.map(|at| std::time::UNIX_EPOCH + std::time::Duration::from_millis(at)))
+    }
+
+    /// Tells the clients and the sweepers of a deployment, whose run rows are in `table`, which clouds have missed a release.
+    pub async fn set_behind(
+        &self,
+        deployment: DeploymentId,
+        table: &Arc<dyn Table>,
+        clouds: &[String],
+    ) -> Result<(), Fault> {
+        self.core.located().await?.on_table(table).runtime.set_behind(deployment, clouds).await
+    }
+
+    /// The clouds that have missed a release of this client's deployment.
+    pub async fn clouds_behind(&self) -> Result<Vec<String>, Fault> {
+        let core = self.core.located().await?;
+        Ok(core.runtime.read_behind(core.runtime.deployment).await?.1)
     }
 
     /// Whether a deployment will start the next tick of a workflow, whose schedule has its state in `table`.
@@ -140,6 +118,11 @@ impl<W> Client<W> {
         let core = self.core.located().await?.on_table(table);
         let state: State = schedule::cell(&core.runtime, workflow).await?.value()?;
         Ok(state.is_run_by(deployment))
+    }
+
+    /// Turns off the schedule of any workflow in `table`, until a version takes it or a new version sweeps.
+    pub async fn stop_schedule(&self, workflow: &str, table: &Arc<dyn Table>) -> Result<(), Fault> {
+        schedule::stop(&self.core.located().await?.on_table(table).runtime, workflow).await
     }
 }
 
@@ -188,7 +171,7 @@ impl Core {
         if table.functions.is_some() { Core { notify: self.notify, ..core } } else { core }
     }
 
-    fn on_table(&self, table: &Arc<dyn Table>) -> Core {
+    pub(super) fn on_table(&self, table: &Arc<dyn Table>) -> Core {
         self.elsewhere(self.runtime.on_table(table))
     }
 

@@ -55,9 +55,9 @@ impl Core {
         run.record.relations.lock.as_ref().map(|locked| Hash(locked.definition).to_string())
     }
 
-    /// What people call a version, in every list and page.
+    /// The name of a version in JSON.
     pub(in crate::client) fn version_name(deployment: DeploymentId, definition: Option<String>) -> String {
-        definition.unwrap_or_else(|| format!("{:.8}", deployment.to_string()))
+        definition.unwrap_or_else(|| deployment.short())
     }
 
     /// Gives a step of another definition the names that its sites have in this one.

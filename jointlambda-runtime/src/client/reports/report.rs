@@ -36,6 +36,10 @@ pub struct RunReport {
     /// The name of its version: the hash of its definition in the lock file, or else the first digits of its deployment.
     #[serde(default)]
     pub version_name: String,
+    /// The id of its version, as commands print it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing)]
+    pub version_id: String,
     /// The deadline, at which an open run fails, in milliseconds since the epoch.
     pub deadline: Timestamp,
     /// When the run ended, in milliseconds since the epoch.
@@ -224,6 +228,7 @@ impl Core {
                 status: Status::of(latest),
                 started_at: self.rows().first_start(&chain[0]).await?,
                 continued_at: record.term.origin.map(|_| record.term.started_at),
+                version_id: record.deployment.short(),
                 version_name: Core::version_name(record.deployment, Core::definition_of(latest)),
                 deadline: record.term.deadline,
                 ended_at: latest.ended_at(),

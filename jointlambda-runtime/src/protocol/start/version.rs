@@ -1,8 +1,12 @@
 //! Refuses to begin a run on a version that nothing would continue. Runs that exist are not affected, nor are the runs that they start.
+//!
+//! A client on a cloud also records here that it uses its version, so that no release prunes that version.
 
-use std::time::Duration;
+use std::{sync::PoisonError, time::Duration};
 
 use bytes::Bytes;
+use futures_util::future::{BoxFuture, join};
+use tokio::time::{Instant, timeout};
 
 use super::StartError;
 use crate::{
@@ -15,6 +19,13 @@ use crate::{
 const TRUSTS_WORKERS_FOR: Duration = Duration::from_millis(100);
 /// The same for a cloud, whose reads are slow and billed.
 const TRUSTS_FUNCTIONS_FOR: Duration = Duration::from_secs(10);
+
+/// How often a process records that it uses its version.
+const RECORDS_USE_EVERY: Duration = Duration::from_hours(24);
+/// How long a start waits for that write.
+const RECORDS_USE_WITHIN: Duration = Duration::from_secs(1);
+/// How soon a start tries again if that write has failed.
+const RECORDS_USE_AGAIN_AFTER: Duration = Duration::from_mins(10);
 
 /// Checks that a new run would be continued: now, and after the next release.
 pub(crate) async fn check_version(runtime: &Runtime) -> Result<(), StartError> {
@@ -38,7 +49,10 @@ pub(crate) async fn is_retired(runtime: &Runtime) -> Result<bool, Fault> {
         return Ok(false);
     }
 
-    let is_retired = if has_workers { is_replaced(runtime).await? } else { is_pruned(runtime).await? };
+    let is_retired = match has_workers {
+        true => is_replaced(runtime).await?,
+        false => join(is_pruned(runtime), record_use(runtime)).await.0?,
+    };
     if !is_retired {
         runtime.in_service.note();
     }
@@ -87,4 +101,27 @@ async fn is_pruned(runtime: &Runtime) -> Result<bool, Fault> {
     // An event without an envelope is one more sweep.
     let invoked = runtime.cloud(runtime.definition.home)?.functions.invoke(SWEEPER, Bytes::new()).await;
     Ok(matches!(invoked, Invoked::Denied(_)))
+}
+
+/// Records the use of this version, if that is due. A failure is only logged.
+fn record_use(runtime: &Runtime) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let recorded_until = || runtime.use_recorded_until.lock().unwrap_or_else(PoisonError::into_inner);
+
+        // Only one of several concurrent starts writes.
+        let now = Instant::now();
+        {
+            let mut until = recorded_until();
+            if !runtime.options.records_use || until.is_some_and(|until| now < until) {
+                return;
+            }
+            *until = Some(now + RECORDS_USE_AGAIN_AFTER);
+        }
+
+        match timeout(RECORDS_USE_WITHIN, runtime.home_rows().mark_as_used(runtime.deployment)).await {
+            Ok(Ok(())) => *recorded_until() = Some(now + RECORDS_USE_EVERY),
+            Ok(Err(error)) => tracing::warn!(%error, "failed to record that this version is in use"),
+            Err(_) => tracing::debug!("the table is slow to record that this version is in use"),
+        }
+    })
 }

@@ -99,9 +99,9 @@ fn a_run_says_which_lost_cloud_it_waits_for_and_with_the_state_at_home_needs_tha
     fs::write(&settings, format!("state = 'home'\n{}", fs::read_to_string(&settings).unwrap())).unwrap();
     dev.line_with(&["1 migrated"]);
     let released = dev.line_with(&["Released"]);
-    let id = released.split(' ').skip_while(|word| *word != "deployment").nth(1).expect(&released);
+    let id = released.split(' ').skip_while(|word| *word != "version").nth(1).expect(&released);
     let overview = package.cli("overview").ok();
-    assert!(overview.contains(&format!("deployment {}", id.trim_end_matches(','))), "{released}\n{overview}");
+    assert!(overview.contains(&format!("this version, {id:.8}")), "{released}\n{overview}");
 
     package.tool("dev down ALI --all").ok();
     package.tool("dev upload Cargo.toml clips/in/continues").ok();

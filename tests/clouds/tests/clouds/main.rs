@@ -5,6 +5,7 @@
 mod aliyun;
 mod aws;
 mod deploy;
+mod deploy_agent;
 mod dev;
 mod examples;
 mod figures;

@@ -64,7 +64,7 @@ fn workflow(app: &App, overview: &Overview, hours: u16) -> maud::Html {
         }
         div.scroll {
             @if let Some(report) = &overview.schedule { (schedule(app, report)) }
-            (load(app, overview))
+            (load(overview))
             @for report in &overview.limits { (limits::table(app, report)) }
         }
         @if !overview.errors.is_empty() {
@@ -121,18 +121,15 @@ fn chart(periods: &[Period]) -> maud::Html {
     }
 }
 
-fn load(app: &App, overview: &Overview) -> maud::Html {
+fn load(overview: &Overview) -> maud::Html {
     let queues: Vec<_> = overview.queues.iter().flatten().filter(|queue| queue.depth > 0).collect();
     html! {
         table {
             tr { th { "version" } th.number { "open runs" } th.number { "workers" } }
             @for (at, version) in overview.versions.iter().enumerate() { tr {
-                td title={ "deployment " (version.deployment) } {
-                    @match (at, version.locked_hash()) {
-                        (0, _) => { code { (format!("{:016x}", app.runs.definition().hash)[..8]) } " " span.tag { "this one" } },
-                        (_, Some(hash)) => code { (hash) },
-                        (_, None) => { "deployment " code { (version.short_deployment()) } },
-                    }
+                td title=[version.locked_hash().map(|hash| format!("definition {hash}"))] {
+                    code { (version.short_deployment()) }
+                    @if at == 0 { " " span.tag { "this one" } }
                 }
                 td.number { (count(version.open_runs)) }
                 td.number { @match version.workers { Some(0) => span.badge.failed { "none" }, Some(workers) => (workers), None => "–" } }

@@ -273,6 +273,10 @@ impl<L: Layer> Objects for Layered<L> {
         request!(self, GetObject, get(key, length))
     }
 
+    async fn list(&self, prefix: &str, most: usize) -> Result<Vec<String>> {
+        self.beneath.objects.list(prefix, most).await
+    }
+
     async fn delete_run(&self, of: &Incarnation, which: ObjectsOf) -> Result<()> {
         request!(self, DeleteRun, delete_run(of, which))
     }

@@ -74,6 +74,11 @@ impl<'r> SweeperOf<'r> {
             runtime.circuit_breaker.sort(&mut clouds);
             let mut first = None;
             for cloud in clouds {
+                if let Some(refusal) = runtime.refusal_if_behind(cloud).await {
+                    first.get_or_insert(refusal);
+                    continue;
+                }
+
                 let cloud = &runtime.clouds[usize::from(cloud)];
                 match cloud.functions.wake_other(workflow, deployment, wire.clone()).await {
                     Invoked::Accepted => return Invoked::Accepted,

@@ -113,7 +113,7 @@ impl<'a> Packaged<'a> {
         for command in [&["status", "--id", id][..], &[&["run", "--id", id], self.example.flags].concat()] {
             let (code, out, err) = self.commanded(&[command, &there[..]].concat(), &key);
             assert!(code == Some(2) && out.is_empty(), "{command:?}: {out}{err}");
-            assert!(err.contains(" of another deployment of the workflow"), "{command:?}: {err}");
+            assert!(err.contains(" of another version of the workflow"), "{command:?}: {err}");
         }
     }
 

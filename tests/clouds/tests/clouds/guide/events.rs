@@ -213,6 +213,11 @@ async fn the_bad_event_is_kept_and_can_be_sent_again(team: &Team) {
         panic!("it is not kept once")
     };
 
+    let finding = format!("a bad event waits in the workflow's bucket: {}", object.path());
+    team.project
+        .doctor::<second::Studio>("doctor reading", |is_ok, said| !is_ok && said.contains(&finding))
+        .await;
+
     let mut kept: Value =
         serde_json::from_slice(&objects.read(object.path()).await.unwrap().to_vec()).unwrap();
     assert_eq!([&kept["key"], &kept["input"]["number"]], ["eventbridge-77", "many"]);

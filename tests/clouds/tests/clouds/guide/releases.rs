@@ -157,7 +157,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     // A key of the earlier table starts no second run.
     both.project
         .command::<Second>("run order --id ended --input \"ended\"")
-        .fails_with("names a run of another deployment");
+        .fails_with("names a run of another version");
     both.project.doctor::<Second>("doctor", |is_ok, _| is_ok).await;
 
     let of_moved =

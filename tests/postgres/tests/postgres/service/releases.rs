@@ -4,6 +4,7 @@ use std::{
     env, fs,
     io::Write as _,
     ops::Range,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
@@ -59,18 +60,36 @@ impl Shop {
     }
 
     /// Whether the binary tells `build --prune` that a run needs an earlier deployment.
-    fn blocks_a_prune(&self, release: &str) -> bool {
+    /// Writes a settings file that names the database, and returns its path.
+    fn settings(&self) -> PathBuf {
         let settings = self.outbox.path().join("settings");
         fs::write(&settings, format!("clouds.HOME.database = {:?}", self.server.address()))
             .expect("there is room");
+        settings
+    }
+
+    fn blocks_a_prune(&self, release: &str) -> bool {
         let home = json!({ "provider": "server", "region": "home", "table": self.server.name(), "endpoint": self.server.address() });
+        let versions = json!([{ "place": { "name": "server/old", "home": home }, "search": "OpenRuns" }]);
         let output = command(release)
-            .args(["--open-runs", &json!([{ "name": "server/old", "home": home }]).to_string()])
-            .stdin(fs::File::open(settings).expect("it is there"))
+            .args(["--open-runs", &versions.to_string()])
+            .stdin(fs::File::open(self.settings()).expect("it is there"))
             .output()
             .expect("it was built");
-        let obstacle: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-        obstacle["OpenRun"].is_object()
+        let uses: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        uses["each"][0]["open_run"].is_string()
+    }
+
+    /// What `lock --forget` says with these settings. It must refuse.
+    fn refusal_to_forget(&self, release: &str, hash: &str, settings: &Path) -> String {
+        let output = command(release)
+            .args(["lock", "--forget", hash])
+            .env("JOINTLAMBDA_SETTINGS", settings)
+            .output()
+            .expect("it was built");
+
+        assert!(!output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).into_owned()
     }
 
     async fn order(&self, service: &Service, ids: Range<u64>) {
@@ -131,11 +150,21 @@ async fn orders_stay_open_through_three_releases_and_a_rollback() {
         let early = shop.upgrade(release, "--wait").output().expect("it was built");
         assert_eq!(String::from_utf8_lossy(&early.stderr).contains("no worker runs this version"), moved > 0);
 
-        // The lock file names the earlier version, so `overview` prints its hash before its deployment.
+        // The lock file has the earlier version, so `overview` prints the hash of its definition.
         let at = ["--target", "server", "--database", &shop.server.address()];
         let overview = output(command(release).args(["overview", "order"]).args(at)).0;
-        let other = overview.split_once("another version, ").map(|(_, name)| name);
-        assert_eq!(other.is_some_and(|name| !name.starts_with("deployment")), moved > 0, "{overview}");
+        let other =
+            overview.split_once("another version, ").and_then(|(_, rest)| rest.split_once(", definition "));
+        assert_eq!(other.is_some(), moved > 0, "{overview}");
+
+        // That definition cannot be forgotten while its runs are open, or while nobody can tell.
+        if let Some(hash) = other.map(|(_, rest)| &rest[..8]) {
+            let refusal = shop.refusal_to_forget(release, hash, &shop.settings());
+            assert!(refusal.contains(&format!("is open, and needs the definition {hash}")), "{refusal}");
+
+            let refusal = shop.refusal_to_forget(release, hash, &shop.outbox.path().join("missing"));
+            assert!(refusal.contains("failed to look for runs") && refusal.contains("--force"), "{refusal}");
+        }
 
         let old = std::mem::replace(&mut service, shop.release(release).await);
         assert_eq!(shop.moved(release, "--wait"), moved);

@@ -1,0 +1,189 @@
+//! What the settings of a stage take over from the package's own settings, and what the two must not share.
+//!
+//! A service gives `jointlambda::client` the text of one file. So the file of a stage is complete: `init` copies the inherited
+//! options into it, and the other commands refuse the file while it says nothing about one of them.
+
+use toml::{Table, Value};
+
+use crate::{File, Mistake};
+
+/// The options that name the package's own deployment, and so are not inherited. A `*` stands for any name.
+const OWN: [&str; 26] = [
+    "clouds.*.account",
+    "clouds.*.bucket",
+    "clouds.*.database",
+    "clouds.*.function_endpoint",
+    "clouds.*.functions.*.mounts",
+    "clouds.*.listen_database",
+    "clouds.*.object_endpoint",
+    "clouds.*.provider",
+    "clouds.*.region",
+    "clouds.*.stage",
+    "clouds.*.table",
+    "clouds.*.table_endpoint",
+    "deploy.*.public_urls",
+    "deploy.*.secret_arn",
+    "deploy.*.secret_arns",
+    "deploy.*.secret_key_arn",
+    "deploy.*.secret_key_arns",
+    "deploy.bucket",
+    "deploy.provider",
+    "deploy.region",
+    "events",
+    "moved_from",
+    "quorum.generation",
+    "quorum.lost",
+    "stores",
+    "without",
+];
+
+/// An option of the package's settings.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Inherited {
+    /// Its key, after those of the tables around it.
+    pub path: Vec<String>,
+    /// Its value, which is no table.
+    pub value: Value,
+}
+
+/// The options of the `package` that a `stage` inherits, and about which the stage's file says nothing.
+pub fn missing(stage: &Table, package: &Table) -> Vec<Inherited> {
+    let mut options = Vec::new();
+    collect(package, &mut Vec::new(), &mut options);
+
+    let without = stage.get("without").and_then(Value::as_array).into_iter().flatten();
+    let left_out: Vec<_> = without.filter_map(Value::as_str).chain(OWN).collect();
+
+    options.retain(|Inherited { path, .. }| {
+        let path = Vec::from_iter(path.iter().map(String::as_str));
+        !left_out.iter().any(|pattern| is_below(&path, pattern)) && !is_decided(stage, &path)
+    });
+    options
+}
+
+/// Refuses the settings of a stage that name a bucket of another deployment. Each file comes with its name.
+///
+/// # Errors
+/// Both files name one bucket, so a release of the stage would change the other deployment.
+pub fn check_apart(stage: (&str, &File), other: (&str, &File)) -> Result<(), Mistake> {
+    let is_shared = |(_, bucket): &(String, &String)| buckets(other.1).any(|(_, theirs)| theirs == *bucket);
+    let Some((section, bucket)) = buckets(stage.1).find(is_shared) else { return Ok(()) };
+
+    let flag = stage.1.stage().map(|name| format!(" --stage {name}")).unwrap_or_default();
+    let keys = if section == "deploy" { "`bucket`" } else { "`table` and `bucket`" };
+    Err(Mistake::new(
+        format!("`[{section}]` in {} has the bucket `{bucket}`, which belongs to {}", stage.0, other.0),
+        format!("remove {keys} from that section, and run `cargo jointlambda init{flag}`"),
+    ))
+}
+
+/// The buckets that a file names, each with its section.
+fn buckets(file: &File) -> impl Iterator<Item = (String, &String)> {
+    let of_state = file.deploy.iter().map(|deploy| ("deploy".to_owned(), &deploy.bucket));
+    let of_clouds = file
+        .clouds
+        .iter()
+        .filter_map(|(name, cloud)| Some((format!("clouds.{name}"), cloud.bucket.as_ref()?)));
+    of_state.chain(of_clouds)
+}
+
+fn collect(table: &Table, path: &mut Vec<String>, options: &mut Vec<Inherited>) {
+    for (key, value) in table {
+        path.push(key.clone());
+        match value {
+            Value::Table(inner) => collect(inner, path, options),
+            _ => options.push(Inherited { path: path.clone(), value: value.clone() }),
+        }
+        path.pop();
+    }
+}
+
+fn is_below(path: &[&str], pattern: &str) -> bool {
+    let mut keys = path.iter();
+    pattern.split('.').all(|wanted| keys.next().is_some_and(|key| wanted == "*" || wanted == *key))
+}
+
+/// Whether a stage has this option, or another one that excludes it.
+fn is_decided(stage: &Table, path: &[&str]) -> bool {
+    let has =
+        |path: &[&str]| path[1..].iter().fold(stage.get(path[0]), |value, key| value?.get(key)).is_some();
+    let clouds = stage.get("clouds").and_then(Value::as_table).into_iter().flat_map(Table::values);
+    let has_workers = || clouds.into_iter().any(|cloud| cloud.get("database").is_some());
+
+    has(path)
+        || match *path {
+            ["state"] | ["workflows", _, "state"] => has(&["quorum"]),
+            ["quorum", ..] => has(&["state"]),
+            ["clouds", cloud, "same_as"] => has(&["clouds", cloud]),
+            ["clouds", cloud, ..] => {
+                has(&["clouds", cloud, "same_as"]) || has(&["clouds", cloud, "database"])
+            }
+            ["deploy", ..] => has_workers(),
+            _ => false,
+        }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PACKAGE: &str = r#"
+        state = "home"
+        deadline = "90d"
+        moved_from = [{ provider = "aws", region = "us-east-1", table = "old" }]
+        clouds.AWS = { table = "orders", bucket = "orders-1", account = "111122223333", qualifier = "live" }
+        clouds.ALI.same_as = "AWS"
+        events.uploads.bucket = "incoming"
+        [deploy]
+        provider = "aws"
+        region = "us-east-1"
+        bucket = "orders-state"
+        aws = { url_authorization = "AWS_IAM", secrets = ["KEY"], secret_arn = "arn", environment.A = "1" }
+    "#;
+
+    fn missing_in(stage: &str) -> Vec<String> {
+        let options = missing(&stage.parse().unwrap(), &PACKAGE.parse().unwrap());
+        let mut keys = Vec::from_iter(options.iter().map(|option| option.path.join(".")));
+        keys.sort();
+        keys
+    }
+
+    #[test]
+    fn a_stage_inherits_all_but_what_names_production() {
+        let expected = [
+            "clouds.ALI.same_as",
+            "clouds.AWS.qualifier",
+            "deadline",
+            "deploy.aws.environment.A",
+            "deploy.aws.secrets",
+            "deploy.aws.url_authorization",
+            "state",
+        ];
+        assert_eq!(missing_in(""), expected);
+    }
+
+    #[test]
+    fn a_difference_is_written_as_another_value_or_with_without() {
+        let stage = r#"
+            without = ["deadline", "deploy.aws.environment", "clouds.AWS.qualifier"]
+            quorum.stores = []
+            clouds.ALI.table = "ins/tab"
+            deploy.aws = { url_authorization = "NONE" }
+        "#;
+        assert_eq!(missing_in(stage), ["deploy.aws.secrets"]);
+    }
+
+    #[test]
+    fn a_stage_may_name_no_bucket_of_production() {
+        let check = |stage: &str| {
+            let [stage, package] = [stage, PACKAGE].map(|text| File::read(text).unwrap());
+            check_apart(("dev.toml", &stage), ("main.toml", &package)).map_err(|mistake| mistake.what)
+        };
+
+        assert_eq!(check("clouds.AWS = { table = 'orders', bucket = 'orders-2' }"), Ok(()));
+        assert!(check("clouds.AWS.bucket = 'orders-1'").unwrap_err().contains("belongs to main.toml"));
+
+        let copied = "deploy = { provider = 'aws', region = 'us-east-1', bucket = 'orders-state' }";
+        assert!(check(copied).unwrap_err().starts_with("`[deploy]` in dev.toml"));
+    }
+}

@@ -1,0 +1,116 @@
+//! Reads all run rows of a table, and says which versions they still need. Every removal of a version asks this first.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use jointlambda_lock::Hash;
+
+use crate::client::{Client, Core};
+use crate::{
+    backend::Table,
+    error::Fault,
+    id::{DeploymentId, RunId},
+    store::runs::{Run, RunState},
+    time::Timestamp,
+};
+
+/// How many run rows are read at once.
+const PAGE: usize = 100;
+
+/// What the run rows of one version show.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct VersionRuns {
+    /// The hash of its definition, if it has a lock file.
+    pub definition: Option<Hash>,
+    /// Whether it is another version of the client's own workflow.
+    pub is_other_version: bool,
+    /// The key of a run that has not ended.
+    pub open_run: Option<String>,
+    /// The key of a run that has not returned a value, and that no other run continues. A redrive would need the version.
+    pub failed_run: Option<String>,
+    /// When a client has last started a run that has stayed on the version.
+    pub last_start: Option<Timestamp>,
+}
+
+#[doc(hidden)]
+impl<W> Client<W> {
+    /// Reads all run rows, of any workflow, in `table` or else in the home table. Damaged rows are left out.
+    pub async fn runs_by_version(
+        &self,
+        table: Option<&Arc<dyn Table>>,
+    ) -> Result<BTreeMap<DeploymentId, VersionRuns>, Fault> {
+        let home = self.core.located().await?;
+        let core = table.map_or_else(|| Core::clone(&home), |table| home.on_table(table));
+        let mut versions = BTreeMap::new();
+        let mut after = None;
+
+        loop {
+            let page = core.rows().runs(after.as_ref(), PAGE).await?;
+            for (key, row) in page.keys.iter().zip(core.rows().get_each(&page.keys).await?) {
+                let row = row.map(|row| row.filter(|row| row.body.is_some()));
+                let Some((id, row)) = key.as_run().zip(row.transpose()) else { continue };
+
+                let added = match row.and_then(|row| Run::of(id, &row)) {
+                    Ok(run) => core.add_run(versions.entry(run.record.deployment).or_default(), &run).await,
+                    Err(fault) => Err(fault),
+                };
+                added.or_else(|fault| if fault.is_damage() { Ok(()) } else { Err(fault) })?;
+            }
+
+            after = page.next;
+            if after.is_none() {
+                return Ok(versions);
+            }
+        }
+    }
+}
+
+impl Core {
+    async fn add_run(&self, version: &mut VersionRuns, run: &Run) -> Result<(), Fault> {
+        let record = &run.record;
+        version.definition = record.relations.lock.as_ref().map(|locked| Hash(locked.definition));
+        if is_started_by_client(run) {
+            version.last_start = version.last_start.max(Some(record.term.started_at));
+        }
+
+        if run.expires_at < self.rows().now() {
+            return Ok(());
+        }
+        if run.state.end().is_none() {
+            version.open_run.get_or_insert_with(|| record.key.clone());
+        } else if version.failed_run.is_none() && self.may_be_redriven(run).await? {
+            version.failed_run = Some(record.key.clone());
+        }
+
+        if !version.is_other_version && record.deployment != self.runtime.deployment {
+            version.is_other_version = self.is_own(run).await?;
+        }
+        Ok(())
+    }
+
+    async fn may_be_redriven(&self, run: &Run) -> Result<bool, Fault> {
+        let is_left_aborted = |run: &Run| matches!(run.state, RunState::Ended(_)) && run.is_aborted();
+        let is_abandoned_cleanup = run.note.aborted.is_some() && !run.is_failed_cleanup();
+        if !is_left_aborted(run) || is_abandoned_cleanup {
+            return Ok(false);
+        }
+
+        // A child is redriven with its parent. An open parent is found by itself, and one that has returned needs no child.
+        let Some(parent) = &run.record.relations.parent else { return Ok(true) };
+        Ok(self.rows().latest(&parent.run).await?.as_ref().is_some_and(is_left_aborted))
+    }
+}
+
+/// Whether a run shows that a program outside the deployment still uses its version.
+fn is_started_by_client(run: &Run) -> bool {
+    let key = &run.record.key;
+    let is_tick = key.rsplit_once('@').is_some_and(|(workflow, time)| {
+        humantime::parse_rfc3339(time).is_ok() && RunId::derive(workflow, key) == run.actor.run
+    });
+
+    let is_continuation = run.record.term.origin.is_some();
+    let is_of_another_run = run.record.relations.parent.is_some()
+        || run.note.aborted.is_some()
+        || run.note.is_started_by_workflow;
+    !(is_tick || is_continuation || is_of_another_run || run.state.is_move())
+}
